@@ -36,7 +36,12 @@ fn bench_overdue_work_list(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("work_list");
     group.sampling_mode(SamplingMode::Flat).sample_size(20);
     for sort in WorkListSortOrder::ALL {
-        let overdue = OverdueLoanSelection { days_min: 1, days_max: u32::MAX, amount_min: 0, sort };
+        let overdue = OverdueLoanSelection {
+            days_past_due_min: 1,
+            days_past_due_max: u32::MAX,
+            principal_min: 0,
+            sort,
+        };
         let first = view.overdue_work_list(&all, overdue, (None, LOANS_PER_PAGE));
         assert_eq!(first.total, loans, "every loan must be overdue");
         for (name, filter, after) in

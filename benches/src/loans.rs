@@ -255,12 +255,12 @@ impl LendingBank {
             amount: Amount::new(1_000_000),
             fee: Amount::new(140_000),
             share: Percent::new(13, 1).expect("the share is a valid percentage"),
-            final_on: Day::from_ymd(2027, 9, 1).expect("1 September 2027 is a valid date"),
+            final_due_date: Day::from_ymd(2027, 9, 1).expect("1 September 2027 is a valid date"),
             minimum: Amount::new(63_333),
             period_days: 60,
             yearly_takings: Amount::ZERO,
             year_days: 365,
-            sale_code: 0,
+            sale_transfer_code: 0,
         };
         for number in numbers {
             let action = MicrofinanceAction::Disburse {

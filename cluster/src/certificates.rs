@@ -38,10 +38,10 @@ pub enum CertificateError {
     },
     /// An error from the CA.
     #[error(transparent)]
-    Authority(#[from] NetError),
+    CertificateAuthority(#[from] NetError),
     /// The request is invalid, for the given reason.
     #[error("{0}")]
-    Rejected(String),
+    InvalidRequest(String),
 }
 
 fn file_error(path: &Path) -> impl FnOnce(io::Error) -> CertificateError {
@@ -52,9 +52,9 @@ fn file_error(path: &Path) -> impl FnOnce(io::Error) -> CertificateError {
 /// A CA stored in a directory. See the module documentation.
 pub struct CaDirectory {
     dir: PathBuf,
-    authority: CertificateAuthority,
+    certificate_authority: CertificateAuthority,
     /// Whether the CA was just generated.
-    pub is_new: bool,
+    pub is_newly_generated: bool,
 }
 
 impl CaDirectory {
@@ -69,10 +69,11 @@ impl CaDirectory {
             return Self::open(dir);
         }
         fs::create_dir_all(dir).map_err(file_error(dir))?;
-        let authority = CertificateAuthority::create()?;
-        write_owner_only_file(&key, authority.key()).map_err(file_error(&key))?;
-        write_owner_only_file(&certificate, authority.certificate()).map_err(file_error(&certificate))?;
-        Ok(Self { dir: dir.to_path_buf(), authority, is_new: true })
+        let certificate_authority = CertificateAuthority::create()?;
+        write_owner_only_file(&key, certificate_authority.key()).map_err(file_error(&key))?;
+        write_owner_only_file(&certificate, certificate_authority.certificate())
+            .map_err(file_error(&certificate))?;
+        Ok(Self { dir: dir.to_path_buf(), certificate_authority, is_newly_generated: true })
     }
 
     /// Opens the CA in a directory.
@@ -84,8 +85,9 @@ impl CaDirectory {
             let path = dir.join(name);
             fs::read_to_string(&path).map_err(file_error(&path))
         };
-        let authority = CertificateAuthority::load(&read("authority.pem")?, &read("authority.key")?)?;
-        Ok(Self { dir: dir.to_path_buf(), authority, is_new: false })
+        let certificate_authority =
+            CertificateAuthority::load(&read("authority.pem")?, &read("authority.key")?)?;
+        Ok(Self { dir: dir.to_path_buf(), certificate_authority, is_newly_generated: false })
     }
 
     /// Writes a node's certificate, key and trusted CA certificate to the files named in its configuration.
@@ -95,20 +97,20 @@ impl CaDirectory {
     pub fn issue_node_certificate(&self, config: &Config, days: u16) -> Result<(), CertificateError> {
         let security = &config.security;
         let (Some(authority), Some(certificate), Some(key)) =
-            (&security.authority, &security.certificate, &security.key)
+            (&security.ca_certificate_path, &security.certificate, &security.private_key_path)
         else {
-            return Err(CertificateError::Rejected(format!(
+            return Err(CertificateError::InvalidRequest(format!(
                 "node {} is configured for plaintext: set authority, certificate and key under \
                  [security] in its configuration",
-                config.node
+                config.node_id
             )));
         };
         let (certificate_pem, key_pem) =
-            self.authority.issue_for_days(&node_certificate_names(config), days)?;
+            self.certificate_authority.issue_for_days(&node_certificate_names(config), days)?;
         write_owner_only_file(key, &key_pem).map_err(file_error(key))?;
         write_owner_only_file(certificate, &certificate_pem).map_err(file_error(certificate))?;
         self.write_trust_anchor(authority)?;
-        if let Some(revoked) = &security.revoked {
+        if let Some(revoked) = &security.revocation_list_path {
             write_owner_only_file(revoked, &self.read_crl()?).map_err(file_error(revoked))?;
         }
         Ok(())
@@ -129,7 +131,7 @@ impl CaDirectory {
         fs::create_dir_all(dir).map_err(file_error(dir))?;
         let node_names = [node_name(NodeId(node)), SHARED_NODE_DNS_NAME.to_owned()];
         let names: Vec<String> = node_names.into_iter().chain(hosts.iter().cloned()).collect();
-        let (text, key) = self.authority.issue_for_days(&names, days)?;
+        let (text, key) = self.certificate_authority.issue_for_days(&names, days)?;
         let certificate = dir.join(format!("node-{node}.pem"));
         for (path, text) in [(certificate.with_extension("key"), &key), (certificate.clone(), &text)] {
             write_owner_only_file(&path, text).map_err(file_error(&path))?;
@@ -152,11 +154,11 @@ impl CaDirectory {
         let is_allowed = |character: char| character.is_ascii_alphanumeric() || character == '-';
         if name.is_empty() || name.len() > 60 || !name.chars().all(is_allowed) {
             let reason = format!("'{name}': a client name must be 1 to 60 letters, digits or '-'");
-            return Err(CertificateError::Rejected(reason));
+            return Err(CertificateError::InvalidRequest(reason));
         }
         fs::create_dir_all(dir).map_err(file_error(dir))?;
         // Client names have their own suffix, so that a client cannot be mistaken for a node.
-        let (text, key) = self.authority.issue_for_days(&[format!("{name}.client.fen")], days)?;
+        let (text, key) = self.certificate_authority.issue_for_days(&[format!("{name}.client.fen")], days)?;
         for (name, text) in [("client.key", &key), ("client.pem", &text)] {
             let path = dir.join(name);
             write_owner_only_file(&path, text).map_err(file_error(&path))?;
@@ -179,17 +181,18 @@ impl CaDirectory {
     ) -> Result<(), CertificateError> {
         if principal.kind() == PrincipalKind::Node {
             let reason = format!("{principal}: node certificates are issued with `fen cluster issue`");
-            return Err(CertificateError::Rejected(reason));
+            return Err(CertificateError::InvalidRequest(reason));
         }
         if !(1..=PRINCIPAL_DAYS_MAX).contains(&days) {
             let reason = format!("{days} days: validity must be 1 to {PRINCIPAL_DAYS_MAX} days");
-            return Err(CertificateError::Rejected(reason));
+            return Err(CertificateError::InvalidRequest(reason));
         }
         let generated =
             request.is_none().then(|| fen_access::issue::generate_key_and_csr(principal)).transpose();
-        let generated = generated.map_err(|error| CertificateError::Rejected(error.to_string()))?;
+        let generated = generated.map_err(|error| CertificateError::InvalidRequest(error.to_string()))?;
         let csr = request.or_else(|| generated.as_ref().map(|(_, csr)| csr.as_str())).unwrap_or_default();
-        let text = self.authority.sign_request(csr, (&principal.to_string(), &principal.uri()), days)?;
+        let text =
+            self.certificate_authority.sign_request(csr, (&principal.to_string(), &principal.uri()), days)?;
         fs::DirBuilder::new().recursive(true).mode(0o700).create(dir).map_err(file_error(dir))?;
         for (name, text) in
             generated.iter().map(|(key, _)| ("client.key", key)).chain([("client.pem", &text)])
@@ -219,8 +222,9 @@ impl CaDirectory {
         certificate: &Path,
     ) -> Result<PathBuf, CertificateError> {
         let text = fs::read_to_string(certificate).map_err(file_error(certificate))?;
-        let crl =
-            self.authority.issue_crl_revoking(&format!("{}\n{cluster_crls}", self.read_crl()?), &text)?;
+        let crl = self
+            .certificate_authority
+            .issue_crl_revoking(&format!("{}\n{cluster_crls}", self.read_crl()?), &text)?;
         let path = self.dir.join("revoked.pem");
         write_owner_only_file(&path, &crl).map_err(file_error(&path))?;
         Ok(path)
@@ -238,12 +242,12 @@ impl CaDirectory {
     fn write_trust_anchor(&self, path: &Path) -> Result<(), CertificateError> {
         // Leave a file that already contains this CA unchanged: it may be the CA's own file, or list several
         // CAs.
-        let is_present =
-            fs::read_to_string(path).is_ok_and(|text| text.contains(self.authority.certificate().trim()));
+        let is_present = fs::read_to_string(path)
+            .is_ok_and(|text| text.contains(self.certificate_authority.certificate().trim()));
         if is_present {
             Ok(())
         } else {
-            write_owner_only_file(path, self.authority.certificate()).map_err(file_error(path))
+            write_owner_only_file(path, self.certificate_authority.certificate()).map_err(file_error(path))
         }
     }
 }
@@ -260,7 +264,11 @@ fn node_certificate_names(config: &Config) -> Vec<String> {
     let local = listen_addresses.iter().any(IpAddr::is_loopback).then(|| "localhost".to_owned());
     let listen_addresses =
         listen_addresses.iter().filter(|address| !address.is_unspecified()).map(IpAddr::to_string);
-    for name in advertised.chain(listen_addresses).chain(local).chain(config.clients.hosts.iter().cloned()) {
+    for name in advertised
+        .chain(listen_addresses)
+        .chain(local)
+        .chain(config.client_limits.allowed_host_names.iter().cloned())
+    {
         let name = name.trim_matches(['[', ']']).to_owned();
         if !names.contains(&name) {
             names.push(name);
@@ -319,23 +327,30 @@ mod tests {
     fn ca_directory_issues_and_revokes_certificates() {
         let dir = tempfile::tempdir().unwrap();
         let layout = LocalClusterLayout {
-            nodes: 1,
-            port: 7001,
+            node_count: 1,
+            first_client_port: 7001,
             is_plaintext: false,
-            hosts: NodeIpAssignment::Loopback,
+            ip_assignment: NodeIpAssignment::Loopback,
         };
         let file = layout.ensure_config_files(&dir.path().join("nodes")).unwrap().remove(0);
         let mut config = Config::read(&file).unwrap();
         config.advertise.client = Some("node-1.bank.example:7001".to_owned());
         let authority = CaDirectory::open_or_create(&dir.path().join("authority")).unwrap();
-        assert!(authority.is_new && !CaDirectory::open_or_create(&authority.dir).unwrap().is_new);
+        assert!(
+            authority.is_newly_generated
+                && !CaDirectory::open_or_create(&authority.dir).unwrap().is_newly_generated
+        );
         authority.issue_node_certificate(&config, 90).unwrap();
         let pem = config.read_pem_credentials().unwrap().unwrap();
         assert_eq!(
             fen_net::certificate_names(&pem.certificate),
             ["node-1.fen", "nodes.fen", "node-1.bank.example", "localhost"],
         );
-        assert_eq!(pem.authority, authority.authority.certificate(), "the node trusts its issuer");
+        assert_eq!(
+            pem.ca_certificate,
+            authority.certificate_authority.certificate(),
+            "the node trusts its issuer"
+        );
         let days =
             (certificate_expiry(&pem.certificate).unwrap() - jiff::Timestamp::now().as_second()) / 86_400;
         assert!((89..=90).contains(&days), "{days}");
@@ -343,9 +358,9 @@ mod tests {
         let client = dir.path().join("payroll");
         authority.issue_client_certificate("payroll", &client, 90).unwrap();
         assert!(authority.issue_client_certificate("node-1.fen", &client, 90).is_err());
-        assert_eq!(fs::read_to_string(client.join("authority.pem")).unwrap(), pem.authority);
+        assert_eq!(fs::read_to_string(client.join("authority.pem")).unwrap(), pem.ca_certificate);
         let crl = authority.revoke(&client.join("client.pem")).unwrap();
-        config.security.revoked = Some(crl);
+        config.security.revocation_list_path = Some(crl);
         fen_net::Credentials::new(config.read_tls_credentials().unwrap().unwrap()).unwrap();
         let (teller, manager): (Principal, Principal) =
             ("clerk-1".parse().unwrap(), "chief".parse().unwrap());

@@ -85,7 +85,7 @@ pub(crate) fn needs_approval(
         ..EventAttributes::default()
     };
     matches!(
-        powers.covers(Permission::SubmitFiles, &touched),
+        powers.covers(Permission::SubmitPaymentFiles, &touched),
         ScopeCheckResult::AboveLimit(_) | ScopeCheckResult::AboveDailyLimit(_)
     )
 }

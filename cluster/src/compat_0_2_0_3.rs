@@ -37,7 +37,7 @@ pub(crate) fn decode_directory_rejection(reason: String) -> ServeError {
     } else if rejection_code(&reason, ErrorCode::InvalidRequest) == ErrorCode::PermissionDenied {
         ServeError::Forbidden(reason)
     } else {
-        ServeError::Rejected(reason)
+        ServeError::InvalidRequest(reason)
     }
 }
 
@@ -87,7 +87,7 @@ mod tests {
         }
         assert_eq!(decode(&encode_denial("", true)), ErrorCode::ApprovalRequired);
         let pending = fen_access::proposal::pending_message(LEGACY_DENIAL_MESSAGE, 7);
-        assert_eq!(decode(&pending), ErrorCode::AwaitingApproval { proposal: 7 });
+        assert_eq!(decode(&pending), ErrorCode::AwaitingApproval { proposal_id: 7 });
     }
 
     #[test]

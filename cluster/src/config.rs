@@ -89,11 +89,14 @@ pub(crate) const REQUEST_MB_MAX: usize = 16;
 #[serde(deny_unknown_fields)]
 pub struct Config {
     /// The cluster's id in hex.
-    pub cluster: String,
+    #[serde(rename = "cluster")]
+    pub cluster_id: String,
     /// The node's id.
-    pub node: u64,
+    #[serde(rename = "node")]
+    pub node_id: u64,
     /// The data directory.
-    pub data: PathBuf,
+    #[serde(rename = "data")]
+    pub data_dir: PathBuf,
     /// The listen address for peers.
     pub peer_address: SocketAddr,
     /// The listen address for clients.
@@ -101,7 +104,8 @@ pub struct Config {
     /// The listen address for plaintext metrics and health endpoints. Loopback only. These endpoints are
     /// always also served on the client address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub watch_address: Option<SocketAddr>,
+    #[serde(rename = "watch_address")]
+    pub monitoring_address: Option<SocketAddr>,
     /// The node's failure domain, such as a rack or an availability zone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zone: Option<String>,
@@ -112,13 +116,15 @@ pub struct Config {
     pub limits: NodeResourceLimits,
     /// Heartbeat and election timing.
     #[serde(default)]
-    pub tempo: TimingConfig,
+    #[serde(rename = "tempo")]
+    pub raft_timing: TimingConfig,
     /// The addresses at which others reach this node.
     #[serde(default, skip_serializing_if = "is_default")]
     pub advertise: AdvertiseConfig,
     /// Resource limits for clients.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub clients: ClientLimits,
+    #[serde(rename = "clients")]
+    pub client_limits: ClientLimits,
     /// The log archive, if enabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub archive: Option<ArchiveConfig>,
@@ -138,24 +144,26 @@ pub struct Config {
 #[serde(default, deny_unknown_fields)]
 pub struct AuditConfig {
     /// The size to retain, excluding indexes.
-    pub kept_gb: u64,
+    #[serde(rename = "kept_gb")]
+    pub retained_gb: u64,
 }
 
-/// Maximum value of [`AuditConfig::kept_gb`], enough for several billion lines.
+/// Maximum value of [`AuditConfig::retained_gb`], enough for several billion lines.
 const AUDIT_GB_MAX: u64 = 1_024;
 
 impl Default for AuditConfig {
     fn default() -> Self {
-        Self { kept_gb: 4 }
+        Self { retained_gb: 4 }
     }
 }
 
 impl AuditConfig {
     /// Expresses the retention as a number of equally sized files.
     pub(crate) fn file_limits(&self) -> AuditFileLimits {
-        let file_bytes = AuditFileLimits::default().file_bytes;
-        let files = usize::try_from((self.kept_gb << 30) / file_bytes).unwrap_or(usize::MAX);
-        AuditFileLimits { file_bytes, files }
+        let file_bytes_max = AuditFileLimits::default().file_bytes_max;
+        let retained_files_max =
+            usize::try_from((self.retained_gb << 30) / file_bytes_max).unwrap_or(usize::MAX);
+        AuditFileLimits { file_bytes_max, retained_files_max }
     }
 }
 
@@ -173,10 +181,12 @@ pub struct ArchiveConfig {
     pub directory: PathBuf,
     /// The maximum interval between archive files while there is activity.
     #[serde(default = "default_archive_interval_seconds")]
-    pub every_seconds: u64,
+    #[serde(rename = "every_seconds")]
+    pub interval_seconds: u64,
     /// The amount of log that each shard retains while it cannot be archived.
     #[serde(default = "log_mb_max")]
-    pub log_mb_max: u64,
+    #[serde(rename = "log_mb_max")]
+    pub unarchived_log_mb_max: u64,
 }
 
 fn default_archive_interval_seconds() -> u64 {
@@ -191,7 +201,11 @@ impl ArchiveConfig {
     /// Creates a configuration for this directory, with defaults for everything else.
     pub fn for_directory(directory: &Path) -> Self {
         let directory = directory.to_owned();
-        Self { directory, every_seconds: default_archive_interval_seconds(), log_mb_max: log_mb_max() }
+        Self {
+            directory,
+            interval_seconds: default_archive_interval_seconds(),
+            unarchived_log_mb_max: log_mb_max(),
+        }
     }
 }
 
@@ -204,16 +218,19 @@ pub struct SecurityConfig {
     pub plaintext: bool,
     /// The cluster's CA certificate, PEM.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub authority: Option<PathBuf>,
+    #[serde(rename = "authority")]
+    pub ca_certificate_path: Option<PathBuf>,
     /// This node's certificate, PEM.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub certificate: Option<PathBuf>,
     /// This node's private key, PEM.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub key: Option<PathBuf>,
+    #[serde(rename = "key")]
+    pub private_key_path: Option<PathBuf>,
     /// Certificate revocation lists, PEM.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub revoked: Option<PathBuf>,
+    #[serde(rename = "revoked")]
+    pub revocation_list_path: Option<PathBuf>,
     /// The issuer whose bearer tokens authenticate callers, in addition to certificates.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tokens: Option<TokensConfig>,
@@ -224,19 +241,23 @@ pub struct SecurityConfig {
 #[serde(default, deny_unknown_fields)]
 pub struct NodeResourceLimits {
     /// The size of the in-memory cache of recent log entries, per shard.
-    pub cache_mb: usize,
+    #[serde(rename = "cache_mb")]
+    pub log_cache_mb: usize,
     /// The amount of log after which a checkpoint is due.
-    pub replay_mb: u64,
+    #[serde(rename = "replay_mb")]
+    pub checkpoint_after_log_mb: u64,
     /// The size of a log segment file.
-    pub segment_mb: u64,
+    #[serde(rename = "segment_mb")]
+    pub log_segment_mb: u64,
     /// The number of entries retained behind a checkpoint for slightly lagging replicas. Replicas further
     /// behind receive the checkpoint.
-    pub kept_entries: u64,
+    #[serde(rename = "kept_entries")]
+    pub retained_log_entries: u64,
 }
 
 impl Default for NodeResourceLimits {
     fn default() -> Self {
-        Self { cache_mb: 64, replay_mb: 256, segment_mb: 64, kept_entries: 128 }
+        Self { log_cache_mb: 64, checkpoint_after_log_mb: 256, log_segment_mb: 64, retained_log_entries: 128 }
     }
 }
 
@@ -254,7 +275,11 @@ pub struct TimingConfig {
 
 impl Default for TimingConfig {
     fn default() -> Self {
-        let RaftTiming { heartbeat_ms, election_ms_min, election_ms_max } = RaftTiming::default();
+        let RaftTiming {
+            heartbeat_ms,
+            election_timeout_ms_min: election_ms_min,
+            election_timeout_ms_max: election_ms_max,
+        } = RaftTiming::default();
         Self { heartbeat_ms, election_ms_min, election_ms_max }
     }
 }
@@ -279,11 +304,14 @@ pub struct ClientLimits {
     /// The maximum number of concurrent connections.
     pub connections_max: usize,
     /// The maximum total size of partially received requests, in MiB.
-    pub unfinished_mb: usize,
+    #[serde(rename = "unfinished_mb")]
+    pub partial_requests_mb_max: usize,
     /// The timeout for receiving a complete request.
-    pub request_seconds: u64,
+    #[serde(rename = "request_seconds")]
+    pub request_timeout_seconds: u64,
     /// Additional host names of this node. Browsers may address it only by one of its names.
-    pub hosts: Vec<String>,
+    #[serde(rename = "hosts")]
+    pub allowed_host_names: Vec<String>,
     /// An additional plaintext address for the console, for users who log in with a link or a token. Loopback
     /// only.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -294,9 +322,9 @@ impl Default for ClientLimits {
     fn default() -> Self {
         Self {
             connections_max: 1_024,
-            unfinished_mb: 64,
-            request_seconds: 30,
-            hosts: Vec::new(),
+            partial_requests_mb_max: 64,
+            request_timeout_seconds: 30,
+            allowed_host_names: Vec::new(),
             console_address: None,
         }
     }
@@ -324,21 +352,23 @@ fn has_port(address: &str) -> bool {
 #[derive(Clone, Debug)]
 pub struct PemCredentials {
     /// The cluster's CA certificate.
-    pub authority: String,
+    pub ca_certificate: String,
     /// The node's certificate.
     pub certificate: String,
     /// The node's private key.
-    pub key: String,
+    pub private_key: String,
 }
 
 impl Config {
     /// Returns the sections that differ in another configuration and take effect only after a restart.
     pub(crate) fn changes_requiring_restart(&self, other: &Self) -> Vec<&'static str> {
-        let identity = |config: &Self| (config.cluster.clone(), config.node, config.data.clone());
+        let identity = |config: &Self| (config.cluster_id.clone(), config.node_id, config.data_dir.clone());
         let addresses = |config: &Self| {
-            (config.peer_address, config.client_address, config.watch_address, config.advertise.clone())
+            (config.peer_address, config.client_address, config.monitoring_address, config.advertise.clone())
         };
-        let console = |config: &Self| (config.clients.hosts.clone(), config.clients.console_address);
+        let console = |config: &Self| {
+            (config.client_limits.allowed_host_names.clone(), config.client_limits.console_address)
+        };
         let authentication = |config: &Self| (config.security.plaintext, config.security.tokens.clone());
         let sections = [
             ("cluster, node, data", identity(self) != identity(other)),
@@ -347,7 +377,7 @@ impl Config {
             ("security.plaintext, security.tokens", authentication(self) != authentication(other)),
             ("limits", self.limits != other.limits),
             ("zone, balancer", self.zone != other.zone || self.balancer != other.balancer),
-            ("tempo", self.tempo != other.tempo),
+            ("tempo", self.raft_timing != other.raft_timing),
             ("archive", self.archive != other.archive),
         ];
         sections.into_iter().filter(|(_, differs)| *differs).map(|(name, _)| name).collect()
@@ -359,10 +389,19 @@ impl Config {
         let text = read_document_file(file).map_err(|error| config_error(ConfigError::Read(error)))?;
         let mut config: Self = from_toml(&text).map_err(|error| config_error(ConfigError::Parse(error)))?;
         let dir = file.parent().unwrap_or(Path::new(""));
-        config.data = dir.join(&config.data);
+        config.data_dir = dir.join(&config.data_dir);
         let security = &mut config.security;
-        let SecurityConfig { authority, certificate, key, revoked, tokens: _, plaintext: _ } = security;
-        for path in [authority, certificate, key, revoked].into_iter().flatten() {
+        let SecurityConfig {
+            ca_certificate_path,
+            certificate,
+            private_key_path,
+            revocation_list_path,
+            tokens: _,
+            plaintext: _,
+        } = security;
+        for path in
+            [ca_certificate_path, certificate, private_key_path, revocation_list_path].into_iter().flatten()
+        {
             *path = dir.join(&*path);
         }
         if let Some(archive) = &mut config.archive {
@@ -377,17 +416,17 @@ impl Config {
 
     fn validate(&self) -> Result<(), ConfigError> {
         self.cluster_id()?;
-        if self.node == 0 {
+        if self.node_id == 0 {
             return Err(ConfigError::ZeroNodeId);
         }
-        if self.watch_address.is_some_and(|address| !address.ip().is_loopback()) {
+        if self.monitoring_address.is_some_and(|address| !address.ip().is_loopback()) {
             return Err(ConfigError::NotLoopback { key: "watch_address" });
         }
-        if self.clients.console_address.is_some_and(|address| !address.ip().is_loopback()) {
+        if self.client_limits.console_address.is_some_and(|address| !address.ip().is_loopback()) {
             return Err(ConfigError::NotLoopback { key: "clients.console_address" });
         }
-        check_range("limits.segment_mb", self.limits.segment_mb, 4, 4_096)?;
-        check_range("audit.kept_gb", self.audit.kept_gb, 1, AUDIT_GB_MAX)?;
+        check_range("limits.segment_mb", self.limits.log_segment_mb, 4, 4_096)?;
+        check_range("audit.kept_gb", self.audit.retained_gb, 1, AUDIT_GB_MAX)?;
         check_range("cross_shard.pacing_ms", self.cross_shard.pacing_ms, 1, CrossShardConfig::PACING_MS_MAX)?;
         check_range(
             "cross_shard.bulk_pacing_ms",
@@ -395,21 +434,21 @@ impl Config {
             1,
             CrossShardConfig::PACING_MS_MAX,
         )?;
-        let clients = &self.clients;
+        let clients = &self.client_limits;
         if clients.connections_max == 0
-            || clients.unfinished_mb < REQUEST_MB_MAX
-            || clients.request_seconds == 0
+            || clients.partial_requests_mb_max < REQUEST_MB_MAX
+            || clients.request_timeout_seconds == 0
         {
             return Err(ConfigError::ClientLimitsTooLow { request_mb_max: REQUEST_MB_MAX });
         }
         self.check_advertised_addresses()?;
         self.zone.as_deref().map_or(Ok(()), balancer::check_zone)?;
         self.balancer.validate()?;
-        if self.archive.as_ref().is_some_and(|archive| !(1..=60).contains(&archive.every_seconds)) {
-            return Err(ConfigError::ArchiveInterval);
+        if self.archive.as_ref().is_some_and(|archive| !(1..=60).contains(&archive.interval_seconds)) {
+            return Err(ConfigError::InvalidArchiveInterval);
         }
         let security = &self.security;
-        let files = [&security.authority, &security.certificate, &security.key];
+        let files = [&security.ca_certificate_path, &security.certificate, &security.private_key_path];
         let file_count = files.iter().filter(|file| file.is_some()).count();
         match (security.plaintext, file_count) {
             (true, 0) => {
@@ -447,7 +486,7 @@ impl Config {
                 None => Ok(listen_address.to_string()),
             };
         Ok(wire::Node {
-            id: self.node,
+            id: self.node_id,
             peer_address: reachable_address(&self.advertise.peer, self.peer_address, "peer")?,
             client_address: reachable_address(&self.advertise.client, self.client_address, "client")?,
         })
@@ -455,44 +494,57 @@ impl Config {
 
     /// Parses the cluster id.
     pub fn cluster_id(&self) -> Result<ClusterId, ConfigError> {
-        let id =
-            u128::from_str_radix(&self.cluster, 16).ok().filter(|id| *id != 0 && self.cluster.len() <= 32);
+        let id = u128::from_str_radix(&self.cluster_id, 16)
+            .ok()
+            .filter(|id| *id != 0 && self.cluster_id.len() <= 32);
         id.map(ClusterId).ok_or(ConfigError::InvalidClusterId)
     }
 
     /// Returns the node id.
     pub fn node_id(&self) -> NodeId {
-        NodeId(self.node)
+        NodeId(self.node_id)
     }
 
     /// Returns the heartbeat and election timing.
     pub fn raft_timing(&self) -> RaftTiming {
-        let TimingConfig { heartbeat_ms, election_ms_min, election_ms_max } = self.tempo;
-        RaftTiming { heartbeat_ms, election_ms_min, election_ms_max }
+        let TimingConfig { heartbeat_ms, election_ms_min, election_ms_max } = self.raft_timing;
+        RaftTiming {
+            heartbeat_ms,
+            election_timeout_ms_min: election_ms_min,
+            election_timeout_ms_max: election_ms_max,
+        }
     }
 
     /// Reads the node's current credentials and trust settings from their files. Returns `None` in plaintext
     /// mode.
     pub(crate) fn read_tls_credentials(&self) -> Result<Option<PemBundle>, NodeError> {
-        let Some(PemCredentials { authority, certificate, key }) = self.read_pem_credentials()? else {
+        let Some(PemCredentials { ca_certificate: authority, certificate, private_key }) =
+            self.read_pem_credentials()?
+        else {
             return Ok(None);
         };
-        let revoked = self.security.revoked.as_deref().map(read_pem).transpose()?.unwrap_or_default();
-        Ok(Some(PemBundle { authority, certificate, key, revoked }))
+        let revocation_lists =
+            self.security.revocation_list_path.as_deref().map(read_pem).transpose()?.unwrap_or_default();
+        Ok(Some(PemBundle {
+            ca_certificates: authority,
+            certificate_chain: certificate,
+            private_key,
+            revocation_lists,
+        }))
     }
 
     /// Reads the certificate and key files, if they are configured.
     pub fn read_pem_credentials(&self) -> Result<Option<PemCredentials>, NodeError> {
         let security = &self.security;
         let (Some(authority), Some(certificate), Some(key)) =
-            (&security.authority, &security.certificate, &security.key)
+            (&security.ca_certificate_path, &security.certificate, &security.private_key_path)
         else {
             return Ok(None);
         };
         Ok(Some(PemCredentials {
-            authority: read_pem(authority)?,
+            ca_certificate: read_pem(authority)?,
             certificate: read_pem(certificate)?,
-            key: read_pem(key)?,
+            private_key: read_pem(key)?,
         }))
     }
 }
@@ -509,9 +561,9 @@ impl PemCredentials {
     /// Returns the TLS settings for a local client that uses the node's own certificate.
     pub fn client_security(&self) -> ClientSecurity {
         ClientSecurity {
-            authority: self.authority.clone(),
+            authority: self.ca_certificate.clone(),
             certificate: self.certificate.clone(),
-            key: self.key.clone(),
+            key: self.private_key.clone(),
             server_name: fen_net::SHARED_NODE_DNS_NAME.to_owned(),
         }
     }
@@ -559,7 +611,7 @@ mod tests {
         let named =
             format!("{VALID_CONFIG_TOML}[advertise]\npeer = \"node-1.bank:7101\"\n[limits]\ncache_mb = 8\n");
         assert_eq!(entry(&named).unwrap().peer_address, "node-1.bank:7101");
-        assert_eq!(read(&named).unwrap().limits.cache_mb, 8);
+        assert_eq!(read(&named).unwrap().limits.log_cache_mb, 8);
         assert!(entry(&named.replace(":7101", "")).unwrap_err().contains("not a host and port"));
         assert!(entry(&named.replace("peer =", "peers =")).unwrap_err().contains("did you mean `peer`?"));
     }
@@ -574,7 +626,11 @@ mod tests {
         assert!(error_for("node = 1", "node = 1\nwatch_address = \"10.0.0.1:3\"").contains("watch_address"));
         let with_retention =
             |kept_gb: u32| read(&format!("{VALID_CONFIG_TOML}[audit]\nkept_gb = {kept_gb}\n"));
-        assert_eq!(with_retention(22).unwrap().audit.file_limits().files, 352, "files of 64 MiB each");
+        assert_eq!(
+            with_retention(22).unwrap().audit.file_limits().retained_files_max,
+            352,
+            "files of 64 MiB each"
+        );
         assert!(with_retention(0).unwrap_err().contains("audit.kept_gb"));
         let with_pacing = |ms: u32| read(&format!("{VALID_CONFIG_TOML}[cross_shard]\npacing_ms = {ms}\n"));
         assert_eq!(with_pacing(64).unwrap().cross_shard.pacing_ms, 64);
@@ -582,7 +638,7 @@ mod tests {
         let archived = format!("{VALID_CONFIG_TOML}[archive]\ndirectory = \"log\"\n");
         let archive = read(&archived).unwrap().archive.unwrap();
         assert!(archive.directory.ends_with("log") && archive.directory.is_absolute());
-        assert_eq!((archive.every_seconds, archive.log_mb_max), (10, 2_048));
+        assert_eq!((archive.interval_seconds, archive.unarchived_log_mb_max), (10, 2_048));
         let zero_interval_error = read(&format!("{archived}every_seconds = 0\n")).unwrap_err();
         assert!(zero_interval_error.contains("archive.every_seconds"), "{zero_interval_error}");
     }

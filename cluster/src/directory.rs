@@ -78,10 +78,12 @@ pub struct ShardEntry {
     #[serde(rename = "founders")]
     pub bootstrap_nodes: Vec<u64>,
     /// All nodes that have a replica or are about to get one.
-    pub holders: Vec<u64>,
+    #[serde(rename = "holders")]
+    pub replica_nodes: Vec<u64>,
     /// The desired voters.
     #[serde(default)]
-    pub wanted: Vec<u64>,
+    #[serde(rename = "wanted")]
+    pub desired_voters: Vec<u64>,
     /// The number of the cluster directory's products, counted from the first, that are registered in the
     /// shard's product catalog.
     #[serde(default, rename = "shelved")]
@@ -89,44 +91,54 @@ pub struct ShardEntry {
     /// Whether the shard started from a copy of another shard's ledger. Its group is then never bootstrapped,
     /// but grows from that copy.
     #[serde(default)]
-    pub is_copy: bool,
+    #[serde(rename = "is_copy")]
+    pub is_copied_from_parent: bool,
     /// The shard's behaviour version, as recorded in its log.
     #[serde(default = "first_behaviour")]
-    pub behaviour: u16,
+    #[serde(rename = "behaviour")]
+    pub behaviour_version: u16,
     /// The number of grant changes in the shard's log.
     #[serde(default)]
-    pub grants: u32,
+    #[serde(rename = "grants")]
+    pub grants_version: u32,
 }
 
 /// A split in which a new shard takes over some of another shard's customers. See `directory/shard_split.rs`.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub struct ShardSplit {
     /// The new shard. Its first bootstrap node makes the copy.
-    pub shard: ShardEntry,
+    #[serde(rename = "shard")]
+    pub new_shard: ShardEntry,
     /// The shard that the customers come from.
-    pub parent: u32,
+    #[serde(rename = "parent")]
+    pub parent_shard: u32,
     /// The slots that move.
-    slots: Vec<u16>,
+    #[serde(rename = "slots")]
+    moving_slots: Vec<u16>,
     /// Whether the parent may have received the command to release those customers. Recorded from behaviour version 6.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub(crate) is_releasing: bool,
+    #[serde(rename = "is_releasing")]
+    pub(crate) is_slot_release_requested: bool,
     /// The position in the parent's log at which it released those customers. The copy must reach this
     /// position.
     #[serde(default, rename = "let_go_at")]
-    pub released_at: Option<u64>,
+    pub parent_release_log_index: Option<u64>,
     /// Whether all replicas of the new shard are in place, so that it survives the loss of any one.
     #[serde(default, rename = "is_whole")]
     pub is_fully_replicated: bool,
     /// The last entry of the parent's log that the copy contains. Recorded from behaviour version 6.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) copied_at: Option<u64>,
+    #[serde(rename = "copied_at")]
+    pub(crate) copied_parent_log_index: Option<u64>,
     /// The outcome, once it is decided: the new shard serves its customers, or the split was aborted. Any
     /// remaining steps concern only the parent.
     #[serde(default)]
-    pub end: Option<SplitOutcome>,
+    #[serde(rename = "end")]
+    pub outcome: Option<SplitOutcome>,
     /// The nodes on which an aborted split is restarted. Empty if it is not restarted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) restart_on: Vec<u64>,
+    #[serde(rename = "restart_on")]
+    pub(crate) retry_on_nodes: Vec<u64>,
 }
 
 /// The outcome of a shard split.
@@ -134,9 +146,11 @@ pub struct ShardSplit {
 #[serde(rename_all = "snake_case")]
 pub enum SplitOutcome {
     /// The new shard is serving.
-    Open,
+    #[serde(rename = "open")]
+    NewShardServing,
     /// The split was aborted, and the customers belong to the parent again.
-    GivenUp,
+    #[serde(rename = "given_up")]
+    Aborted,
 }
 
 /// A stored version of a product. Shards register these in order.
@@ -147,31 +161,37 @@ pub struct ProductEntry {
     /// The product's currency.
     pub ledger: u32,
     /// The book's command, hex-encoded.
-    pub command: String,
+    #[serde(rename = "command")]
+    pub encoded_command_hex: String,
 }
 
 /// A contiguous range of slots on one shard.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 struct SlotRange {
-    first: u16,
-    group: u32,
+    #[serde(rename = "first")]
+    first_slot: u16,
+    #[serde(rename = "group")]
+    owner_group: u32,
 }
 
 /// The state of the cluster directory.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub struct Directory {
-    version: u32,
+    #[serde(rename = "version")]
+    format_version: u32,
     /// The nodes, by id.
     pub nodes: BTreeMap<u64, NodeEntry>,
     /// The shards, ordered by group number.
     pub shards: Vec<ShardEntry>,
-    slots: Vec<SlotRange>,
+    #[serde(rename = "slots")]
+    slot_ranges: Vec<SlotRange>,
     /// The desired number of replicas per shard. Zero means [`DEFAULT_REPLICAS`].
     #[serde(default, skip_serializing_if = "is_default")]
-    replicas: u32,
+    #[serde(rename = "replicas")]
+    replicas_per_shard: u32,
     /// The split in progress, at most one at a time. The new shard receives no requests until it is open.
     #[serde(default, rename = "birth")]
-    pub shard_split: Option<ShardSplit>,
+    pub split_in_progress: Option<ShardSplit>,
     /// The highest number of an aborted shard. It is never reused.
     #[serde(default, rename = "given_up")]
     highest_aborted_shard: u32,
@@ -180,50 +200,62 @@ pub struct Directory {
     pub directory_voters: Vec<u64>,
     /// Nodes that are being removed.
     #[serde(default)]
-    pub leaving: BTreeSet<u64>,
+    #[serde(rename = "leaving")]
+    pub departing_nodes: BTreeSet<u64>,
     /// Nodes that have been removed. Their ids are never reused.
     #[serde(default)]
-    retired: BTreeSet<u64>,
+    #[serde(rename = "retired")]
+    removed_nodes: BTreeSet<u64>,
     /// The id of each node's data directory, where known. See [`fen_net::Incarnation`].
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) folders: BTreeMap<u64, u64>,
+    #[serde(rename = "folders")]
+    pub(crate) data_dir_ids_by_node: BTreeMap<u64, u64>,
     /// All product versions, in the order in which they were stored.
     #[serde(default)]
     pub products: Vec<ProductEntry>,
     /// The last day that is closed, or is being closed, on every shard.
     #[serde(default)]
-    pub closed_through: Option<i32>,
+    #[serde(rename = "closed_through")]
+    pub last_closed_day: Option<i32>,
     /// The last day that was closed before behaviour version 6. Up to that day, the trial balance and the journal
     /// keep the entries of the clearing accounts, because the bank may have posted them already.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) gross_clearing_through: Option<i32>,
+    #[serde(rename = "gross_clearing_through")]
+    pub(crate) last_gross_clearing_day: Option<i32>,
     /// The access control state.
     #[serde(default, skip_serializing_if = "AccessControl::is_empty")]
-    pub access: AccessControl,
+    #[serde(rename = "access")]
+    pub access_control: AccessControl,
     /// Commands that failed on a quorum of a shard's replicas. Every reader of that shard's log skips them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub passed_over: Vec<SkippedCommand>,
+    #[serde(rename = "passed_over")]
+    pub skipped_commands: Vec<SkippedCommand>,
     /// Commands that have failed on fewer replicas than a quorum.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub failures: Vec<ReportedCommandFailure>,
+    #[serde(rename = "failures")]
+    pub reported_command_failures: Vec<ReportedCommandFailure>,
     /// Set if this site is a standby for another.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub standby: Option<Standby>,
     /// Set if this site has been fenced because another site took over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub fence: Option<SiteFence>,
+    #[serde(rename = "fence")]
+    pub site_fence: Option<SiteFence>,
     /// Set if this site has taken over from another.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub takeover: Option<Takeover>,
+    #[serde(rename = "takeover")]
+    pub site_takeover: Option<Takeover>,
     /// The number of site failovers so far.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub(crate) term: u64,
+    #[serde(rename = "term")]
+    pub(crate) site_failover_count: u64,
     /// The balancer's mode and the nodes' zones.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) balancer: BalancerState,
     /// The cluster's behaviour version, which its shards follow. See [`fen_net::ReleaseVersions`].
     #[serde(default = "first_behaviour")]
-    pub behaviour: u16,
+    #[serde(rename = "behaviour")]
+    pub behaviour_version: u16,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -239,8 +271,8 @@ impl Directory {
     /// voters, and all nodes vote in the cluster directory.
     fn fill_legacy_defaults(&mut self) {
         for shard in &mut self.shards {
-            if shard.wanted.is_empty() {
-                shard.wanted.clone_from(&shard.holders);
+            if shard.desired_voters.is_empty() {
+                shard.desired_voters.clone_from(&shard.replica_nodes);
             }
         }
         if self.directory_voters.is_empty() {
@@ -250,7 +282,10 @@ impl Directory {
 
     /// Returns the desired number of replicas per shard, given enough nodes.
     pub fn desired_replica_count(&self) -> usize {
-        usize::try_from(self.replicas).ok().filter(|replicas| *replicas > 0).unwrap_or(DEFAULT_REPLICAS)
+        usize::try_from(self.replicas_per_shard)
+            .ok()
+            .filter(|replicas| *replicas > 0)
+            .unwrap_or(DEFAULT_REPLICAS)
     }
 
     /// Returns whether the cluster has been initialised.
@@ -260,8 +295,8 @@ impl Directory {
 
     /// Returns the shard that owns a slot, or `None` before initialisation.
     pub fn shard_of_slot(&self, slot: Slot) -> Option<GroupId> {
-        let after = self.slots.partition_point(|range| range.first <= slot.number());
-        self.slots.get(after.checked_sub(1)?).map(|range| GroupId(range.group))
+        let after = self.slot_ranges.partition_point(|range| range.first_slot <= slot.number());
+        self.slot_ranges.get(after.checked_sub(1)?).map(|range| GroupId(range.owner_group))
     }
 
     /// Returns a shard's entry, even while the shard is being created.
@@ -282,26 +317,27 @@ impl Directory {
 
     /// Returns all shards, including one that is being created.
     pub fn all_shard_entries(&self) -> impl Iterator<Item = &ShardEntry> {
-        self.shards.iter().chain(self.active_split().map(|shard_split| &shard_split.shard))
+        self.shards.iter().chain(self.active_split().map(|shard_split| &shard_split.new_shard))
     }
 
     /// Returns the split whose customers are still being moved, if any.
     pub fn active_split(&self) -> Option<&ShardSplit> {
-        self.shard_split.as_ref().filter(|shard_split| shard_split.end.is_none())
+        self.split_in_progress.as_ref().filter(|shard_split| shard_split.outcome.is_none())
     }
 
     /// Returns whether a slot is being moved to another shard.
     pub fn is_slot_moving(&self, slot: Slot) -> bool {
-        self.active_split().is_some_and(|shard_split| shard_split.slots.binary_search(&slot.number()).is_ok())
+        self.active_split()
+            .is_some_and(|shard_split| shard_split.moving_slots.binary_search(&slot.number()).is_ok())
     }
 
     /// Returns the slots of a split's parent: those that stay and those that move.
     pub fn slots_after_split(&self, shard_split: &ShardSplit) -> (Slots, Slots) {
         let (mut staying, mut moving) = (Slots::NONE, Slots::NONE);
-        for slot in &shard_split.slots {
+        for slot in &shard_split.moving_slots {
             moving.add(*slot);
         }
-        for slot in self.slots_of_shard(shard_split.parent) {
+        for slot in self.slots_of_shard(shard_split.parent_shard) {
             staying.add(slot);
         }
         (staying.without(&moving), moving)
@@ -309,24 +345,24 @@ impl Directory {
 
     /// Returns the slots of a shard, in order.
     fn slots_of_shard(&self, group: u32) -> impl Iterator<Item = u16> {
-        let ends = self.slots.iter().skip(1).map(|range| range.first).chain([SLOTS]);
-        let ranges = self.slots.iter().zip(ends).filter(move |(range, _)| range.group == group);
-        ranges.flat_map(|(range, end)| range.first..end)
+        let ends = self.slot_ranges.iter().skip(1).map(|range| range.first_slot).chain([SLOTS]);
+        let ranges = self.slot_ranges.iter().zip(ends).filter(move |(range, _)| range.owner_group == group);
+        ranges.flat_map(|(range, end)| range.first_slot..end)
     }
 
     /// Returns whether a node's data directory is known, so that a node with the same id but a different disk
     /// would be detected.
     pub fn has_known_data_directory(&self, node: NodeId) -> bool {
-        self.folders.contains_key(&node.0)
+        self.data_dir_ids_by_node.contains_key(&node.0)
     }
 
     /// Returns the information by which nodes identify each other.
     pub(crate) fn peer_identities(&self) -> PeerRecords {
         let addresses = self.nodes.iter().map(|(id, entry)| (*id, entry.peer_address.clone()));
         PeerRecords {
-            data_dir_ids: self.folders.clone(),
+            data_dir_ids: self.data_dir_ids_by_node.clone(),
             addresses: addresses.collect(),
-            removed: self.retired.clone(),
+            removed_node_ids: self.removed_nodes.clone(),
         }
     }
 

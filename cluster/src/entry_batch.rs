@@ -77,36 +77,36 @@ fn padded_len(bytes: usize) -> usize {
 #[derive(Debug)]
 pub struct EntryBatchPacker {
     bytes: BytesMut,
-    commands: u16,
+    command_count: u16,
     /// The entry's size without compression.
-    original_bytes: usize,
-    compresses: bool,
+    uncompressed_size_bytes: usize,
+    is_compression_enabled: bool,
 }
 
 impl Default for EntryBatchPacker {
     fn default() -> Self {
         let mut bytes = BytesMut::with_capacity(4_096);
         bytes.put_bytes(0, HEADER_BYTES);
-        Self { bytes, commands: 0, original_bytes: HEADER_BYTES, compresses: false }
+        Self { bytes, command_count: 0, uncompressed_size_bytes: HEADER_BYTES, is_compression_enabled: false }
     }
 }
 
 impl EntryBatchPacker {
     /// Sets whether large commands are compressed.
     #[must_use]
-    pub fn with_compression(self, compresses: bool) -> Self {
-        Self { compresses, ..self }
+    pub fn with_compression(self, is_compression_enabled: bool) -> Self {
+        Self { is_compression_enabled, ..self }
     }
 
     /// Returns whether a command with a body of this size still fits.
     pub fn has_capacity_for(&self, body_bytes: usize) -> bool {
-        usize::from(self.commands) < COMMANDS_PER_ENTRY_MAX
-            && self.original_bytes + HEADER_BYTES + padded_len(body_bytes) <= ENTRY_BATCH_BYTES_MAX
+        usize::from(self.command_count) < COMMANDS_PER_ENTRY_MAX
+            && self.uncompressed_size_bytes + HEADER_BYTES + padded_len(body_bytes) <= ENTRY_BATCH_BYTES_MAX
     }
 
     /// Returns whether such a command still fits together with `others` commands that have no body.
     pub fn has_capacity_with_extra(&self, body_bytes: usize, others: u16) -> bool {
-        usize::from(self.commands + others) < COMMANDS_PER_ENTRY_MAX
+        usize::from(self.command_count + others) < COMMANDS_PER_ENTRY_MAX
             && self.has_capacity_for(body_bytes + usize::from(others) * HEADER_BYTES)
     }
 
@@ -121,7 +121,7 @@ impl EntryBatchPacker {
         let start = self.bytes.len();
         self.bytes.put_u16_le(command.kind);
         self.bytes.put_bytes(0, HEADER_BYTES - 2);
-        if self.compresses && compression::append_compressed(&command.body, &mut self.bytes) {
+        if self.is_compression_enabled && compression::append_compressed(&command.body, &mut self.bytes) {
             self.bytes[start + 8..start + 12].copy_from_slice(&encode(command.body.len()));
         } else {
             self.bytes.put_slice(&command.body);
@@ -129,8 +129,8 @@ impl EntryBatchPacker {
         let length = self.bytes.len() - start - HEADER_BYTES;
         self.bytes[start + 4..start + 8].copy_from_slice(&encode(length));
         self.bytes.put_bytes(0, padded_len(length) - length);
-        self.original_bytes += HEADER_BYTES + padded_len(command.body.len());
-        self.commands += 1;
+        self.uncompressed_size_bytes += HEADER_BYTES + padded_len(command.body.len());
+        self.command_count += 1;
     }
 
     /// Returns the encoded entry batch, without a log time.
@@ -142,7 +142,7 @@ impl EntryBatchPacker {
     pub fn finish_with_log_time(mut self, log_time: u64) -> Bytes {
         self.bytes[8..16].copy_from_slice(&log_time.to_le_bytes());
         self.bytes[0..2].copy_from_slice(&ENTRY_BATCH_VERSION.to_le_bytes());
-        self.bytes[2..4].copy_from_slice(&self.commands.to_le_bytes());
+        self.bytes[2..4].copy_from_slice(&self.command_count.to_le_bytes());
         self.bytes.freeze()
     }
 }
@@ -156,11 +156,11 @@ pub fn entry_batch_log_time(entry_batch: &[u8]) -> u64 {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum EntryBatchOrigin {
     /// This log.
-    Own,
+    LocalLog,
     /// The primary site's log, at an index with these low 32 bits.
-    Followed(u32),
+    PrimarySiteLog(u32),
     /// The end of replication. All later entries originate in this log.
-    Ends,
+    EndOfReplication,
 }
 
 /// Converts an entry of the primary's log for the standby's log. An entry that is not an entry batch becomes
@@ -183,12 +183,12 @@ pub(crate) fn replication_end_entry() -> Bytes {
 pub(crate) fn entry_batch_origin(entry_batch: &[u8]) -> EntryBatchOrigin {
     match entry_batch.first_chunk::<8>() {
         Some([version @ .., _, _, a, b, c, d]) if *version == REPLICATED_ENTRY_VERSION.to_le_bytes() => {
-            EntryBatchOrigin::Followed(u32::from_le_bytes([*a, *b, *c, *d]))
+            EntryBatchOrigin::PrimarySiteLog(u32::from_le_bytes([*a, *b, *c, *d]))
         }
         Some([version @ .., _, _, _, _, _, _]) if *version == REPLICATION_END_VERSION.to_le_bytes() => {
-            EntryBatchOrigin::Ends
+            EntryBatchOrigin::EndOfReplication
         }
-        Some(_) | None => EntryBatchOrigin::Own,
+        Some(_) | None => EntryBatchOrigin::LocalLog,
     }
 }
 
@@ -202,12 +202,12 @@ pub fn only_advances_time(entry_batch: &[u8]) -> bool {
 /// Decodes the commands of an entry batch.
 pub fn unpack_entry_batch(entry_batch: Bytes) -> Result<Vec<PackedCommand>, EntryBatchError> {
     let mut bytes_left = ENTRY_BATCH_BYTES_MAX;
-    let decompress = |StoredCommand { kind, body, original_bytes }| {
-        if original_bytes == 0 {
+    let decompress = |StoredCommand { kind, body, uncompressed_size_bytes }| {
+        if uncompressed_size_bytes == 0 {
             return Ok(PackedCommand { kind, body });
         }
-        bytes_left = bytes_left.checked_sub(original_bytes).ok_or(EntryBatchError::TooLarge)?;
-        let body = compression::decompress(&body, original_bytes);
+        bytes_left = bytes_left.checked_sub(uncompressed_size_bytes).ok_or(EntryBatchError::TooLarge)?;
+        let body = compression::decompress(&body, uncompressed_size_bytes);
         Ok(PackedCommand { kind, body: body.ok_or(EntryBatchError::CorruptCompression)?.into() })
     };
     parse_stored_commands(entry_batch)?.into_iter().map(decompress).collect()
@@ -219,7 +219,7 @@ pub(crate) struct StoredCommand {
     /// The body, which may be compressed. Its first record never is.
     pub(crate) body: Bytes,
     /// The uncompressed size, or zero if the body is not compressed.
-    original_bytes: usize,
+    uncompressed_size_bytes: usize,
 }
 
 /// Like [`unpack_entry_batch`], without decompressing anything.
@@ -240,14 +240,14 @@ pub(crate) fn parse_stored_commands(mut entry_batch: Bytes) -> Result<Vec<Stored
         let kind = entry_batch.get_u16_le();
         entry_batch.advance(2);
         let length = usize::try_from(entry_batch.get_u32_le()).unwrap_or(usize::MAX);
-        let original_bytes = usize::try_from(entry_batch.get_u32_le()).unwrap_or(usize::MAX);
+        let uncompressed_size_bytes = usize::try_from(entry_batch.get_u32_le()).unwrap_or(usize::MAX);
         entry_batch.advance(4);
         let padded_length = length
             .checked_next_multiple_of(HEADER_BYTES)
             .filter(|padded_length| *padded_length <= entry_batch.len());
         let padded_length = padded_length.ok_or(EntryBatchError::TruncatedBody)?;
         let body = entry_batch.split_to(padded_length).slice(..length);
-        commands.push(StoredCommand { kind, body, original_bytes });
+        commands.push(StoredCommand { kind, body, uncompressed_size_bytes });
     }
     if entry_batch.is_empty() { Ok(commands) } else { Err(EntryBatchError::TrailingBytes) }
 }
@@ -325,7 +325,7 @@ mod tests {
         let replicated = to_standby_entry(Some(&own), (5 << 32) + 9);
         assert_eq!(
             (entry_batch_origin(&own), entry_batch_origin(&replicated)),
-            (EntryBatchOrigin::Own, EntryBatchOrigin::Followed(9))
+            (EntryBatchOrigin::LocalLog, EntryBatchOrigin::PrimarySiteLog(9))
         );
         assert_eq!(
             (entry_batch_log_time(&replicated), unpack_entry_batch(replicated.clone())),
@@ -334,7 +334,7 @@ mod tests {
         assert_eq!(unpack_entry_batch(to_standby_entry(None, 3)).unwrap(), []);
         assert_eq!(
             (entry_batch_origin(&replication_end_entry()), entry_batch_origin(&[])),
-            (EntryBatchOrigin::Ends, EntryBatchOrigin::Own)
+            (EntryBatchOrigin::EndOfReplication, EntryBatchOrigin::LocalLog)
         );
     }
 

@@ -37,47 +37,48 @@ pub struct NodeEnvironment {
     /// The disk that stores all data.
     pub disk: Arc<dyn Disk>,
     /// The transport to peers.
-    pub wire: Arc<dyn Transport>,
+    pub peer_transport: Arc<dyn Transport>,
     /// The executor for blocking disk I/O.
     pub executor: Executor,
     /// The wall clock.
     pub clock: Arc<dyn ProposalClock>,
     /// How clients connect.
-    pub listener: ClientListenerMode,
+    pub client_listener_mode: ClientListenerMode,
     /// The directory of the shards' secondary indexes, on the real file system. `None` disables them.
-    pub indexes: Option<PathBuf>,
+    pub secondary_index_dir: Option<PathBuf>,
     /// The disk, shared by all nodes, to which logs are archived, if any.
-    pub archive: Option<Arc<dyn Disk>>,
+    pub log_archive_disk: Option<Arc<dyn Disk>>,
     /// For a standby, the primary site's log archive. Defaults to the path recorded in the cluster directory.
-    pub followed_archive: Option<Arc<dyn Disk>>,
+    pub primary_site_archive: Option<Arc<dyn Disk>>,
     /// The observer, which is `None` in production.
-    pub observer: Option<Arc<dyn ApplyObserver>>,
+    pub apply_observer: Option<Arc<dyn ApplyObserver>>,
     /// The versions that the node's binary supports. A test can substitute the next release.
-    pub release: ReleaseVersions,
+    pub supported_versions: ReleaseVersions,
 }
 
 fn open_archive(archive: &ArchiveConfig) -> Result<Arc<dyn Disk>, NodeError> {
     fen_objects::open_archive(&archive.directory).map_err(|source| NodeError::Config {
         file: "configuration".to_owned(),
-        reason: ConfigError::ArchiveDirectory { directory: archive.directory.clone(), source },
+        reason: ConfigError::CannotOpenArchive { directory: archive.directory.clone(), source },
     })
 }
 
 impl NodeEnvironment {
     /// Returns the machine's real disk, network, threads and clock.
     pub fn from_host_machine(config: &Config) -> Result<Self, NodeError> {
-        let disk = RealDisk::open(&config.data).map_err(|error| NodeError::Data(error.to_string()))?;
+        let disk =
+            RealDisk::open(&config.data_dir).map_err(|error| NodeError::DataDirectory(error.to_string()))?;
         Ok(Self {
             disk: fen_objects::with_remote_history(Arc::new(disk)),
-            wire: Arc::new(TcpTransport),
+            peer_transport: Arc::new(TcpTransport),
             executor: Executor::Threads,
             clock: Arc::new(SystemClock),
-            listener: ClientListenerMode::Network,
-            indexes: Some(config.data.clone()),
-            archive: config.archive.as_ref().map(open_archive).transpose()?,
-            followed_archive: None,
-            observer: None,
-            release: ReleaseVersions::CURRENT,
+            client_listener_mode: ClientListenerMode::Network,
+            secondary_index_dir: Some(config.data_dir.clone()),
+            log_archive_disk: config.archive.as_ref().map(open_archive).transpose()?,
+            primary_site_archive: None,
+            apply_observer: None,
+            supported_versions: ReleaseVersions::CURRENT,
         })
     }
 }

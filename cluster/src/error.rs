@@ -49,32 +49,34 @@ pub enum ServeError {
     #[error("{message}")]
     AwaitingApproval {
         /// The proposal's id.
-        proposal: u64,
+        proposal_id: u64,
         /// The reason why approval is needed, and how to give it.
         message: String,
     },
     /// The request is invalid and was not executed.
     #[error("{0}")]
-    Rejected(String),
+    InvalidRequest(String),
 }
 
 impl ServeError {
     /// Rejects a request with the message of an error.
     pub(crate) fn rejected(reason: impl Display) -> Self {
-        Self::Rejected(reason.to_string())
+        Self::InvalidRequest(reason.to_string())
     }
 
     /// Returns the stable code that clients receive. `docs/reference/error-codes.md` lists the codes.
     pub const fn code(&self) -> ErrorCode {
         match self {
             Self::NotLeader(_) | Self::Unavailable(_) => ErrorCode::Unavailable,
-            Self::ShardUnavailable { shard, .. } => ErrorCode::ShardUnavailable { shard: *shard },
+            Self::ShardUnavailable { shard, .. } => ErrorCode::ShardUnavailable { shard_number: *shard },
             Self::Busy => ErrorCode::Overloaded,
             Self::DiskFull(_) => ErrorCode::DiskFull,
             Self::Forbidden(_) => ErrorCode::PermissionDenied,
             Self::NeedsApproval(_) => ErrorCode::ApprovalRequired,
-            Self::AwaitingApproval { proposal, .. } => ErrorCode::AwaitingApproval { proposal: *proposal },
-            Self::Rejected(_) => ErrorCode::InvalidRequest,
+            Self::AwaitingApproval { proposal_id, .. } => {
+                ErrorCode::AwaitingApproval { proposal_id: *proposal_id }
+            }
+            Self::InvalidRequest(_) => ErrorCode::InvalidRequest,
         }
     }
 
@@ -120,7 +122,7 @@ impl From<GroupError> for ServeError {
     fn from(error: GroupError) -> Self {
         match error {
             GroupError::NotLeader { leader } => Self::NotLeader(leader.map(|(node, _)| node)),
-            GroupError::Rejected(reason) => Self::Rejected(reason),
+            GroupError::Rejected(reason) => Self::InvalidRequest(reason),
             GroupError::LeadershipLost | GroupError::NoQuorum(_) | GroupError::Stopped(_) => {
                 Self::Unavailable(error.to_string())
             }
@@ -133,7 +135,7 @@ impl From<GroupError> for ServeError {
 pub enum FatalError {
     /// The write-ahead log cannot be written.
     #[error("{0}")]
-    Log(String),
+    LogWriteFailed(String),
     /// The cluster has moved to a behaviour version that this release does not support.
     #[error("{0}")]
     ReleaseTooOld(String),
@@ -155,19 +157,19 @@ pub enum NodeError {
     },
     /// The data directory cannot be used.
     #[error("data directory: {0}")]
-    Data(String),
+    DataDirectory(String),
     /// The data directory is a stale copy that lacks writes the node has acknowledged.
     #[error("{0}")]
     StaleDisk(String),
     /// The write-ahead log cannot be used.
     #[error("log: {0}")]
-    Log(#[from] WalError),
+    WriteAheadLog(#[from] WalError),
     /// The network cannot be used.
     #[error("network: {0}")]
     Net(#[from] NetError),
     /// Replication has failed.
     #[error("replication: {0}")]
-    Group(#[from] GroupError),
+    Replication(#[from] GroupError),
     /// An operating system error.
     #[error(transparent)]
     Io(#[from] io::Error),
@@ -181,7 +183,7 @@ mod tests {
     fn code_and_fields_do_not_depend_on_the_message() {
         for message in ["", "; it waits as proposal 9: fen approve 9"] {
             let headers = error_code_headers(
-                ServeError::AwaitingApproval { proposal: 7, message: message.to_owned() }.code(),
+                ServeError::AwaitingApproval { proposal_id: 7, message: message.to_owned() }.code(),
             );
             assert_eq!(headers["fen-error-code"], "awaiting_approval");
             assert_eq!(headers["fen-proposal"], "7");

@@ -87,11 +87,11 @@ pub(crate) const OVERLOAD_RETRY_DELAY_MS: u64 = 20;
 /// The client-facing API. See the module documentation. Cheap to clone.
 #[derive(Clone)]
 pub struct Gateway {
-    context: Arc<NodeContext>,
-    locations: location_cache::LocationCache,
-    day_end_cache: day_end_status::DayEndStatusCache,
-    merger: submit::TransferMerger,
-    rounds: submit::BatchRounds,
+    node_context: Arc<NodeContext>,
+    id_location_cache: location_cache::LocationCache,
+    day_end_status_cache: day_end_status::DayEndStatusCache,
+    transfer_merger: submit::TransferMerger,
+    batching_rounds: submit::BatchRounds,
 }
 
 /// The context of one call: its deadline, and which replicas may serve its reads.
@@ -100,14 +100,14 @@ pub(crate) struct CallContext {
     /// Whether any replica may serve reads from its local state.
     allows_replica_reads: bool,
     /// Whether an account lookup must show one point in time across shards.
-    wants_snapshot: bool,
+    wants_consistent_snapshot: bool,
     /// Whether a transfer lookup is only for transfers between two control accounts.
-    wants_internal: bool,
+    internal_transfers_only: bool,
     priority: Priority,
     /// The staleness of the oldest data that a replica returned for this call.
-    age_ms: AtomicU64,
+    replica_staleness_ms: AtomicU64,
     /// The leader of the shard that most recently received a write, or 0 if there was none.
-    leader: AtomicU64,
+    last_write_leader_id: AtomicU64,
 }
 
 impl CallContext {
@@ -115,15 +115,15 @@ impl CallContext {
     pub(crate) fn with_timeout(requested_timeout: Option<Duration>, allows_replica_reads: bool) -> Self {
         let deadline =
             Instant::now() + requested_timeout.unwrap_or(DEFAULT_CALL_TIMEOUT).min(CALL_TIMEOUT_MAX);
-        let (age_ms, leader) = Default::default();
+        let (replica_staleness_ms, last_write_leader_id) = Default::default();
         Self {
             deadline,
             allows_replica_reads,
-            wants_snapshot: false,
-            wants_internal: false,
+            wants_consistent_snapshot: false,
+            internal_transfers_only: false,
             priority: Priority::Normal,
-            age_ms,
-            leader,
+            replica_staleness_ms,
+            last_write_leader_id,
         }
     }
 
@@ -137,8 +137,8 @@ impl CallContext {
         let priority = if header(PRIORITY_KEY) == Some("bulk") { Priority::Bulk } else { Priority::Normal };
         let call = Self::with_timeout(requested_timeout, read == Some("member"));
         Self {
-            wants_snapshot: read == Some("snapshot"),
-            wants_internal: read == Some("internal"),
+            wants_consistent_snapshot: read == Some("snapshot"),
+            internal_transfers_only: read == Some("internal"),
             priority,
             ..call
         }
@@ -159,50 +159,51 @@ impl CallContext {
             priority: self.priority,
             deadline: self.deadline,
             allows_replica_reads: false,
-            wants_snapshot: false,
-            wants_internal: false,
-            age_ms: AtomicU64::new(0),
-            leader: AtomicU64::new(0),
+            wants_consistent_snapshot: false,
+            internal_transfers_only: false,
+            replica_staleness_ms: AtomicU64::new(0),
+            last_write_leader_id: AtomicU64::new(0),
         }
     }
 
     fn record_staleness(&self, age_ms: u64) {
-        self.age_ms.fetch_max(age_ms, Ordering::Relaxed);
+        self.replica_staleness_ms.fetch_max(age_ms, Ordering::Relaxed);
     }
 
     fn record_leader(&self, leader: NodeId) {
-        self.leader.store(leader.0, Ordering::Relaxed);
+        self.last_write_leader_id.store(leader.0, Ordering::Relaxed);
     }
 
     /// Returns the staleness of the response, if replica reads were allowed.
     pub(crate) fn staleness_ms(&self) -> Option<u64> {
-        self.allows_replica_reads.then(|| self.age_ms.load(Ordering::Relaxed))
+        self.allows_replica_reads.then(|| self.replica_staleness_ms.load(Ordering::Relaxed))
     }
 }
 
 impl Gateway {
     /// Creates the gateway for the node with this context.
-    pub fn new(context: Arc<NodeContext>) -> Self {
+    pub fn new(node_context: Arc<NodeContext>) -> Self {
         Self {
-            context,
-            locations: location_cache::LocationCache::default(),
-            day_end_cache: day_end_status::DayEndStatusCache::default(),
-            merger: submit::TransferMerger::default(),
-            rounds: submit::BatchRounds::default(),
+            node_context,
+            id_location_cache: location_cache::LocationCache::default(),
+            day_end_status_cache: day_end_status::DayEndStatusCache::default(),
+            transfer_merger: submit::TransferMerger::default(),
+            batching_rounds: submit::BatchRounds::default(),
         }
     }
 
     /// Returns the context shared by the node's listeners.
     pub(crate) fn context(&self) -> Arc<NodeContext> {
-        self.context.clone()
+        self.node_context.clone()
     }
 
     /// Builds the response to a write. With a single shard it names the leader, so that the client can save a
     /// hop next time.
     fn build_write_response<T>(&self, message: T, call: &CallContext) -> Response<T> {
-        let leader = Some(call.leader.load(Ordering::Relaxed)).filter(|leader| *leader != 0).map(NodeId);
+        let leader =
+            Some(call.last_write_leader_id.load(Ordering::Relaxed)).filter(|leader| *leader != 0).map(NodeId);
         let mut response = Self::build_read_response(message, call);
-        let has_one_shard = self.context.router.directory().shards.len() == 1;
+        let has_one_shard = self.node_context.shard_router.directory().shards.len() == 1;
         self.add_leader_hint(&mut response, leader.filter(|_| has_one_shard));
         response
     }
@@ -222,8 +223,8 @@ impl Gateway {
 
     /// Returns the leader's client address if the leader is another node.
     fn remote_leader_address(&self, leader: Option<NodeId>) -> Option<String> {
-        let leader = leader.filter(|leader| *leader != self.context.node)?;
-        let directory = self.context.router.directory();
+        let leader = leader.filter(|leader| *leader != self.node_context.node_id)?;
+        let directory = self.node_context.shard_router.directory();
         directory.node_entry(leader).map(|entry| entry.client_address.clone())
     }
 
@@ -256,7 +257,7 @@ fn to_grpc_status(error: ServeError) -> Status {
         ServeError::NotLeader(_) | ServeError::Unavailable(_) | ServeError::ShardUnavailable { .. } => {
             tonic::Code::Unavailable
         }
-        ServeError::Rejected(_) => tonic::Code::InvalidArgument,
+        ServeError::InvalidRequest(_) => tonic::Code::InvalidArgument,
         ServeError::Forbidden(_) | ServeError::NeedsApproval(_) | ServeError::AwaitingApproval { .. } => {
             tonic::Code::PermissionDenied
         }

@@ -46,9 +46,9 @@ static RESERVED_PORTS: Mutex<Vec<UdpSocket>> = Mutex::new(Vec::new());
 const WORKER_THREADS_VARIABLE: &str = "TOKIO_WORKER_THREADS";
 
 #[derive(Debug, Error)]
-#[error("port {port} plus offset {offset} is out of range")]
+#[error("port {base_port} plus offset {offset} is out of range")]
 struct PortOutOfRange {
-    port: u16,
+    base_port: u16,
     offset: u16,
 }
 
@@ -92,13 +92,13 @@ pub enum LocalError {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct LocalClusterLayout {
     /// The number of nodes.
-    pub nodes: u16,
+    pub node_count: u16,
     /// The first client port. Peer ports start 100 higher.
-    pub port: u16,
+    pub first_client_port: u16,
     /// Whether to run without certificates, which loopback does not need.
     pub is_plaintext: bool,
     /// The IP addresses of the nodes.
-    pub hosts: NodeIpAssignment,
+    pub ip_assignment: NodeIpAssignment,
 }
 
 /// The IP addresses of the nodes in a layout.
@@ -107,7 +107,7 @@ pub enum NodeIpAssignment {
     /// All nodes use 127.0.0.1.
     Loopback,
     /// Each node has its own network namespace and address, counting up from this one.
-    From(Ipv4Addr),
+    SequentialFrom(Ipv4Addr),
 }
 
 impl LocalClusterLayout {
@@ -145,7 +145,7 @@ impl LocalClusterLayout {
     /// Returns an error if the directory cannot be written or was set up for a different number of nodes.
     pub fn ensure_config_files(&self, directory: &Path) -> Result<Vec<PathBuf>, LocalError> {
         let files: Vec<PathBuf> =
-            (1..=self.nodes).map(|node| directory.join(format!("node-{node}.toml"))).collect();
+            (1..=self.node_count).map(|node| directory.join(format!("node-{node}.toml"))).collect();
         if files.iter().all(|file| file.exists()) {
             let configs = files.iter().map(|file| Config::read(file)).collect::<Result<Vec<_>, _>>()?;
             if configs.iter().any(|existing| existing.security.plaintext != self.is_plaintext) {
@@ -172,7 +172,7 @@ impl LocalClusterLayout {
         if let Some(ca) = &ca {
             ca.issue_client_certificate("client", directory, CERTIFICATE_VALIDITY_DAYS)?;
         }
-        for (index, file) in (0..self.nodes).zip(&files) {
+        for (index, file) in (0..self.node_count).zip(&files) {
             let config =
                 self.build_node_config(index, &cluster).map_err(|error| io_error(error.to_string()))?;
             let text = toml::to_string(&config).map_err(|error| io_error(error.to_string()))?;
@@ -185,24 +185,24 @@ impl LocalClusterLayout {
     }
 
     fn build_node_config(self, index: u16, cluster: &str) -> Result<Config, PortOutOfRange> {
-        let node = u64::from(index) + 1;
+        let node_id = u64::from(index) + 1;
         let security = if self.is_plaintext {
             SecurityConfig { plaintext: true, ..SecurityConfig::default() }
         } else {
-            node_security_config(node)
+            node_security_config(node_id)
         };
         Ok(Config {
-            cluster: cluster.to_owned(),
-            node,
-            data: format!("node-{node}").into(),
+            cluster_id: cluster.to_owned(),
+            node_id,
+            data_dir: format!("node-{node_id}").into(),
             peer_address: self.node_socket_address(index, PEER_PORT_OFFSET)?,
             client_address: self.node_socket_address(index, 0)?,
-            watch_address: None,
+            monitoring_address: None,
             security,
             limits: NodeResourceLimits::default(),
-            tempo: TimingConfig::default(),
+            raft_timing: TimingConfig::default(),
             advertise: AdvertiseConfig::default(),
-            clients: ClientLimits::default(),
+            client_limits: ClientLimits::default(),
             archive: None,
             audit: AuditConfig::default(),
             zone: None,
@@ -213,15 +213,20 @@ impl LocalClusterLayout {
 
     /// Returns the IP address of the node at a zero-based index.
     fn node_ip_address(self, index: u16) -> IpAddr {
-        IpAddr::V4(match self.hosts {
+        IpAddr::V4(match self.ip_assignment {
             NodeIpAssignment::Loopback => Ipv4Addr::LOCALHOST,
-            NodeIpAssignment::From(first) => Ipv4Addr::from_bits(first.to_bits() + u32::from(index)),
+            NodeIpAssignment::SequentialFrom(first) => {
+                Ipv4Addr::from_bits(first.to_bits() + u32::from(index))
+            }
         })
     }
 
     fn node_socket_address(self, index: u16, port_offset: u16) -> Result<SocketAddr, PortOutOfRange> {
         let offset = port_offset + index;
-        let port = self.port.checked_add(offset).ok_or(PortOutOfRange { port: self.port, offset })?;
+        let port = self
+            .first_client_port
+            .checked_add(offset)
+            .ok_or(PortOutOfRange { base_port: self.first_client_port, offset })?;
         Ok(SocketAddr::from((self.node_ip_address(index), port)))
     }
 }
@@ -253,28 +258,28 @@ pub fn enable_browser_consoles(files: &[PathBuf], port: u16) -> Result<(), Local
 fn node_security_config(node: u64) -> SecurityConfig {
     SecurityConfig {
         plaintext: false,
-        authority: Some("authority.pem".into()),
+        ca_certificate_path: Some("authority.pem".into()),
         certificate: Some(format!("node-{node}.pem").into()),
-        key: Some(format!("node-{node}.key").into()),
+        private_key_path: Some(format!("node-{node}.key").into()),
         tokens: None,
-        revoked: None,
+        revocation_list_path: None,
     }
 }
 
 /// One node and its process.
 struct LocalNode {
-    file: PathBuf,
+    config_path: PathBuf,
     config: Config,
-    child: Option<Child>,
+    child_process: Option<Child>,
 }
 
 /// The processes of a local cluster. Dropping it shuts them down gracefully.
 pub struct LocalCluster {
-    program: PathBuf,
+    executable_path: PathBuf,
     /// Whether the nodes' log output is redirected away from the terminal.
-    is_quiet: bool,
+    suppresses_log_output: bool,
     /// The command prefix that launches the program for each node.
-    launchers: Vec<Vec<String>>,
+    launch_command_prefixes: Vec<Vec<String>>,
     nodes: Vec<LocalNode>,
 }
 
@@ -312,13 +317,19 @@ impl LocalCluster {
     fn start_all_nodes(
         program: &Path,
         files: &[PathBuf],
-        is_quiet: bool,
-        launchers: Vec<Vec<String>>,
+        suppresses_log_output: bool,
+        launch_command_prefixes: Vec<Vec<String>>,
     ) -> Result<Self, LocalError> {
-        let read =
-            |file: &PathBuf| Ok(LocalNode { file: file.clone(), config: Config::read(file)?, child: None });
+        let read = |file: &PathBuf| {
+            Ok(LocalNode { config_path: file.clone(), config: Config::read(file)?, child_process: None })
+        };
         let nodes = files.iter().map(read).collect::<Result<_, LocalError>>()?;
-        let mut cluster = Self { program: program.to_owned(), is_quiet, launchers, nodes };
+        let mut cluster = Self {
+            executable_path: program.to_owned(),
+            suppresses_log_output,
+            launch_command_prefixes,
+            nodes,
+        };
         (0..files.len()).try_for_each(|index| cluster.start_node(index))?;
         Ok(cluster)
     }
@@ -344,26 +355,26 @@ impl LocalCluster {
     pub fn start_node_with_wrapper(&mut self, index: usize, wrapper: &[&str]) -> Result<(), LocalError> {
         let threads = self.threads_per_node();
         let node = &mut self.nodes[index];
-        if node.child.is_some() {
+        if node.child_process.is_some() {
             return Ok(());
         }
-        let launcher = self.launchers.get(index).into_iter().flatten().map(OsStr::new);
+        let launcher = self.launch_command_prefixes.get(index).into_iter().flatten().map(OsStr::new);
         let mut command_line =
-            launcher.chain(wrapper.iter().map(OsStr::new)).chain([self.program.as_os_str()]);
+            launcher.chain(wrapper.iter().map(OsStr::new)).chain([self.executable_path.as_os_str()]);
         let mut command = Command::new(command_line.next().unwrap_or_default());
         command.args(command_line);
-        command.arg("start").arg("--config").arg(&node.file).arg("--until-stdin-closes");
+        command.arg("start").arg("--config").arg(&node.config_path).arg("--until-stdin-closes");
         command.env(WORKER_THREADS_VARIABLE, threads.to_string());
         let io_error = |error: io::Error| LocalError::Io {
-            path: self.program.display().to_string(),
+            path: self.executable_path.display().to_string(),
             reason: format!("cannot be started: {error}"),
         };
-        if self.is_quiet {
-            let log = File::options().create(true).append(true).open(node.file.with_extension("log"));
+        if self.suppresses_log_output {
+            let log = File::options().create(true).append(true).open(node.config_path.with_extension("log"));
             command.stderr(log.map_err(io_error)?);
         }
         let started = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn();
-        node.child = Some(started.map_err(io_error)?);
+        node.child_process = Some(started.map_err(io_error)?);
         Ok(())
     }
 
@@ -375,7 +386,7 @@ impl LocalCluster {
 
     /// Kills a node's process with SIGKILL, simulating a power failure.
     pub fn kill_node(&mut self, index: usize) {
-        if let Some(mut child) = self.nodes[index].child.take() {
+        if let Some(mut child) = self.nodes[index].child_process.take() {
             // The process may have exited already; reap it in either case.
             let _result = child.kill();
             let _status = child.wait();
@@ -384,7 +395,7 @@ impl LocalCluster {
 
     /// Stops a node's process gracefully and waits for it to exit.
     pub fn stop_node(&mut self, index: usize) {
-        if let Some(mut child) = self.nodes[index].child.take() {
+        if let Some(mut child) = self.nodes[index].child_process.take() {
             drop(child.stdin.take());
             // An error only means that the process has already exited.
             let _result = child.wait();
@@ -409,11 +420,11 @@ impl LocalCluster {
 
     fn signal_node(&self, index: usize, signal: rustix::process::Signal) -> Result<(), LocalError> {
         let node = &self.nodes[index];
-        let process = node.child.as_ref().map(rustix::process::Pid::from_child);
+        let process = node.child_process.as_ref().map(rustix::process::Pid::from_child);
         let sent = process.ok_or(rustix::io::Errno::SRCH);
         let sent = sent.and_then(|process| rustix::process::kill_process(process, signal));
         let io_error = |error| LocalError::Io {
-            path: node.file.display().to_string(),
+            path: node.config_path.display().to_string(),
             reason: format!("cannot signal the node's process: {error}"),
         };
         sent.map_err(io_error)
@@ -426,55 +437,56 @@ impl LocalCluster {
     /// Returns an error if the directory cannot be written or the process cannot be started.
     pub fn replace_node(&mut self, index: usize) -> Result<(u64, SocketAddr, SocketAddr), LocalError> {
         self.kill_node(index);
-        let id = 1 + self.nodes.iter().map(|node| node.config.node).max().unwrap_or(0);
+        let id = 1 + self.nodes.iter().map(|node| node.config.node_id).max().unwrap_or(0);
         let node = &mut self.nodes[index];
-        let io_error = |reason: String| LocalError::Io { path: node.file.display().to_string(), reason };
+        let io_error =
+            |reason: String| LocalError::Io { path: node.config_path.display().to_string(), reason };
         let port = LocalClusterLayout::reserve_base_port(1).map_err(|error| io_error(error.to_string()))?;
         let address_at = |port_offset| SocketAddr::new(node.config.client_address.ip(), port + port_offset);
         let is_plaintext = node.config.security.plaintext;
         let config = Config {
-            node: id,
-            data: format!("node-{id}").into(),
+            node_id: id,
+            data_dir: format!("node-{id}").into(),
             peer_address: address_at(PEER_PORT_OFFSET),
             client_address: address_at(0),
             security: if is_plaintext { node.config.security.clone() } else { node_security_config(id) },
             ..node.config.clone()
         };
         let text = toml::to_string(&config).map_err(|error| io_error(error.to_string()))?;
-        let file = node.file.with_file_name(format!("node-{id}.toml"));
-        write_owner_only_file(&file, &text).map_err(|error| io_error(error.to_string()))?;
-        let config = Config::read(&file)?;
+        let config_path = node.config_path.with_file_name(format!("node-{id}.toml"));
+        write_owner_only_file(&config_path, &text).map_err(|error| io_error(error.to_string()))?;
+        let config = Config::read(&config_path)?;
         if !is_plaintext {
-            let data_directory = file.parent().unwrap_or(Path::new(""));
+            let data_directory = config_path.parent().unwrap_or(Path::new(""));
             CaDirectory::open(data_directory)?.issue_node_certificate(&config, CERTIFICATE_VALIDITY_DAYS)?;
         }
         let addresses = (id, config.peer_address, config.client_address);
-        *node = LocalNode { file, config, child: None };
+        *node = LocalNode { config_path, config, child_process: None };
         self.start_node(index)?;
         Ok(addresses)
     }
 
     /// Returns the exit status if a node's process has exited on its own.
     pub fn exit_status(&mut self, index: usize) -> Option<ExitStatus> {
-        let status = self.nodes[index].child.as_mut()?.try_wait().ok()??;
-        self.nodes[index].child = None;
+        let status = self.nodes[index].child_process.as_mut()?.try_wait().ok()??;
+        self.nodes[index].child_process = None;
         Some(status)
     }
 
     /// Returns a node's id, its process id if it is running, its configuration file and its client address.
     pub fn node_details(&self, index: usize) -> (u64, Option<u32>, &Path, SocketAddr) {
-        let LocalNode { file, config, child } = &self.nodes[index];
-        (config.node, child.as_ref().map(Child::id), file, config.client_address)
+        let LocalNode { config_path, config, child_process } = &self.nodes[index];
+        (config.node_id, child_process.as_ref().map(Child::id), config_path, config.client_address)
     }
 
     /// Returns a node's data directory.
     pub fn data_directory(&self, index: usize) -> &Path {
-        &self.nodes[index].config.data
+        &self.nodes[index].config.data_dir
     }
 
     /// Returns the ids of the running processes.
     pub fn process_ids(&self) -> Vec<u32> {
-        self.nodes.iter().filter_map(|node| node.child.as_ref().map(Child::id)).collect()
+        self.nodes.iter().filter_map(|node| node.child_process.as_ref().map(Child::id)).collect()
     }
 
     /// Returns the nodes' client addresses.
@@ -513,7 +525,7 @@ impl LocalCluster {
     /// Returns an error if no node responds.
     pub async fn bootstrap(&self, shards: u32) -> Result<(), LocalError> {
         let node = |node: &LocalNode| wire::Node {
-            id: node.config.node,
+            id: node.config.node_id,
             peer_address: node.config.peer_address.to_string(),
             client_address: node.config.client_address.to_string(),
         };
@@ -529,7 +541,8 @@ impl Drop for LocalCluster {
             // A suspended process would not notice the closed input. The error for an exited one is ignored.
             let _resumed = self.resume_node(index);
         }
-        let mut children: Vec<Child> = self.nodes.iter_mut().filter_map(|node| node.child.take()).collect();
+        let mut children: Vec<Child> =
+            self.nodes.iter_mut().filter_map(|node| node.child_process.take()).collect();
         for child in &mut children {
             drop(child.stdin.take());
         }
@@ -548,18 +561,21 @@ mod tests {
     fn directory_is_initialised_once() {
         let directory = tempfile::tempdir().unwrap();
         let layout = LocalClusterLayout {
-            nodes: 3,
-            port: 7001,
+            node_count: 3,
+            first_client_port: 7001,
             is_plaintext: false,
-            hosts: NodeIpAssignment::Loopback,
+            ip_assignment: NodeIpAssignment::Loopback,
         };
         let files = layout.ensure_config_files(directory.path()).unwrap();
         let first = std::fs::read_to_string(&files[2]).unwrap();
         assert_eq!(layout.ensure_config_files(directory.path()).unwrap(), files);
         assert_eq!(std::fs::read_to_string(&files[2]).unwrap(), first, "existing files are unchanged");
         let config = Config::read(&files[2]).unwrap();
-        assert_eq!((config.node, config.client_address.port(), config.peer_address.port()), (3, 7003, 7103));
-        let more = LocalClusterLayout { nodes: 5, ..layout };
+        assert_eq!(
+            (config.node_id, config.client_address.port(), config.peer_address.port()),
+            (3, 7003, 7103)
+        );
+        let more = LocalClusterLayout { node_count: 5, ..layout };
         assert!(matches!(more.ensure_config_files(directory.path()), Err(LocalError::LayoutMismatch(_))));
         let plain = LocalClusterLayout { is_plaintext: true, ..layout }
             .ensure_config_files(directory.path())

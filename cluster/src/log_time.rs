@@ -52,22 +52,22 @@ impl LogTime {
 /// Scans one log and finds the prefix that belongs to a point in time.
 #[derive(Clone, Copy, Debug)]
 pub struct LogPrefixScanner {
-    until: u64,
-    latest: u64,
+    target_log_time: u64,
+    latest_log_time_seen: u64,
 }
 
 impl LogPrefixScanner {
-    /// Creates a cut at `until`, in nanoseconds since the Unix epoch. `latest` is the latest log time before
+    /// Creates a cut at `target_log_time`, in nanoseconds since the Unix epoch. `latest_log_time_seen` is the latest log time before
     /// the first entry that will be checked.
-    pub fn new(until: u64, latest: u64) -> Self {
-        Self { until, latest }
+    pub fn new(target_log_time: u64, latest_log_time_seen: u64) -> Self {
+        Self { target_log_time, latest_log_time_seen }
     }
 
     /// Returns whether the next entry, whose log time is `time` or 0, belongs to the cut. Once an entry is
     /// excluded, so are all later ones.
     pub fn next_entry_is_within_cut(&mut self, time: u64) -> bool {
-        self.latest = self.latest.max(time);
-        self.latest <= self.until
+        self.latest_log_time_seen = self.latest_log_time_seen.max(time);
+        self.latest_log_time_seen <= self.target_log_time
     }
 }
 

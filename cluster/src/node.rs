@@ -63,7 +63,7 @@ use crate::error::ServeError;
 use crate::peer_request::{self, PeerRequest};
 use crate::shard::membership::group_status_to_wire;
 use access::NodeAccess;
-use customers::NodeCustomers;
+use customers::NodeCustomerRecordState;
 use fen_api::wire;
 use fen_console::LoginStore;
 use fen_net::NodeId;
@@ -84,24 +84,24 @@ const PLACEMENT_HOLD_TIMEOUT: Duration = Duration::from_secs(1);
 /// The state shared by a node's listeners.
 pub struct NodeContext {
     /// This node's id.
-    pub node: NodeId,
+    pub node_id: NodeId,
     /// The router to every shard's leader.
-    pub router: ShardRouter,
-    pub(crate) cluster: String,
-    pub(crate) health: HealthProbeState,
+    pub shard_router: ShardRouter,
+    pub(crate) cluster_id: String,
+    pub(crate) health_probe: HealthProbeState,
     /// The log archiver, if archiving is configured.
-    pub(crate) archiver: Option<LogArchiver>,
-    pub(crate) access: NodeAccess,
+    pub(crate) log_archiver: Option<LogArchiver>,
+    pub(crate) access_control: NodeAccess,
     /// The users who logged in to the console with a link.
-    pub(crate) logins: Arc<LoginStore>,
+    pub(crate) console_logins: Arc<LoginStore>,
     /// The console's URL, once the listener is running.
-    pub(crate) console: OnceLock<String>,
+    pub(crate) console_url: OnceLock<String>,
     /// The keys and indexes of customer records.
-    pub(crate) customers: NodeCustomers,
+    pub(crate) customer_record_state: NodeCustomerRecordState,
     /// The directory for payment files that are submitted in the console.
-    pub(crate) files: PathBuf,
+    pub(crate) payment_files_dir: PathBuf,
     /// Notified when an operator requests a restart.
-    pub(crate) restart: tokio::sync::Notify,
+    pub(crate) restart_requested: tokio::sync::Notify,
     /// The configuration file that a restart would read.
     pub(crate) config_file: OnceLock<PathBuf>,
 }
@@ -109,22 +109,24 @@ pub struct NodeContext {
 impl NodeContext {
     /// Returns the status of the node and its groups.
     pub fn status(&self) -> wire::StatusReply {
-        let directory = self.router.directory();
-        let proposers = self.router.proposers();
+        let directory = self.shard_router.directory();
+        let proposers = self.shard_router.proposers();
         let shards = proposers
             .iter()
             .map(|proposer| group_status_to_wire(proposer.group().id(), &proposer.group().status()));
-        let directory_status =
-            self.router.directory_group().map(|group| group_status_to_wire(group.id(), &group.status()));
+        let directory_status = self
+            .shard_router
+            .directory_group()
+            .map(|group| group_status_to_wire(group.id(), &group.status()));
         let mut groups: Vec<wire::GroupStatus> = directory_status.into_iter().chain(shards).collect();
         groups.sort_by_key(|group| group.group);
         for group in &mut groups {
             let shard = directory.shard_entry(GroupId(group.group));
-            group.wanted =
-                shard.map_or_else(|| directory.directory_voters.clone(), |shard| shard.wanted.clone());
+            group.wanted = shard
+                .map_or_else(|| directory.directory_voters.clone(), |shard| shard.desired_voters.clone());
             group.slots = directory.slot_count(GroupId(group.group));
             for lag in &mut group.lags {
-                lag.is_silent = self.router.clocks().is_unresponsive(lag.node);
+                lag.is_silent = self.shard_router.clocks().is_unresponsive(lag.node);
             }
         }
         let node = |(id, entry): (&u64, &NodeEntry)| wire::Node {
@@ -135,40 +137,48 @@ impl NodeContext {
         let nodes = directory.nodes.iter().map(node).collect();
         let shards_last = directory.next_shard_number() - 1;
         wire::StatusReply {
-            cluster_id: self.cluster.clone(),
-            node: self.node.0,
+            cluster_id: self.cluster_id.clone(),
+            node: self.node_id.0,
             groups,
             nodes,
             shards_last,
-            behaviour: u32::from(directory.behaviour),
-            clock_ahead_ms: self.router.clocks().offset_from_median_ms(),
-            access: directory.access.enforcement_mode().name().to_owned(),
+            behaviour: u32::from(directory.behaviour_version),
+            clock_ahead_ms: self.shard_router.clocks().offset_from_median_ms(),
+            access: directory.access_control.enforcement_mode().name().to_owned(),
             standby: self.standby_status(&directory),
             fence: self.fence_status(),
-            takeover: directory.takeover.as_ref().map(|takeover| failover_status(takeover, directory.term)),
-            log_time: self.router.clocks().log_time().latest().max(self.router.clocks().system_time()),
+            takeover: directory
+                .site_takeover
+                .as_ref()
+                .map(|takeover| failover_status(takeover, directory.site_failover_count)),
+            log_time: self
+                .shard_router
+                .clocks()
+                .log_time()
+                .latest()
+                .max(self.shard_router.clocks().system_time()),
             standbys: self.standby_reports(),
-            split: directory.shard_split.as_ref().map(|split| wire::SplitStatus {
-                shard: split.shard.group,
-                parent: split.parent,
-                blocks_customers: split.released_at.is_some(),
+            split: directory.split_in_progress.as_ref().map(|split| wire::SplitStatus {
+                shard: split.new_shard.group,
+                parent: split.parent_shard,
+                blocks_customers: split.parent_release_log_index.is_some(),
             }),
         }
     }
 
     /// Returns the cluster id as 32 hexadecimal digits.
     pub(crate) fn cluster_id(&self) -> &str {
-        &self.cluster
+        &self.cluster_id
     }
 
     /// Bootstraps the cluster: forms the directory group from all nodes, then writes the directory's initial
     /// state.
     pub async fn bootstrap(&self, request: wire::InitRequest, deadline: Instant) -> Result<(), ServeError> {
-        let reject = |reason: String| Err(ServeError::Rejected(reason));
-        if !request.nodes.iter().any(|node| node.id == self.node.0) {
+        let reject = |reason: String| Err(ServeError::InvalidRequest(reason));
+        if !request.nodes.iter().any(|node| node.id == self.node_id.0) {
             return reject(format!(
                 "the node list does not include node {}, which received the bootstrap request: add it",
-                self.node
+                self.node_id
             ));
         }
         if request.shards == 0 || request.shards > SHARDS_MAX {
@@ -189,8 +199,8 @@ impl NodeContext {
         if members.len() != request.nodes.len() {
             return reject("a node is listed twice".to_owned());
         }
-        let current = self.router.directory();
-        if !current.is_initialised() && !self.router.rejections_by_peers().is_empty() {
+        let current = self.shard_router.directory();
+        if !current.is_initialised() && !self.shard_router.rejections_by_peers().is_empty() {
             return reject(self.uninitialised_reason());
         }
         if current.standby.is_some() {
@@ -209,12 +219,12 @@ impl NodeContext {
                 current.nodes.len()
             );
             return if is_same_cluster {
-                self.wait_for_behaviour(current.behaviour, deadline).await
+                self.wait_for_behaviour(current.behaviour_version, deadline).await
             } else {
                 reject(reason)
             };
         }
-        let group = self.router.directory_group().ok_or(ServeError::NotLeader(None))?;
+        let group = self.shard_router.directory_group().ok_or(ServeError::NotLeader(None))?;
         group.bootstrap(&members).await?;
         let nodes: BTreeMap<u64, NodeEntry> = request
             .nodes
@@ -226,18 +236,22 @@ impl NodeContext {
             })
             .collect();
         self.initialise_directory(nodes, (request.shards, replicas), deadline).await?;
-        self.wait_for_behaviour(self.router.read_latest_directory(deadline).await?.behaviour, deadline).await
+        self.wait_for_behaviour(
+            self.shard_router.read_latest_directory(deadline).await?.behaviour_version,
+            deadline,
+        )
+        .await
     }
 
     /// Waits until a behaviour version is in every shard's log. Anything submitted earlier would follow the
     /// first version's rules, and a loan would do so for its entire lifetime.
     async fn wait_for_behaviour(&self, version: u16, deadline: Instant) -> Result<(), ServeError> {
         let is_active =
-            |directory: &Directory| directory.shards.iter().all(|shard| shard.behaviour >= version);
-        if self.router.wait_for_directory(is_active, deadline).await {
+            |directory: &Directory| directory.shards.iter().all(|shard| shard.behaviour_version >= version);
+        if self.shard_router.wait_for_directory(is_active, deadline).await {
             // Until existing ids are recorded on their home shards, a lookup by id depends on all shards. If
             // this step fails, the reconciler completes it.
-            drop(tokio::time::timeout_at(deadline, self.router.record_existing_ids()).await);
+            drop(tokio::time::timeout_at(deadline, self.shard_router.record_existing_ids()).await);
             return Ok(());
         }
         let reason = "the cluster is bootstrapped, but not all shards have started yet: retry";
@@ -256,19 +270,20 @@ impl NodeContext {
                 ids: vec![to.0],
             }));
         if group == GroupId::DIRECTORY {
-            return self.router.request_from_directory_leader(&request, deadline).await.map(|_| ());
+            return self.shard_router.request_from_directory_leader(&request, deadline).await.map(|_| ());
         }
-        let directory = self.router.directory();
+        let directory = self.shard_router.directory();
         if directory.shard_entry(group).is_none() {
-            return Err(ServeError::Rejected(format!("there is no shard {}", group.0)));
+            return Err(ServeError::InvalidRequest(format!("there is no shard {}", group.0)));
         }
-        self.router.request_from_leader(group, &request, deadline).await?;
+        self.shard_router.request_from_leader(group, &request, deadline).await?;
         // The transfer must also work while the directory has no quorum, so the hold is best effort.
         if directory.has_balancer() {
             let hold = DirectoryChange::Balancer(BalancerChange::Hold { group: group.0 });
             let deadline = deadline.min(Instant::now() + PLACEMENT_HOLD_TIMEOUT);
             let held =
-                tokio::time::timeout_at(deadline, self.router.submit_directory_change(&hold, deadline)).await;
+                tokio::time::timeout_at(deadline, self.shard_router.submit_directory_change(&hold, deadline))
+                    .await;
             if !matches!(held, Ok(Ok(()))) {
                 tracing::warn!(shard = group.0, "cannot record the transfer: the balancer may undo it");
             }
@@ -282,7 +297,7 @@ impl NodeContext {
         change: &DirectoryChange,
         deadline: Instant,
     ) -> Result<(), ServeError> {
-        self.router.submit_directory_change(change, deadline).await?;
+        self.shard_router.submit_directory_change(change, deadline).await?;
         tracing::info!(?change, "an operator changed the desired cluster state");
         Ok(())
     }
@@ -291,13 +306,16 @@ impl NodeContext {
     pub async fn rebalance_plan(&self, deadline: Instant) -> Result<wire::RebalancePlan, ServeError> {
         self.check_has_balancer()?;
         let response =
-            self.router.request_from_directory_leader(&PeerRequest::RebalancePlan, deadline).await?;
+            self.shard_router.request_from_directory_leader(&PeerRequest::RebalancePlan, deadline).await?;
         peer_request::decode_message(response)
     }
 
     /// Returns the steps that remain until the cluster reaches its desired state.
     pub async fn remaining_plan_steps(&self, deadline: Instant) -> Result<wire::PlanReply, ServeError> {
-        let response = self.router.request_from_directory_leader(&PeerRequest::Plan, deadline).await?;
+        let response = self
+            .shard_router
+            .request_from_directory_leader(&PeerRequest::GetReconcilerPlan, deadline)
+            .await?;
         peer_request::decode_message(response)
     }
 }

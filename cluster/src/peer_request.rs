@@ -24,25 +24,25 @@ use std::sync::Arc;
 #[derive(Clone, PartialEq, Debug)]
 pub enum PeerRequest {
     /// Appends a command to the log. The response is the book's packed result.
-    Submit(PackedCommand),
+    SubmitCommand(PackedCommand),
     /// Wraps another request with its caller, for the audit history. Older releases never receive it, because
     /// callers are recorded only from a later behaviour version.
     OnBehalfOf(CallerContext, Box<PeerRequest>),
     /// Changes the cluster directory; directory group only. The response is empty, or the reason for a
     /// rejection.
-    Change(Bytes),
+    ChangeClusterDirectory(Bytes),
     /// Sends a command to the payment file registry; directory group only. The response is a
     /// [`fen_book::payment_files::BatchReply`].
-    Batch(Bytes),
+    PaymentFileCommand(Bytes),
     /// Lists the files in the registry; directory group only. The response is a [`wire::BatchList`].
-    Batches(wire::BatchQuery),
+    ListPaymentFiles(wire::BatchQuery),
     /// Lists standing instructions; directory group only. The response is a [`wire::StandingList`].
-    StandingInstructions(wire::StandingQuery),
+    ListStandingInstructions(wire::StandingQuery),
     /// Accesses payers' remittance texts. Addressed to the directory group, and served by the receiving node
     /// whether or not it is the leader.
-    Texts(RemittanceTextsRequest),
+    RemittanceTexts(RemittanceTextsRequest),
     /// Requests the directory leader's planned actions. The response is a [`wire::PlanReply`].
-    Plan,
+    GetReconcilerPlan,
     /// Requests the balancer's plan from the directory's leader. The response is a [`wire::RebalancePlan`]. Sent
     /// from behaviour version 6.
     RebalancePlan,
@@ -50,30 +50,30 @@ pub enum PeerRequest {
     ReadIndex,
     /// Requests the versions that a node supports, whether or not it is the leader. Addressed to the
     /// directory group. The response is a [`wire::NodeRelease`].
-    Release,
+    GetSupportedVersions,
     /// Requests a node's current and past status for the console, whether or not it is the leader. Addressed
     /// to the directory group. The response is a [`fen_api::report::NodeReport`]. Earlier releases reject it.
-    Report,
+    GetNodeReport,
     /// A JSON request between the consoles of two nodes, served by the receiving node; see
     /// `node/consoles.rs`. Earlier releases reject it.
     Console(Bytes),
     /// A request about customer records, for a shard's leader or, if it is addressed to the directory group, for
     /// the receiving node; see `node/customers.rs`. Earlier releases reject it.
-    Customers(Bytes),
+    CustomerRecords(Bytes),
     /// Checks that the node hosts the shard, whether or not it is the leader. The response is empty.
     HostsShard,
     /// A membership request, for the group's leader.
     Membership(MembershipRequest),
     /// Submits a batch that contains cross-shard transfers; see `crate::shard::cross_shard_transfer::steps`. The
     /// response is sent once all of them are decided.
-    CrossShard(Bytes, Priority),
+    SubmitCrossShardBatch(Bytes, Priority),
     /// One step of a snapshot of all shards; see `shard/snapshot.rs`. The response is empty, except that the
     /// directory group returns a [`wire::BackupPiece`].
-    Snapshot(wire::PictureRequest),
+    BackupSnapshotStep(wire::PictureRequest),
     /// Applies entries of a log that a standby site follows; see `shard/machine/followed.rs`. The response is
     /// the position that the shard has reached in that log, as a little-endian `u64`, followed by the end of
     /// its feed.
-    Follow(Bytes),
+    ApplyPrimarySiteEntries(Bytes),
     /// A linearizable read, served by the leader after a quorum confirms its leadership.
     Read(ShardQuery),
     /// A possibly stale read of this replica's state. The response is the staleness in milliseconds, as a
@@ -108,7 +108,7 @@ pub enum RemittanceTextsRequest {
     /// Lists the file names of the texts that the node stores or has erased, one per line, starting after the
     /// given name. The response is empty if the digest of all names matches. Used by a node that was offline;
     /// earlier releases reject it.
-    Names(Sha256Digest, String),
+    ListFileNames(Sha256Digest, String),
 }
 
 /// A SHA-256 digest.
@@ -188,7 +188,7 @@ impl PeerRequest {
         let mut bytes = BytesMut::new();
         put_log_time(&mut bytes, log_time);
         match self {
-            Self::Submit(command) => {
+            Self::SubmitCommand(command) => {
                 bytes.reserve(3 + command.body.len());
                 bytes.put_u8(1);
                 bytes.put_u16_le(command.kind);
@@ -204,11 +204,11 @@ impl PeerRequest {
                 bytes.put_slice(&caller.as_bytes()[..usize::from(length)]);
                 bytes.put_slice(&request);
             }
-            Self::Change(change) => {
+            Self::ChangeClusterDirectory(change) => {
                 bytes.put_u8(2);
                 bytes.put_slice(change);
             }
-            Self::Plan => bytes.put_u8(3),
+            Self::GetReconcilerPlan => bytes.put_u8(3),
             Self::RebalancePlan => bytes.put_u8(REBALANCE_PLAN_TAG),
             Self::ReadIndex => bytes.put_u8(4),
             Self::Membership(MembershipRequest::Status) => bytes.put_u8(5),
@@ -220,40 +220,48 @@ impl PeerRequest {
             Self::Membership(MembershipRequest::RemoveLearners(nodes)) => {
                 put_tagged_message(&mut bytes, 9, nodes);
             }
-            Self::CrossShard(batch, priority) => {
+            Self::SubmitCrossShardBatch(batch, priority) => {
                 bytes.reserve(1 + batch.len());
                 bytes.put_u8(if *priority == Priority::Bulk { BULK_CROSS_SHARD_TAG } else { 10 });
                 bytes.put_slice(batch);
             }
-            Self::Batch(command) => {
+            Self::PaymentFileCommand(command) => {
                 bytes.put_u8(20);
                 bytes.put_slice(command);
             }
-            Self::Batches(query) => put_tagged_message(&mut bytes, 21, query),
-            Self::StandingInstructions(query) => put_tagged_message(&mut bytes, 22, query),
-            Self::Snapshot(request) => put_tagged_message(&mut bytes, 23, request),
-            Self::Release => bytes.put_u8(24),
-            Self::Texts(RemittanceTextsRequest::Store(chunk)) => put_tagged_message(&mut bytes, 27, chunk),
-            Self::Texts(RemittanceTextsRequest::Read(query)) => put_tagged_message(&mut bytes, 28, query),
-            Self::Texts(RemittanceTextsRequest::List(query)) => put_tagged_message(&mut bytes, 29, query),
-            Self::Texts(RemittanceTextsRequest::Erase(query)) => put_tagged_message(&mut bytes, 30, query),
-            Self::Texts(RemittanceTextsRequest::Names(digest, after)) => {
+            Self::ListPaymentFiles(query) => put_tagged_message(&mut bytes, 21, query),
+            Self::ListStandingInstructions(query) => put_tagged_message(&mut bytes, 22, query),
+            Self::BackupSnapshotStep(request) => put_tagged_message(&mut bytes, 23, request),
+            Self::GetSupportedVersions => bytes.put_u8(24),
+            Self::RemittanceTexts(RemittanceTextsRequest::Store(chunk)) => {
+                put_tagged_message(&mut bytes, 27, chunk);
+            }
+            Self::RemittanceTexts(RemittanceTextsRequest::Read(query)) => {
+                put_tagged_message(&mut bytes, 28, query);
+            }
+            Self::RemittanceTexts(RemittanceTextsRequest::List(query)) => {
+                put_tagged_message(&mut bytes, 29, query);
+            }
+            Self::RemittanceTexts(RemittanceTextsRequest::Erase(query)) => {
+                put_tagged_message(&mut bytes, 30, query);
+            }
+            Self::RemittanceTexts(RemittanceTextsRequest::ListFileNames(digest, after)) => {
                 bytes.put_u8(35);
                 bytes.put_slice(digest);
                 bytes.put_slice(after.as_bytes());
             }
             Self::HostsShard => bytes.put_u8(25),
-            Self::Report => bytes.put_u8(31),
+            Self::GetNodeReport => bytes.put_u8(31),
             Self::Console(request) => {
                 bytes.put_u8(34);
                 bytes.put_slice(request);
             }
-            Self::Follow(entries) => {
+            Self::ApplyPrimarySiteEntries(entries) => {
                 bytes.reserve(1 + entries.len());
                 bytes.put_u8(STANDBY_ENTRIES_TAG);
                 bytes.put_slice(entries);
             }
-            Self::Customers(request) => {
+            Self::CustomerRecords(request) => {
                 bytes.put_u8(40);
                 bytes.put_slice(request);
             }
@@ -278,10 +286,10 @@ impl PeerRequest {
         match bytes.get_u8() {
             1 if bytes.len() >= 2 => {
                 let kind = bytes.get_u16_le();
-                Ok(Self::Submit(PackedCommand { kind, body: bytes }))
+                Ok(Self::SubmitCommand(PackedCommand { kind, body: bytes }))
             }
-            2 => Ok(Self::Change(bytes)),
-            3 => Ok(Self::Plan),
+            2 => Ok(Self::ChangeClusterDirectory(bytes)),
+            3 => Ok(Self::GetReconcilerPlan),
             REBALANCE_PLAN_TAG => Ok(Self::RebalancePlan),
             4 => Ok(Self::ReadIndex),
             5 => Ok(Self::Membership(MembershipRequest::Status)),
@@ -291,18 +299,18 @@ impl PeerRequest {
                 decode_request_message(bytes).map(MembershipRequest::TransferLeadership).map(Self::Membership)
             }
             9 => decode_request_message(bytes).map(MembershipRequest::RemoveLearners).map(Self::Membership),
-            10 => Ok(Self::CrossShard(bytes, Priority::Normal)),
-            BULK_CROSS_SHARD_TAG => Ok(Self::CrossShard(bytes, Priority::Bulk)),
-            20 => Ok(Self::Batch(bytes)),
-            21 => decode_request_message(bytes).map(Self::Batches),
-            22 => decode_request_message(bytes).map(Self::StandingInstructions),
-            23 => decode_request_message(bytes).map(Self::Snapshot),
-            24 => Ok(Self::Release),
+            10 => Ok(Self::SubmitCrossShardBatch(bytes, Priority::Normal)),
+            BULK_CROSS_SHARD_TAG => Ok(Self::SubmitCrossShardBatch(bytes, Priority::Bulk)),
+            20 => Ok(Self::PaymentFileCommand(bytes)),
+            21 => decode_request_message(bytes).map(Self::ListPaymentFiles),
+            22 => decode_request_message(bytes).map(Self::ListStandingInstructions),
+            23 => decode_request_message(bytes).map(Self::BackupSnapshotStep),
+            24 => Ok(Self::GetSupportedVersions),
             25 => Ok(Self::HostsShard),
-            31 => Ok(Self::Report),
-            STANDBY_ENTRIES_TAG => Ok(Self::Follow(bytes)),
+            31 => Ok(Self::GetNodeReport),
+            STANDBY_ENTRIES_TAG => Ok(Self::ApplyPrimarySiteEntries(bytes)),
             34 => Ok(Self::Console(bytes)),
-            40 => Ok(Self::Customers(bytes)),
+            40 => Ok(Self::CustomerRecords(bytes)),
             26 if bytes.len() > 4 => {
                 let grants_version = bytes.get_u32_le();
                 let length = usize::from(bytes.get_u8());
@@ -313,21 +321,21 @@ impl PeerRequest {
                 let caller = std::str::from_utf8(&caller)?;
                 let request = Self::decode(bytes)?;
                 if matches!(request, Self::OnBehalfOf(..)) {
-                    return Err(PeerRequestError::NestedCaller);
+                    return Err(PeerRequestError::NestedOnBehalfOf);
                 }
                 Ok(Self::OnBehalfOf(
                     CallerContext { caller: Arc::from(caller), grants_version },
                     Box::new(request),
                 ))
             }
-            27 => decode_request_message(bytes).map(RemittanceTextsRequest::Store).map(Self::Texts),
-            28 => decode_request_message(bytes).map(RemittanceTextsRequest::Read).map(Self::Texts),
-            29 => decode_request_message(bytes).map(RemittanceTextsRequest::List).map(Self::Texts),
-            30 => decode_request_message(bytes).map(RemittanceTextsRequest::Erase).map(Self::Texts),
+            27 => decode_request_message(bytes).map(RemittanceTextsRequest::Store).map(Self::RemittanceTexts),
+            28 => decode_request_message(bytes).map(RemittanceTextsRequest::Read).map(Self::RemittanceTexts),
+            29 => decode_request_message(bytes).map(RemittanceTextsRequest::List).map(Self::RemittanceTexts),
+            30 => decode_request_message(bytes).map(RemittanceTextsRequest::Erase).map(Self::RemittanceTexts),
             35 => {
                 let (digest, after) = bytes.split_first_chunk().ok_or(PeerRequestError::MissingDigest)?;
                 let after = std::str::from_utf8(after)?;
-                Ok(Self::Texts(RemittanceTextsRequest::Names(*digest, after.to_owned())))
+                Ok(Self::RemittanceTexts(RemittanceTextsRequest::ListFileNames(*digest, after.to_owned())))
             }
             STALE_READ_TAG if !bytes.is_empty() => {
                 let tag = bytes.get_u8();
@@ -379,7 +387,7 @@ pub(crate) fn encode_response_with_log_time(
             bytes.put_u64_le(leader.map_or(0, |node| node.0));
         }
         Err(ServeError::Busy) => bytes.put_u8(2),
-        Err(ServeError::Rejected(reason)) => {
+        Err(ServeError::InvalidRequest(reason)) => {
             bytes.put_u8(3);
             bytes.put_slice(reason.as_bytes());
         }
@@ -419,7 +427,7 @@ pub fn decode_response(mut bytes: Bytes) -> Result<Bytes, ServeError> {
             Err(ServeError::NotLeader((node != 0).then_some(NodeId(node))))
         }
         2 => Err(ServeError::Busy),
-        3 => Err(ServeError::Rejected(to_text(&bytes))),
+        3 => Err(ServeError::InvalidRequest(to_text(&bytes))),
         4 => Err(ServeError::Unavailable(to_text(&bytes))),
         5 => Err(ServeError::DiskFull(to_text(&bytes))),
         6 => Err(decode_denial(to_text(&bytes))),
@@ -435,38 +443,41 @@ mod tests {
     fn requests_round_trip() {
         let ids = wire::Ids { ids: vec![wire::Uint128 { high: 1, low: 2 }] };
         let all = vec![
-            PeerRequest::Submit(PackedCommand { kind: 7, body: Bytes::from_static(b"abc") }),
+            PeerRequest::SubmitCommand(PackedCommand { kind: 7, body: Bytes::from_static(b"abc") }),
             PeerRequest::OnBehalfOf(
                 CallerContext { caller: "person/li".into(), grants_version: 7 },
-                Box::new(PeerRequest::CrossShard(Bytes::from_static(b"abc"), Priority::Bulk)),
+                Box::new(PeerRequest::SubmitCrossShardBatch(Bytes::from_static(b"abc"), Priority::Bulk)),
             ),
-            PeerRequest::Change(Bytes::from_static(b"{}")),
-            PeerRequest::Batch(Bytes::from_static(b"abc")),
-            PeerRequest::Batches(wire::BatchQuery { limit: 9, ..wire::BatchQuery::default() }),
-            PeerRequest::StandingInstructions(wire::StandingQuery { limit: 9, ..Default::default() }),
-            PeerRequest::Plan,
+            PeerRequest::ChangeClusterDirectory(Bytes::from_static(b"{}")),
+            PeerRequest::PaymentFileCommand(Bytes::from_static(b"abc")),
+            PeerRequest::ListPaymentFiles(wire::BatchQuery { limit: 9, ..wire::BatchQuery::default() }),
+            PeerRequest::ListStandingInstructions(wire::StandingQuery { limit: 9, ..Default::default() }),
+            PeerRequest::GetReconcilerPlan,
             PeerRequest::RebalancePlan,
-            PeerRequest::Release,
-            PeerRequest::Report,
+            PeerRequest::GetSupportedVersions,
+            PeerRequest::GetNodeReport,
             PeerRequest::Console(Bytes::from_static(b"{}")),
-            PeerRequest::Customers(Bytes::from_static(b"abc")),
-            PeerRequest::Texts(RemittanceTextsRequest::Store(wire::TextsPiece {
+            PeerRequest::CustomerRecords(Bytes::from_static(b"abc")),
+            PeerRequest::RemittanceTexts(RemittanceTextsRequest::Store(wire::TextsPiece {
                 size: 7,
                 ..Default::default()
             })),
-            PeerRequest::Texts(RemittanceTextsRequest::Read(wire::TextsQuery {
+            PeerRequest::RemittanceTexts(RemittanceTextsRequest::Read(wire::TextsQuery {
                 length: 7,
                 ..Default::default()
             })),
-            PeerRequest::Texts(RemittanceTextsRequest::List(wire::TextsQuery {
+            PeerRequest::RemittanceTexts(RemittanceTextsRequest::List(wire::TextsQuery {
                 of_loans: true,
                 ..Default::default()
             })),
-            PeerRequest::Texts(RemittanceTextsRequest::Erase(wire::TextsQuery::default())),
-            PeerRequest::Texts(RemittanceTextsRequest::Names([7; 32], "0f.plain".to_owned())),
+            PeerRequest::RemittanceTexts(RemittanceTextsRequest::Erase(wire::TextsQuery::default())),
+            PeerRequest::RemittanceTexts(RemittanceTextsRequest::ListFileNames(
+                [7; 32],
+                "0f.plain".to_owned(),
+            )),
             PeerRequest::Read(ShardQuery::LoansOf(ids.clone())),
-            PeerRequest::Snapshot(wire::PictureRequest { picture: 7, r#move: 3, offset: 9 }),
-            PeerRequest::Follow(Bytes::from_static(b"abc")),
+            PeerRequest::BackupSnapshotStep(wire::PictureRequest { picture: 7, r#move: 3, offset: 9 }),
+            PeerRequest::ApplyPrimarySiteEntries(Bytes::from_static(b"abc")),
             PeerRequest::ReadIndex,
             PeerRequest::HostsShard,
             PeerRequest::Membership(MembershipRequest::Status),
@@ -528,17 +539,28 @@ mod tests {
                 );
             }
         }
+    }
+
+    #[test]
+    fn named_queries_need_their_protocol_version() {
         let stale_read = PeerRequest::StaleRead(ShardQuery::Portfolio);
         assert!(is_decodable_by(NAMED_QUERIES_SINCE_PROTOCOL - 1, &stale_read.encode()));
         assert!(!is_decodable_by(
             NAMED_QUERIES_SINCE_PROTOCOL - 1,
             &stale_read.encode_for_protocol(NAMED_QUERIES_SINCE_PROTOCOL, None)
         ));
-        let timed = split_log_time(PeerRequest::Plan.encode_for_protocol(0, Some(77)));
-        assert_eq!((timed.0, PeerRequest::decode(timed.1).unwrap()), (Some(77), PeerRequest::Plan));
+    }
+
+    #[test]
+    fn log_time_round_trips_with_requests_and_responses() {
+        let timed = split_log_time(PeerRequest::GetReconcilerPlan.encode_for_protocol(0, Some(77)));
+        assert_eq!(
+            (timed.0, PeerRequest::decode(timed.1).unwrap()),
+            (Some(77), PeerRequest::GetReconcilerPlan)
+        );
         let timed = split_log_time(encode_response_with_log_time(Some(78), &Err(ServeError::Busy)));
         assert_eq!((timed.0, decode_response(timed.1)), (Some(78), Err(ServeError::Busy)));
-        assert_eq!(split_log_time(PeerRequest::Plan.encode()).0, None);
+        assert_eq!(split_log_time(PeerRequest::GetReconcilerPlan.encode()).0, None);
     }
 
     #[test]

@@ -35,8 +35,8 @@ use crate::shard::shard_dir::{CorruptionError, ShardDir};
 use crate::shard::{ShardMachine, read_snapshot_mark, shard_dir};
 use fen_lookup::Lookup;
 use fen_net::{
-    ClusterId, Credentials, LinkPool, ListenerHandle, NodeId, PeerListener, PeerVersions, ReleaseVersions,
-    SecurityMode,
+    ClusterId, Credentials, HandshakeContext, LinkPool, ListenerHandle, NodeId, PeerListener,
+    ReleaseVersions, SecurityMode,
 };
 use fen_raft::{
     GroupContext, GroupId, GroupRegistry, LogWriter, Members, Peer, ReplicationGroup, SnapshotInbox,
@@ -55,14 +55,14 @@ use tokio::task::JoinHandle;
 pub struct Node {
     context: Arc<NodeContext>,
     gateway: Gateway,
-    failed: watch::Receiver<Option<String>>,
+    log_failure: watch::Receiver<Option<String>>,
     /// The reason the node has stopped participating, once its disk is known to be a stale copy.
-    stale: watch::Receiver<Option<String>>,
+    stale_disk_reason: watch::Receiver<Option<String>>,
     /// The free space on the node's disk, as seen by the log.
     disk_space: DiskSpace,
-    release: ReleaseVersions,
-    changes: watch::Receiver<Arc<Directory>>,
-    settings: watch::Sender<Config>,
+    supported_versions: ReleaseVersions,
+    cluster_directory_updates: watch::Receiver<Arc<Directory>>,
+    config_sender: watch::Sender<Config>,
     client_listener: Option<GatewayListener>,
     shard_supervisor: JoinHandle<()>,
     background_tasks: JoinHandle<()>,
@@ -82,7 +82,7 @@ const START_RETRY_INTERVAL: Duration = Duration::from_secs(5);
 enum ShardStartOutcome {
     Started,
     /// The shard's initial state is not available yet.
-    NotYet,
+    InitialStateNotReady,
 }
 
 /// The resources needed to start a shard.
@@ -90,9 +90,9 @@ struct ShardStarter {
     config: Config,
     environment: NodeEnvironment,
     log_writer: LogWriter,
-    links: LinkPool,
-    inbox: SnapshotInbox,
-    groups: GroupRegistry,
+    peer_connections: LinkPool,
+    snapshot_inbox: SnapshotInbox,
+    raft_groups: GroupRegistry,
     router: ShardRouter,
 }
 
@@ -119,103 +119,106 @@ impl Node {
         failed_commands::inject_failures();
         let error = |reason| NodeError::Config { file: "configuration".to_owned(), reason };
         let cluster = config.cluster_id().map_err(error)?;
-        let node = config.node_id();
+        let node_id = config.node_id();
         let credentials = config.read_tls_credentials()?.map(Credentials::new).transpose()?;
         if is_partially_restored(&*environment.disk) {
             let reason =
                 "the data directory holds a partially restored backup: run fen cluster restore again";
-            return Err(NodeError::Data(reason.to_owned()));
+            return Err(NodeError::DataDirectory(reason.to_owned()));
         }
-        let security = credentials.clone().map_or(SecurityMode::Plain, SecurityMode::Mutual);
+        let security = credentials.clone().map_or(SecurityMode::Plaintext, SecurityMode::MutualTls);
         let log_writer = open_log(&environment, &config, cluster).await?;
-        let (failed, disk_space) = (log_writer.failed(), log_writer.disk_space().clone());
+        let (log_failure, disk_space) = (log_writer.failed(), log_writer.disk_space().clone());
         let records = Arc::new(DiskIdentityRecords::new(
             DataDirectoryIdentity::open(&*environment.disk)?,
             log_writer.witness(),
         ));
-        let peer_versions = PeerVersions::new(environment.release)
+        let peer_versions = HandshakeContext::new(environment.supported_versions)
             .with_identity(records.incarnation())
             .with_disk_history(records.clone());
-        let links = LinkPool::with_transport(environment.wire.clone(), cluster, node, security.clone())
-            .with_peer_versions(peer_versions.clone());
-        let (machine, changes) =
+        let peer_connections =
+            LinkPool::with_transport(environment.peer_transport.clone(), cluster, node_id, security.clone())
+                .with_peer_versions(peer_versions.clone());
+        let (machine, cluster_directory_updates) =
             DirectoryMachine::open(environment.disk.clone(), Path::new(directory::DIRECTORY_STATE_DIR))?;
-        if let Some(reason) = release_too_old_reason(environment.release, &changes.borrow()) {
-            return Err(NodeError::Data(reason));
+        if let Some(reason) =
+            release_too_old_reason(environment.supported_versions, &cluster_directory_updates.borrow())
+        {
+            return Err(NodeError::DataDirectory(reason));
         }
-        let router = ShardRouter::new(node, links.clone(), changes.clone(), environment.clock.clone());
+        let router = ShardRouter::new(
+            node_id,
+            peer_connections.clone(),
+            cluster_directory_updates.clone(),
+            environment.clock.clone(),
+        );
         let (disk, executor) = (&environment.disk, &environment.executor);
-        router.texts.get_or_init(|| RemittanceTextStore::new(disk.clone(), executor.clone()));
-        let inbox = SnapshotInbox::new(disk.clone(), Path::new("incoming"), executor.clone())?;
-        let groups = GroupRegistry::new(inbox.clone(), Arc::new(router.clone()));
+        router.remittance_texts.get_or_init(|| RemittanceTextStore::new(disk.clone(), executor.clone()));
+        let snapshot_inbox = SnapshotInbox::new(disk.clone(), Path::new("incoming"), executor.clone())?;
+        let raft_groups = GroupRegistry::new(snapshot_inbox.clone(), Arc::new(router.clone()));
         // Shards take their timestamps from the clock that is compared with the peers' clocks.
         let environment = NodeEnvironment { clock: Arc::new(router.clocks().clone()), ..environment };
         let machine = machine.with_log_time(router.clocks().log_time().clone());
-        let builder = ShardStarter { config, environment, log_writer, links, inbox, groups, router };
-        let (wire, address) = (&*builder.environment.wire, builder.config.peer_address);
-        let listener = PeerListener::bind_with_transport(wire, address, cluster, node, security)
+        let builder = ShardStarter {
+            config,
+            environment,
+            log_writer,
+            peer_connections,
+            snapshot_inbox,
+            raft_groups,
+            router,
+        };
+        let (wire, address) = (&*builder.environment.peer_transport, builder.config.peer_address);
+        let listener = PeerListener::bind_with_transport(wire, address, cluster, node_id, security)
             .await?
             .with_versions(peer_versions);
         let peer_listener = builder.start_directory_group(machine, listener).await?;
-        let machine = match builder.environment.listener {
-            ClientListenerMode::Network => {
-                Some(HostResources { data: builder.config.data.clone(), credentials: credentials.clone() })
-            }
-            ClientListenerMode::InProcess => None,
-        };
-        let (archiver, access) = (builder.build_archiver(cluster), builder.build_node_access(node)?);
-        let context = Arc::new(NodeContext {
-            node,
-            router: builder.router.clone(),
-            cluster: format!("{:032x}", cluster.0),
-            health: HealthProbeState::from_host_resources(machine),
-            archiver: archiver.clone(),
-            access,
-            logins: Arc::default(),
-            console: OnceLock::new(),
-            customers: customers::NodeCustomers::new(&builder.config, &builder.environment),
-            files: builder.config.data.join("batches"),
-            restart: tokio::sync::Notify::new(),
-            config_file: OnceLock::new(),
-        });
-        context.router.recent_activity().attach_context(&context);
-        let sites = standby::start(context.router.clone(), &builder.environment, cluster.0).await;
+        let context = build_node_context(&builder, cluster, credentials.clone())?;
+        let sites = standby::start(context.shard_router.clone(), &builder.environment, cluster.0).await;
         let gateway = Gateway::new(context.clone());
-        let client_listener = match builder.environment.listener {
+        let client_listener = match builder.environment.client_listener_mode {
             ClientListenerMode::Network => {
-                let (gateway, failed) = (gateway.clone(), failed.clone());
-                Some(GatewayListener::open(&builder.config, gateway, failed, credentials.clone()).await?)
+                let (gateway, log_failure) = (gateway.clone(), log_failure.clone());
+                Some(GatewayListener::open(&builder.config, gateway, log_failure, credentials.clone()).await?)
             }
             ClientListenerMode::InProcess => None,
         };
-        let settings = watch::Sender::new(builder.config.clone());
+        let config_sender = watch::Sender::new(builder.config.clone());
         let router = builder.router.clone();
-        let certificates =
-            certificate_renewal::watch_certificate_files(settings.subscribe(), credentials, router.clone());
+        let certificates = certificate_renewal::watch_certificate_files(
+            config_sender.subscribe(),
+            credentials,
+            router.clone(),
+        );
         let disk_full = disk_space::yield_leadership_when_disk_full(router.clone(), disk_space.clone());
         let failures = failed_commands::report_failed_commands(context.clone());
         // Without a client listener, no metrics history is sampled.
         let sampled_context = client_listener.as_ref().map(|_| context.clone());
-        let (stale_tx, stale) = watch::channel(None);
-        let (links, executor) = (builder.links.clone(), builder.environment.executor.clone());
-        let stale_disks =
-            stale_disk::watch_for_stale_disks(records, executor, (links, router.clone()), stale_tx);
-        let config = builder.config.clone();
+        let (stale_tx, stale_disk_reason) = watch::channel(None);
+        let (peer_connections, executor) =
+            (builder.peer_connections.clone(), builder.environment.executor.clone());
+        let stale_disks = stale_disk::watch_for_stale_disks(
+            records,
+            executor,
+            (peer_connections, router.clone()),
+            stale_tx,
+        );
+        let (config, archiver) = (builder.config.clone(), context.log_archiver.clone());
         let background_tasks = tokio::spawn(async move {
             let periodic_tasks = run_periodic_tasks(router, config, archiver, sampled_context);
             tokio::join!(periodic_tasks, certificates, disk_full, stale_disks, failures, sites);
         });
-        let release = builder.environment.release;
-        let shard_supervisor = tokio::spawn(builder.supervise_shards(changes.clone()));
+        let supported_versions = builder.environment.supported_versions;
+        let shard_supervisor = tokio::spawn(builder.supervise_shards(cluster_directory_updates.clone()));
         Ok(Self {
             context,
             gateway,
-            failed,
-            stale,
+            log_failure,
+            stale_disk_reason,
             disk_space,
-            release,
-            changes,
-            settings,
+            supported_versions,
+            cluster_directory_updates,
+            config_sender,
             client_listener,
             shard_supervisor,
             background_tasks,
@@ -241,12 +244,12 @@ impl Node {
     /// Applies a changed configuration: certificates and client limits. Returns the names of the settings
     /// that take effect only after a restart.
     pub fn reload_config(&self, config: Config) -> Vec<&'static str> {
-        let before = self.settings.borrow().clone();
+        let before = self.config_sender.borrow().clone();
         if let Some(client_listener) = &self.client_listener {
-            client_listener.set_limits(&config.clients);
+            client_listener.set_limits(&config.client_limits);
         }
         let needs_restart = before.changes_requiring_restart(&config);
-        self.settings.send_replace(config);
+        self.config_sender.send_replace(config);
         needs_restart
     }
 
@@ -259,7 +262,7 @@ impl Node {
     /// Waits until an operator requests a restart. The caller should then [`Self::stop`] the node and start
     /// the installed binary.
     pub async fn wait_for_restart_request(&self) {
-        self.context.restart.notified().await;
+        self.context.restart_requested.notified().await;
     }
 
     /// Waits until the node fails fatally, and returns the reason.
@@ -269,16 +272,20 @@ impl Node {
 
     /// Waits until the node fails fatally, and returns the error.
     pub async fn wait_until_failed(&self) -> FatalError {
-        let (mut failed, mut changes, mut stale) =
-            (self.failed.clone(), self.changes.clone(), self.stale.clone());
-        let too_old = changes.wait_for(|directory| release_too_old_reason(self.release, directory).is_some());
+        let (mut failed, mut changes, mut stale) = (
+            self.log_failure.clone(),
+            self.cluster_directory_updates.clone(),
+            self.stale_disk_reason.clone(),
+        );
+        let too_old = changes
+            .wait_for(|directory| release_too_old_reason(self.supported_versions, directory).is_some());
         tokio::select! {
             failed = failed.wait_for(Option::is_some) => match failed {
-                Ok(reason) => FatalError::Log(reason.clone().unwrap_or_default()),
-                Err(_closed) => FatalError::Log("the log writer thread has exited".to_owned()),
+                Ok(reason) => FatalError::LogWriteFailed(reason.clone().unwrap_or_default()),
+                Err(_closed) => FatalError::LogWriteFailed("the log writer thread has exited".to_owned()),
             },
             Ok(directory) = too_old => {
-                FatalError::ReleaseTooOld(release_too_old_reason(self.release, &directory).unwrap_or_default())
+                FatalError::ReleaseTooOld(release_too_old_reason(self.supported_versions, &directory).unwrap_or_default())
             }
             Ok(reason) = stale.wait_for(Option::is_some) => {
                 FatalError::StaleDisk(reason.clone().unwrap_or_default())
@@ -289,7 +296,7 @@ impl Node {
     /// Transfers all leaderships to other nodes before a shutdown, so that no payment waits for an election.
     /// Takes at most two seconds.
     pub async fn transfer_leaderships(&self) {
-        leadership_transfer::transfer_all_leaderships(&self.context.router).await;
+        leadership_transfer::transfer_all_leaderships(&self.context.shard_router).await;
     }
 
     /// Shuts down gracefully: rejects new calls, completes those in flight, then stops the groups. Durable
@@ -312,7 +319,7 @@ impl Node {
                 client_listener.close().await;
             }
             drop(peer_listener);
-            context.router.close().await;
+            context.shard_router.close().await;
         })
     }
 }
@@ -320,18 +327,18 @@ impl Node {
 impl ShardStarter {
     /// Creates the log archiver, if an archive is configured.
     fn build_archiver(&self, cluster: ClusterId) -> Option<LogArchiver> {
-        let archive = self.config.archive.as_ref().zip(self.environment.archive.clone());
+        let archive = self.config.archive.as_ref().zip(self.environment.log_archive_disk.clone());
         archive.map(|(archive, disk)| {
-            let (executor, data) = (self.environment.executor.clone(), self.config.data.clone());
+            let (executor, data) = (self.environment.executor.clone(), self.config.data_dir.clone());
             LogArchiver::new(archive, (disk, executor), (cluster.0, data), self.router.clone())
         })
     }
 
     /// Creates the access control for this node's client listener.
     fn build_node_access(&self, node: NodeId) -> Result<NodeAccess, NodeError> {
-        Ok(match self.environment.listener {
+        Ok(match self.environment.client_listener_mode {
             ClientListenerMode::Network => {
-                let audit_storage = (self.config.data.as_path(), self.config.audit.file_limits());
+                let audit_storage = (self.config.data_dir.as_path(), self.config.audit.file_limits());
                 NodeAccess::open(node.0, audit_storage, self.config.security.tokens.as_ref())?
             }
             ClientListenerMode::InProcess => NodeAccess::for_internal_node(node.0),
@@ -342,11 +349,11 @@ impl ShardStarter {
         GroupContext {
             node: self.config.node_id(),
             log_writer: &self.log_writer,
-            links: self.links.clone(),
-            inbox: self.inbox.clone(),
+            peer_connections: self.peer_connections.clone(),
+            snapshot_inbox: self.snapshot_inbox.clone(),
             timing: self.config.raft_timing(),
-            replay_bytes_max: self.config.limits.replay_mb << 20,
-            retained_entries: self.config.limits.kept_entries,
+            replay_bytes_max: self.config.limits.checkpoint_after_log_mb << 20,
+            retained_log_entries: self.config.limits.retained_log_entries,
         }
     }
 
@@ -359,20 +366,24 @@ impl ShardStarter {
     ) -> Result<ListenerHandle, NodeError> {
         let directory = ReplicationGroup::start(&self.group_context(), GroupId::DIRECTORY, machine).await?;
         directory.set_election_enabled(false);
-        self.links.peer_versions().set_peers(self.router.directory().peer_identities());
-        let peers = listener.serve(Arc::new(self.groups.clone()))?;
-        if let Err(stale) = stale_disk::handshake_with_peers(&self.links, &self.router).await {
+        self.peer_connections.peer_versions().set_peers(self.router.directory().peer_identities());
+        let peers = listener.serve(Arc::new(self.raft_groups.clone()))?;
+        if let Err(stale) = stale_disk::handshake_with_peers(&self.peer_connections, &self.router).await {
             directory.stop().await;
             return Err(stale);
         }
         directory.set_election_enabled(true);
-        self.groups.add(directory.clone());
+        self.raft_groups.add(directory.clone());
         self.router.set_directory_group(directory);
         Ok(peers)
     }
 
     fn snapshot_fetcher(&self) -> SnapshotFetcher<'_> {
-        SnapshotFetcher { router: &self.router, inbox: &self.inbox, executor: &self.environment.executor }
+        SnapshotFetcher {
+            router: &self.router,
+            snapshot_inbox: &self.snapshot_inbox,
+            executor: &self.environment.executor,
+        }
     }
 
     /// Watches the cluster directory, starting the shards assigned to this node and stopping those that are
@@ -381,9 +392,9 @@ impl ShardStarter {
         let mut failed = self.router.failures().subscribe_to_failures();
         loop {
             let directory = changes.borrow_and_update().clone();
-            self.links.peer_versions().activate_behaviour(directory.behaviour);
-            self.links.peer_versions().set_peers(directory.peer_identities());
-            let is_assigned = |shard: &ShardEntry| shard.holders.contains(&self.config.node);
+            self.peer_connections.peer_versions().activate_behaviour(directory.behaviour_version);
+            self.peer_connections.peer_versions().set_peers(directory.peer_identities());
+            let is_assigned = |shard: &ShardEntry| shard.replica_nodes.contains(&self.config.node_id);
             for proposer in self.router.proposers() {
                 if !directory.shard_entry(proposer.group().id()).is_some_and(is_assigned) {
                     self.stop_shard(&proposer).await;
@@ -412,7 +423,9 @@ impl ShardStarter {
                 }
                 match Box::pin(self.start_shard(shard, &directory)).await {
                     Ok(ShardStartOutcome::Started) => {}
-                    Ok(ShardStartOutcome::NotYet) => retry_after = Some(SHARD_COPY_RETRY_INTERVAL),
+                    Ok(ShardStartOutcome::InitialStateNotReady) => {
+                        retry_after = Some(SHARD_COPY_RETRY_INTERVAL);
+                    }
                     Err(error) => {
                         tracing::error!(shard = shard.group, fault = %error, "shard failed to start; retrying");
                         retry_after = retry_after.or(Some(START_RETRY_INTERVAL));
@@ -440,14 +453,14 @@ impl ShardStarter {
     async fn stop_shard(&self, proposer: &Proposer) {
         let group = proposer.group().id();
         self.router.stop_serving_shard(group);
-        self.groups.remove(group);
+        self.raft_groups.remove(group);
         proposer.group().stop().await;
     }
 
     /// Returns whether this node must now make the final copy that a new shard starts from.
     fn must_make_final_split_copy(&self, shard: &ShardEntry, directory: &Directory) -> bool {
-        let split = directory.active_split().filter(|split| split.shard.group == shard.group);
-        split.is_some_and(|split| split.nodes_making_final_copy().contains(&self.config.node))
+        let split = directory.active_split().filter(|split| split.new_shard.group == shard.group);
+        split.is_some_and(|split| split.nodes_making_final_copy().contains(&self.config.node_id))
     }
 
     /// Ensures that a new shard has its initial copy of the parent's ledger. Every replica fetches a
@@ -460,7 +473,7 @@ impl ShardStarter {
         directory: &Directory,
     ) -> Result<bool, NodeError> {
         let Some(shard_split) =
-            directory.active_split().filter(|shard_split| shard_split.shard.group == shard.group)
+            directory.active_split().filter(|shard_split| shard_split.new_shard.group == shard.group)
         else {
             return Ok(true);
         };
@@ -469,24 +482,32 @@ impl ShardStarter {
             let store = shard_dir.open_checkpoint_store()?;
             (store.generation_number() > 0, read_snapshot_mark(store.header())?.position.is_some())
         };
-        let (at_least, mark) = if self.must_make_final_split_copy(shard, directory) {
+        let (at_least, snapshot_metadata) = if self.must_make_final_split_copy(shard, directory) {
             let peer = |node: &u64| {
                 let entry = directory.node_entry(NodeId(*node))?;
                 Some((NodeId(*node), Peer { address: entry.peer_address.clone() }))
             };
             let voters: Option<Members> = shard_split.nodes_making_final_copy().iter().map(peer).collect();
-            let (Some(at), Some(voters)) = (shard_split.released_at, voters) else { return Ok(false) };
+            let (Some(at), Some(voters)) = (shard_split.parent_release_log_index, voters) else {
+                return Ok(false);
+            };
             (at, SnapshotMetadata::initial(&voters))
         } else {
             (0, SnapshotMetadata::default())
         };
         // Once customers are paused, the other replicas get what they are missing from the first bootstrap
         // node.
-        if is_initialized || mark.position.is_none() && (has_any || shard_split.released_at.is_some()) {
+        if is_initialized
+            || snapshot_metadata.position.is_none()
+                && (has_any || shard_split.parent_release_log_index.is_some())
+        {
             return Ok(true);
         }
-        let groups = (GroupId(shard_split.parent), GroupId(shard.group));
-        let start = CopiedShardLogStart { mark, followed: shard_split.copied_at };
+        let groups = (GroupId(shard_split.parent_shard), GroupId(shard.group));
+        let start = CopiedShardLogStart {
+            snapshot_metadata,
+            primary_site_log_index: shard_split.copied_parent_log_index,
+        };
         match self.snapshot_fetcher().copy_shard_state(groups, shard_dir, at_least, start).await {
             Ok(from) => tracing::info!(shard = shard.group, %from, "copied the parent shard's ledger"),
             Err(error) => {
@@ -504,12 +525,15 @@ impl ShardStarter {
     ) -> Result<ShardStartOutcome, NodeError> {
         let id = GroupId(shard.group);
         if !self.ensure_parent_ledger_copy(shard, directory).await? {
-            return Ok(ShardStartOutcome::NotYet);
+            return Ok(ShardStartOutcome::InitialStateNotReady);
         }
         let (disk, executor) = (self.environment.disk.clone(), self.environment.executor.clone());
         let shard_path = shard_dir(shard.group);
-        let (number, behaviour_max, disk_space) =
-            (shard.group, self.environment.release.behaviour, self.log_writer.disk_space().clone());
+        let (number, behaviour_max, disk_space) = (
+            shard.group,
+            self.environment.supported_versions.behaviour_version_max,
+            self.log_writer.disk_space().clone(),
+        );
         let open = move || {
             ShardMachine::open(
                 number,
@@ -541,7 +565,7 @@ impl ShardStarter {
         );
         let log_time = self.router.clocks().log_time().clone();
         let machine = machine
-            .with_apply_observer(self.environment.observer.clone())
+            .with_apply_observer(self.environment.apply_observer.clone())
             .with_repairer(repairer)
             .with_log_time(log_time);
         let failures = self.router.failures().for_shard(shard.group);
@@ -549,9 +573,9 @@ impl ShardStarter {
         let hints = machine.proposer_hints();
         let tracker = machine.shared_cross_shard_outcomes();
         let group = ReplicationGroup::start(&self.group_context(), id, machine).await?;
-        self.groups.add(group.clone());
-        let rank = shard.bootstrap_nodes.iter().position(|node| *node == self.config.node);
-        if let Some(rank) = rank.filter(|_| !shard.is_copy) {
+        self.raft_groups.add(group.clone());
+        let rank = shard.bootstrap_nodes.iter().position(|node| *node == self.config.node_id);
+        if let Some(rank) = rank.filter(|_| !shard.is_copied_from_parent) {
             let address = |node: &u64| {
                 let entry = directory.node_entry(NodeId(*node));
                 entry.map(|entry| (NodeId(*node), Peer { address: entry.peer_address.clone() }))
@@ -560,7 +584,11 @@ impl ShardStarter {
             tokio::spawn(bootstrap_staggered(group.clone(), members, rank));
         }
         let shard_path = |data: &PathBuf| data.join(shard_dir(shard.group)).join("lookup");
-        let lookup = self.environment.indexes.as_ref().map(|data| Arc::new(Lookup::new(&shard_path(data))));
+        let lookup = self
+            .environment
+            .secondary_index_dir
+            .as_ref()
+            .map(|data| Arc::new(Lookup::new(&shard_path(data))));
         let node_environment = (self.config.node_id(), self.environment.clone());
         let files = (self.log_writer.disk_space().clone(), lookup);
         let proposer = Proposer::start(group, hints, tracker.clone(), node_environment, files, failures);
@@ -625,7 +653,7 @@ async fn open_log(
     let open = move || crate::node::write_ahead_log::open(&executor, disk, &own, cluster);
     let log_writer = environment.executor.run_blocking(open).await??;
     Ok(match &config.archive {
-        Some(archive) => log_writer.with_retention(archive.log_mb_max << 20),
+        Some(archive) => log_writer.with_retention(archive.unarchived_log_mb_max << 20),
         None => log_writer,
     })
 }
@@ -640,4 +668,36 @@ async fn bootstrap_staggered(group: ReplicationGroup<ShardMachine>, members: Mem
     {
         tracing::error!(group = group.id().0, fault = %error, "cannot bootstrap the shard");
     }
+}
+
+/// Builds the context that the node's listeners and background tasks share.
+fn build_node_context(
+    builder: &ShardStarter,
+    cluster: fen_net::ClusterId,
+    credentials: Option<Credentials>,
+) -> Result<Arc<NodeContext>, NodeError> {
+    let node_id = builder.config.node_id();
+    let host_resources = match builder.environment.client_listener_mode {
+        ClientListenerMode::Network => {
+            Some(HostResources { data_dir: builder.config.data_dir.clone(), credentials })
+        }
+        ClientListenerMode::InProcess => None,
+    };
+    let (archiver, access_control) = (builder.build_archiver(cluster), builder.build_node_access(node_id)?);
+    let context = Arc::new(NodeContext {
+        node_id,
+        shard_router: builder.router.clone(),
+        cluster_id: format!("{:032x}", cluster.0),
+        health_probe: HealthProbeState::from_host_resources(host_resources),
+        log_archiver: archiver,
+        access_control,
+        console_logins: Arc::default(),
+        console_url: OnceLock::new(),
+        customer_record_state: customers::NodeCustomerRecordState::new(&builder.config, &builder.environment),
+        payment_files_dir: builder.config.data_dir.join("batches"),
+        restart_requested: tokio::sync::Notify::new(),
+        config_file: OnceLock::new(),
+    });
+    context.shard_router.recent_activity().attach_context(&context);
+    Ok(context)
 }

@@ -56,7 +56,7 @@ pub(crate) async fn access_request(
 }
 
 pub(crate) fn grant(name: &str, role: Role, scope: Scope) -> AccessControlRequest {
-    AccessControlRequest::Order(AccessCommand::Grant {
+    AccessControlRequest::GrantOrRevokeRole(AccessCommand::Grant {
         principal: parse_principal(name),
         role,
         scope,
@@ -72,7 +72,8 @@ async fn expect_rejection<T: std::fmt::Debug>(call: impl Future<Output = Result<
 }
 
 async fn proposals(client: &Client) -> Vec<Proposal> {
-    let Ok(AccessReply::Proposals(proposals)) = access_request(client, AccessControlRequest::Proposals).await
+    let Ok(AccessReply::Proposals(proposals)) =
+        access_request(client, AccessControlRequest::ListProposals).await
     else {
         panic!("no proposals")
     };
@@ -80,7 +81,7 @@ async fn proposals(client: &Client) -> Vec<Proposal> {
 }
 
 async fn approve(client: &Client, proposal: &Proposal) -> Result<String, String> {
-    let request = AccessControlRequest::Release { id: proposal.id, hash: proposal.approval_hash() };
+    let request = AccessControlRequest::ApproveProposal { id: proposal.id, hash: proposal.approval_hash() };
     let reply = access_request(client, request).await?;
     let AccessReply::Done { text } = reply else { panic!("{reply:?}") };
     Ok(text)
@@ -96,7 +97,7 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
     let [sun, wu, teller, supervisor, unknown_user] =
         ["sun", "wu", "clerk-1", "chief", "stranger"].map(|name| client(&test_cluster, &ca, name));
 
-    let yuan = Scope { ledgers: [156].into(), up_to: Some(5_000), ..Scope::default() };
+    let yuan = Scope { ledgers: [156].into(), amount_limit: Some(5_000), ..Scope::default() };
     for (name, role, scope) in [
         ("sun", Role::SecurityOfficer, Scope::default()),
         ("wu", Role::SecurityOfficer, Scope::default()),
@@ -110,12 +111,12 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
     // In audit-only mode, every caller is still allowed.
     assert_eq!(post(&unknown_user, pay(1, BANK, anna, 10)).await, CreateTransferStatus::Created);
     assert!(
-        access_request(&teller, AccessControlRequest::Close)
+        access_request(&teller, AccessControlRequest::EnforceGrants)
             .await
             .unwrap_err()
             .contains("not a security officer")
     );
-    access_request(&sun, AccessControlRequest::Close).await.unwrap();
+    access_request(&sun, AccessControlRequest::EnforceGrants).await.unwrap();
     let enforced = async {
         while test_cluster.nodes.iter().flatten().any(|node| node.context().status().access != "closed") {
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -154,7 +155,7 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
     let pending = proposals(&supervisor).await;
     assert_eq!(pending.len(), 1);
     let pending = &pending[0];
-    assert!(pending.text.contains("50.01 CNY from account"), "{}", pending.text);
+    assert!(pending.description.contains("50.01 CNY from account"), "{}", pending.description);
     assert!(approve(&teller, pending).await.unwrap_err().contains("the limit is 50.00 CNY"));
     assert!(approve(&sun, pending).await.unwrap_err().contains("lacks the role"));
     let result = approve(&supervisor, pending).await.unwrap();
@@ -191,14 +192,17 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
     let mut lines = Vec::new();
     for config in &test_cluster.configs {
         let auditor = client_of(&[config.client_address.to_string()], &ca, "auditor");
-        let query = AuditQuery { who: "person/stranger".into(), ..AuditQuery::default() };
-        let reply = access_request(&auditor, AccessControlRequest::Audit(query)).await.unwrap();
-        let AccessReply::Audit(reply) = reply else { panic!("{reply:?}") };
+        let query = AuditQuery { principal: "person/stranger".into(), ..AuditQuery::default() };
+        let reply = access_request(&auditor, AccessControlRequest::QueryNodeAuditLog(query)).await.unwrap();
+        let AccessReply::NodeAuditEntries(reply) = reply else { panic!("{reply:?}") };
         lines.extend(reply);
     }
-    assert!(lines.iter().any(|line| line.op == "create_transfers" && line.ended == "refused"), "{lines:?}");
     assert!(
-        access_request(&teller, AccessControlRequest::Audit(AuditQuery::default()))
+        lines.iter().any(|line| line.operation == "create_transfers" && line.outcome == "refused"),
+        "{lines:?}"
+    );
+    assert!(
+        access_request(&teller, AccessControlRequest::QueryNodeAuditLog(AuditQuery::default()))
             .await
             .unwrap_err()
             .contains("auditor")

@@ -41,14 +41,14 @@ type TimedPaymentCall = (u64, u64, u64);
 
 #[derive(Default)]
 struct PaymentLoadState {
-    stop: AtomicBool,
-    next: AtomicU64,
+    should_stop: AtomicBool,
+    next_payment_number: AtomicU64,
     calls: Mutex<Vec<TimedPaymentCall>>,
 }
 
 async fn send_payments(client: Client, load: Arc<PaymentLoadState>) {
-    while !load.stop.load(Ordering::Relaxed) {
-        let first = load.next.fetch_add(PAYMENTS_PER_CALL, Ordering::Relaxed);
+    while !load.should_stop.load(Ordering::Relaxed) {
+        let first = load.next_payment_number.fetch_add(PAYMENTS_PER_CALL, Ordering::Relaxed);
         let batch: Vec<Transfer> = (first..first + PAYMENTS_PER_CALL).map(payment).collect();
         let sent_at = now();
         for outcome in client.create_transfers(&batch).await.unwrap() {
@@ -89,17 +89,21 @@ async fn assert_consistent(client: &Client) {
 }
 
 async fn bootstrap(archive: &Path) -> TestCluster {
-    let archive = ArchiveConfig { every_seconds: 1, ..ArchiveConfig::for_directory(archive) };
+    let archive = ArchiveConfig { interval_seconds: 1, ..ArchiveConfig::for_directory(archive) };
     let archived = |configs: &mut [Config]| {
         for config in configs {
             config.archive = Some(archive.clone());
         }
     };
     // Forces frequent checkpoints and log purges.
-    let limits = NodeResourceLimits { replay_mb: 1, kept_entries: 1, ..NodeResourceLimits::default() };
+    let limits = NodeResourceLimits {
+        checkpoint_after_log_mb: 1,
+        retained_log_entries: 1,
+        ..NodeResourceLimits::default()
+    };
     let test_cluster = TestCluster::start_uninitialised(Vec::new(), None, &limits, archived).await;
     let entries = test_cluster.configs.iter().map(|config| wire::Node {
-        id: config.node,
+        id: config.node_id,
         peer_address: config.peer_address.to_string(),
         client_address: config.client_address.to_string(),
     });
@@ -111,12 +115,12 @@ async fn bootstrap(archive: &Path) -> TestCluster {
 async fn restore_cluster_at(backups: &Path, restore_point: &RestorePoint) -> TestCluster {
     let restore = |configs: &mut [Config]| {
         for config in configs.iter_mut() {
-            "feed".clone_into(&mut config.cluster);
+            "feed".clone_into(&mut config.cluster_id);
         }
         let restored =
             backup::restore_to_point_in_time(backups, (None, restore_point), configs, None, &ignore_progress)
                 .unwrap();
-        assert_eq!((restored.shards, &restored.nodes[..]), (2, &[1, 2, 3][..]));
+        assert_eq!((restored.shard_count, &restored.restored_nodes[..]), (2, &[1, 2, 3][..]));
     };
     TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), restore).await
 }
@@ -178,7 +182,7 @@ async fn point_in_time_restore_is_consistent() {
     test_cluster.start(leader).await;
     restore_points.push(wait_for_payments(&load).await);
     wait_for_payments(&load).await;
-    load.stop.store(true, Ordering::Relaxed);
+    load.should_stop.store(true, Ordering::Relaxed);
     for payer in payers {
         payer.await.unwrap();
     }
@@ -187,16 +191,20 @@ async fn point_in_time_restore_is_consistent() {
     let (last, span) = (restore_points[2], |removes| {
         backup::find_restorable_span(backups.path(), archive.path(), removes).unwrap()
     });
-    wait_until("the logs should be archived", async || span(false).ranges[0].1 > last).await;
-    let RestorableSpan { ranges: spans, corrupt, .. } = span(true);
-    assert!(spans.len() == 1 && spans[0].0 > before && corrupt.is_empty(), "{spans:?} {corrupt:?}");
+    wait_until("the logs should be archived", async || span(false).restorable_time_ranges_ns[0].1 > last)
+        .await;
+    let RestorableSpan { restorable_time_ranges_ns: spans, corrupt_files, .. } = span(true);
+    assert!(
+        spans.len() == 1 && spans[0].0 > before && corrupt_files.is_empty(),
+        "{spans:?} {corrupt_files:?}"
+    );
     // An unmounted directory is an error, not an empty archive.
     let unmounted = backup::find_restorable_span(backups.path(), &archive.path().join("away"), false);
     assert!(matches!(unmounted, Err(backup::BackupError::File { .. })), "{unmounted:?}");
     // Times before the backup or in the future cannot be restored.
-    let at = |nanoseconds| RestorePoint { nanoseconds, archive: archive.path().to_owned() };
+    let at = |target_time_ns| RestorePoint { target_time_ns, log_archive_path: archive.path().to_owned() };
     let restore_error = |restore_point| {
-        let configs = [Config { cluster: "feed".to_owned(), ..test_cluster.configs[0].clone() }];
+        let configs = [Config { cluster_id: "feed".to_owned(), ..test_cluster.configs[0].clone() }];
         let restored = backup::restore_to_point_in_time(
             backups.path(),
             (None, &at(restore_point)),

@@ -24,7 +24,7 @@ const PAYMENTS_PER_CALL: u64 = 10;
 const PAYMENTS_MAX: u64 = 4_000;
 
 fn limits() -> NodeResourceLimits {
-    NodeResourceLimits { replay_mb: 1, ..NodeResourceLimits::default() }
+    NodeResourceLimits { checkpoint_after_log_mb: 1, ..NodeResourceLimits::default() }
 }
 
 /// Returns the payment with this number, between customers on any two shards. Every seventh is a pending
@@ -41,20 +41,22 @@ fn payment(number: u64) -> Transfer {
 
 /// State and results shared by the paying tasks.
 struct PaymentLoadState {
-    stop: AtomicBool,
+    should_stop: AtomicBool,
     /// All payments below this number may have been sent.
-    sent: AtomicU64,
-    acknowledged: Mutex<Vec<u64>>,
+    sent_payment_count: AtomicU64,
+    acknowledged_payments: Mutex<Vec<u64>>,
 }
 
 async fn send_payments(client: Client, load: Arc<PaymentLoadState>) {
-    while !load.stop.load(Ordering::Relaxed) && load.sent.load(Ordering::Relaxed) < PAYMENTS_MAX {
-        let first = load.sent.fetch_add(PAYMENTS_PER_CALL, Ordering::Relaxed);
+    while !load.should_stop.load(Ordering::Relaxed)
+        && load.sent_payment_count.load(Ordering::Relaxed) < PAYMENTS_MAX
+    {
+        let first = load.sent_payment_count.fetch_add(PAYMENTS_PER_CALL, Ordering::Relaxed);
         let batch: Vec<Transfer> = (first..first + PAYMENTS_PER_CALL).map(payment).collect();
         for outcome in client.create_transfers(&batch).await.unwrap() {
             assert!(matches!(outcome.status, Status::Created | Status::Exists), "{:?}", outcome.status);
         }
-        load.acknowledged.lock().unwrap().extend(first..first + PAYMENTS_PER_CALL);
+        load.acknowledged_payments.lock().unwrap().extend(first..first + PAYMENTS_PER_CALL);
     }
 }
 
@@ -125,9 +127,9 @@ async fn backup_under_load_is_consistent_and_restorable() {
     test_cluster.client.create_transfers(&funds).await.unwrap();
 
     let load = Arc::new(PaymentLoadState {
-        stop: AtomicBool::new(false),
-        sent: AtomicU64::new(0),
-        acknowledged: Mutex::default(),
+        should_stop: AtomicBool::new(false),
+        sent_payment_count: AtomicU64::new(0),
+        acknowledged_payments: Mutex::default(),
     });
     let payers: Vec<_> =
         (0..4).map(|_| tokio::spawn(send_payments(test_cluster.client.clone(), load.clone()))).collect();
@@ -135,29 +137,30 @@ async fn backup_under_load_is_consistent_and_restorable() {
     let ignore_progress = |_progress: BackupProgress| {};
     let (first, full_progress) =
         backup::take_backup(&test_cluster.client, directory.path(), false, &ignore_progress).await.unwrap();
-    while load.acknowledged.lock().unwrap().is_empty() && !payers.iter().all(JoinHandle::is_finished) {
+    while load.acknowledged_payments.lock().unwrap().is_empty() && !payers.iter().all(JoinHandle::is_finished)
+    {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
-    let acknowledged = load.acknowledged.lock().unwrap().clone();
+    let acknowledged = load.acknowledged_payments.lock().unwrap().clone();
     assert!(!acknowledged.is_empty(), "some payments should have been acknowledged");
     let report =
         backup::take_and_verify_backup(&test_cluster.client, directory.path(), true, &ignore_progress)
             .await
             .unwrap();
-    assert!(report.is_checked && report.errors.is_empty(), "{report:?}");
-    let (last, incremental_progress) = (report.name, report.progress);
+    assert!(report.is_cross_shard_checked && report.shard_inconsistencies.is_empty(), "{report:?}");
+    let (last, incremental_progress) = (report.manifest_name, report.progress);
     // The ledger is verified while payments continue.
     let reply = test_cluster.client.verify(&|_loans| {}).await.unwrap();
     let same_cluster = reply.members.iter().flat_map(|replica| &replica.faults);
     assert_eq!(reply.faults.iter().chain(same_cluster).collect::<Vec<_>>(), Vec::<&String>::new());
-    load.stop.store(true, Ordering::Relaxed);
+    load.should_stop.store(true, Ordering::Relaxed);
     for payer in payers {
         payer.await.unwrap();
     }
     assert!(first != last && full_progress.bytes_fetched > 0, "{first} {last}");
     assert!(
-        incremental_progress.bytes_done == incremental_progress.bytes
-            && incremental_progress.bytes_fetched < incremental_progress.bytes,
+        incremental_progress.bytes_done == incremental_progress.bytes_total
+            && incremental_progress.bytes_fetched < incremental_progress.bytes_total,
         "{incremental_progress:?}"
     );
 
@@ -168,10 +171,10 @@ async fn backup_under_load_is_consistent_and_restorable() {
     );
     let restored_cluster = |configs: &mut [Config]| {
         for config in configs.iter_mut() {
-            config.cluster = "feed".to_owned();
+            config.cluster_id = "feed".to_owned();
         }
         let restored = restore(directory.path(), configs).unwrap();
-        assert_eq!((&restored.backup, &restored.nodes[..]), (&last, &[1, 2, 3][..]));
+        assert_eq!((&restored.backup_name, &restored.restored_nodes[..]), (&last, &[1, 2, 3][..]));
         assert!(
             restore(directory.path(), configs)
                 .unwrap_err()
@@ -188,7 +191,7 @@ async fn backup_under_load_is_consistent_and_restorable() {
         assert!(found.iter().all(Option::is_some), "payments acknowledged before the backup must be in it");
     }
     // After all payments are resent, the balances match the original cluster: none was lost or counted twice.
-    let all: Vec<Transfer> = (0..load.sent.load(Ordering::Relaxed)).map(payment).collect();
+    let all: Vec<Transfer> = (0..load.sent_payment_count.load(Ordering::Relaxed)).map(payment).collect();
     for chunk in all.chunks(500) {
         for outcome in restored_cluster.client.create_transfers(chunk).await.unwrap() {
             assert!(matches!(outcome.status, Status::Created | Status::Exists), "{:?}", outcome.status);
@@ -214,8 +217,8 @@ async fn corrupt_backup_is_reported_and_repaired_by_the_next() {
 
     let target = tempfile::tempdir().unwrap();
     let mut configs = vec![Config {
-        cluster: "feed".to_owned(),
-        data: target.path().join("data"),
+        cluster_id: "feed".to_owned(),
+        data_dir: target.path().join("data"),
         ..test_cluster.configs[0].clone()
     }];
     let error = restore(directory.path(), &mut configs).unwrap_err().to_string();
@@ -244,7 +247,7 @@ async fn corrupt_backup_is_reported_and_repaired_by_the_next() {
         backup::take_backup(&test_cluster.client, encrypted(), false, &ignore_progress).await.unwrap();
     assert!(progress.bytes_fetched > 0, "existing plaintext files must also be encrypted");
     backup::take_backup(&test_cluster.client, encrypted(), true, &ignore_progress).await.unwrap();
-    configs[0].data = target.path().join("sealed");
+    configs[0].data_dir = target.path().join("sealed");
     assert!(restore(directory.path(), &mut configs).unwrap_err().to_string().contains("--key"));
     let error = backup::take_backup(&test_cluster.client, directory.path(), false, &ignore_progress)
         .await
@@ -263,14 +266,14 @@ async fn corrupt_backup_is_reported_and_repaired_by_the_next() {
         .unwrap_err();
     assert!(error.to_string().contains("with a different key"), "{error}");
     backup::take_backup(&test_cluster.client, both(), true, &ignore_progress).await.unwrap();
-    configs[0].data = target.path().join("newer");
+    configs[0].data_dir = target.path().join("newer");
     backup::restore(encrypted_with(&[&newer]), None, &configs, None, &ignore_progress).unwrap();
     // A new backup is restorable even if the directory holds files encrypted with a lost key.
     std::fs::remove_dir_all(directory.path().join("contents")).unwrap();
     backup::take_backup(&test_cluster.client, encrypted_with(&[&newest]), false, &ignore_progress)
         .await
         .unwrap();
-    configs[0].data = target.path().join("newest");
+    configs[0].data_dir = target.path().join("newest");
     backup::restore(encrypted_with(&[&newest]), None, &configs, None, &ignore_progress).unwrap();
 }
 
@@ -289,7 +292,7 @@ async fn corruption_in_earlier_backup_is_reported_until_file_is_unreferenced() {
             .map(|entry| entry.unwrap().path())
             .collect()
     };
-    let first = directory.path().join(take(false).await.name);
+    let first = directory.path().join(take(false).await.manifest_name);
     let first_contents = files("contents");
     test_cluster.open_accounts(&[BANK, customer(1)]).await;
     for file in &first_contents {
@@ -297,8 +300,9 @@ async fn corruption_in_earlier_backup_is_reported_until_file_is_unreferenced() {
     }
     take(false).await;
     let target = tempfile::tempdir().unwrap();
-    let data = target.path().join("data");
-    let mut configs = vec![Config { cluster: "feed".to_owned(), data, ..test_cluster.configs[0].clone() }];
+    let data_dir = target.path().join("data");
+    let mut configs =
+        vec![Config { cluster_id: "feed".to_owned(), data_dir, ..test_cluster.configs[0].clone() }];
     restore(directory.path(), &mut configs).expect("a new backup must not depend on a corrupt contents list");
 
     let corrupt = take(true).await.corrupt_files;
@@ -340,7 +344,7 @@ async fn backup_reports_unmounted_archive_disk() {
         .expect("each replica should seal a segment");
     let rename = |from: &str, to: &str| {
         for config in &test_cluster.configs {
-            let journal = config.data.join("shards/1/journal");
+            let journal = config.data_dir.join("shards/1/journal");
             std::fs::rename(journal.join(from), journal.join(to)).unwrap();
         }
     };
@@ -348,7 +352,7 @@ async fn backup_reports_unmounted_archive_disk() {
     // A replica that still has the file open would serve it to the others' scrub, which repairs their copies.
     // An unmounted disk serves nothing, so empty the files too.
     rename("archive", "away");
-    let away = test_cluster.configs.iter().map(|config| config.data.join("shards/1/journal/away"));
+    let away = test_cluster.configs.iter().map(|config| config.data_dir.join("shards/1/journal/away"));
     let files = away.flat_map(|away| std::fs::read_dir(away).unwrap()).map(|entry| entry.unwrap().path());
     let files: Vec<(Vec<u8>, PathBuf)> =
         files.filter(|path| path.is_file()).map(|path| (std::fs::read(&path).unwrap(), path)).collect();

@@ -17,9 +17,11 @@ fn day_end(through: i32) -> LoanCommand {
 
 /// Closes a day on one shard only. The cluster directory does not change, so it invalidates no gateway's cache.
 async fn close_day_on_shard(cluster: &TestCluster, shard: u32, through: i32) {
-    let request =
-        PeerRequest::Submit(PackedCommand { kind: kind::LOANS, body: day_end(through).encode().into() });
-    let router = &cluster.nodes[0].as_ref().unwrap().context().router;
+    let request = PeerRequest::SubmitCommand(PackedCommand {
+        kind: kind::LOANS,
+        body: day_end(through).encode().into(),
+    });
+    let router = &cluster.nodes[0].as_ref().unwrap().context().shard_router;
     router
         .request_from_leader(GroupId(shard), &request, Instant::now() + Duration::from_mins(1))
         .await

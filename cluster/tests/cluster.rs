@@ -178,7 +178,11 @@ async fn pending_transfer_expires_and_invalid_requests_are_rejected() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn checkpoints_purge_the_log_and_lagging_replica_gets_a_snapshot() {
-    let limits = NodeResourceLimits { replay_mb: 2, kept_entries: 2, ..NodeResourceLimits::default() };
+    let limits = NodeResourceLimits {
+        checkpoint_after_log_mb: 2,
+        retained_log_entries: 2,
+        ..NodeResourceLimits::default()
+    };
     let mut test_cluster = TestCluster::bootstrap_with(1, None, &limits).await;
     let (anna, baker) = (customer(1), customer(2));
     test_cluster.open_accounts(&[BANK, anna, baker]).await;
@@ -210,7 +214,7 @@ async fn checkpoints_purge_the_log_and_lagging_replica_gets_a_snapshot() {
     test_cluster.stop(other).await;
     // The lagging replica is now needed for a quorum, so a response means that it has caught up.
     assert_eq!(post(&test_cluster.client, pay(id + 1, anna, baker, 5)).await, CreateTransferStatus::Created);
-    let current_file = test_cluster.configs[lagging].data.join("shards/1/CURRENT");
+    let current_file = test_cluster.configs[lagging].data_dir.join("shards/1/CURRENT");
     assert!(current_file.exists(), "the replica must have caught up by snapshot, not entry by entry");
     test_cluster.stop(leader).await;
     test_cluster.start(other).await;
@@ -233,7 +237,8 @@ async fn checkpoints_purge_the_log_and_lagging_replica_gets_a_snapshot() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn full_disk_rejects_writes_serves_reads_and_recovers() {
-    let limits = NodeResourceLimits { segment_mb: 4, replay_mb: 3, ..NodeResourceLimits::default() };
+    let limits =
+        NodeResourceLimits { log_segment_mb: 4, checkpoint_after_log_mb: 3, ..NodeResourceLimits::default() };
     let disks: Vec<Arc<MemoryDisk>> = (0..3).map(|_| Arc::default()).collect();
     let test_cluster = TestCluster::bootstrap_on(disks, 1, None, &limits).await;
     let anna = customer(1);
@@ -308,7 +313,8 @@ async fn writes_blocked_on_full_disks_do_not_block_reads() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn node_with_full_disk_forwards_to_other_nodes() {
-    let limits = NodeResourceLimits { segment_mb: 4, replay_mb: 3, ..NodeResourceLimits::default() };
+    let limits =
+        NodeResourceLimits { log_segment_mb: 4, checkpoint_after_log_mb: 3, ..NodeResourceLimits::default() };
     let disks: Vec<Arc<MemoryDisk>> = (0..3).map(|_| Arc::default()).collect();
     let test_cluster = TestCluster::bootstrap_on(disks, 1, None, &limits).await;
     let anna = customer(1);
@@ -387,7 +393,11 @@ fn flip_bit(directory: &Path) -> PathBuf {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn corrupt_pages_and_segments_are_repaired_from_other_replicas() {
-    let limits = NodeResourceLimits { replay_mb: 2, kept_entries: 2, ..NodeResourceLimits::default() };
+    let limits = NodeResourceLimits {
+        checkpoint_after_log_mb: 2,
+        retained_log_entries: 2,
+        ..NodeResourceLimits::default()
+    };
     let mut test_cluster = TestCluster::bootstrap_with(1, None, &limits).await;
     let anna = customer(1);
     test_cluster.open_accounts(&[BANK, anna]).await;
@@ -398,7 +408,7 @@ async fn corrupt_pages_and_segments_are_repaired_from_other_replicas() {
         test_cluster.client.create_transfers(batch).await.unwrap();
     }
     let victim = (test_cluster.leader_of(1).unwrap() + 1) % 3;
-    let shard_dir = test_cluster.configs[victim].data.join("shards/1");
+    let shard_dir = test_cluster.configs[victim].data_dir.join("shards/1");
     let has_segment = |directory: PathBuf| {
         let files = std::fs::read_dir(directory).into_iter().flatten();
         files.flatten().any(|file| file.path().extension().is_some_and(|kind| kind == "seg"))

@@ -26,20 +26,22 @@ struct Browser {
 }
 
 struct Page {
-    status: u16,
-    head: String,
-    text: String,
+    http_status: u16,
+    response_headers: String,
+    body_text: String,
 }
 
 impl Browser {
     /// Logs in by following the link that a node issues to a certificate holder.
     async fn log_in(client: &Client) -> Self {
-        let Ok(AccessReply::Link { url }) = access_request(client, AccessControlRequest::Link).await else {
+        let Ok(AccessReply::LoginLink { url }) =
+            access_request(client, AccessControlRequest::CreateLoginLink).await
+        else {
             panic!("no link")
         };
         let (address, path) = url.strip_prefix("http://").unwrap().split_once('/').unwrap();
         let mut browser = Self { address: address.to_owned(), cookies: BTreeMap::new() };
-        assert_eq!(browser.open(&format!("/{path}")).await.status, 200);
+        assert_eq!(browser.open(&format!("/{path}")).await.http_status, 200);
         browser
     }
 
@@ -63,8 +65,8 @@ impl Browser {
             let (name, value) = cookie.split(';').next().unwrap().split_once('=').unwrap();
             self.cookies.insert(name.to_owned(), value.to_owned());
         }
-        let status = head.split(' ').nth(1).unwrap().parse().unwrap();
-        Page { status, head: head.to_owned(), text: text.to_owned() }
+        let http_status = head.split(' ').nth(1).unwrap().parse().unwrap();
+        Page { http_status, response_headers: head.to_owned(), body_text: text.to_owned() }
     }
 
     async fn open(&mut self, path: &str) -> Page {
@@ -74,17 +76,17 @@ impl Browser {
     /// Polls a page until it contains the text.
     async fn wait_for_text(&mut self, path: &str, expected: &str) {
         let polling = async {
-            while !self.open(path).await.text.contains(expected) {
+            while !self.open(path).await.body_text.contains(expected) {
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
         };
         let found = tokio::time::timeout(Duration::from_mins(1), polling).await;
-        assert!(found.is_ok(), "'{expected}' never appeared in {}", self.open(path).await.text);
+        assert!(found.is_ok(), "'{expected}' never appeared in {}", self.open(path).await.body_text);
     }
 
     /// Submits a form with the CSRF token from the nodes page.
     async fn post(&mut self, path: &str, fields: &str) -> Page {
-        let page = self.open("/console/nodes").await.text;
+        let page = self.open("/console/nodes").await.body_text;
         let token =
             page.split("name=\"form\" value=\"").nth(1).unwrap().split('"').next().unwrap().to_owned();
         self.send(&format!("POST {path}"), &format!("form={token}&{fields}")).await
@@ -99,12 +101,12 @@ async fn console_enforces_user_permissions() {
             for config in configs {
                 let mut address = config.client_address;
                 address.set_port(address.port() + 1_000);
-                config.clients.console_address = Some(address);
+                config.client_limits.console_address = Some(address);
             }
         })
         .await;
     let entries = test_cluster.configs.iter().map(|config| wire::Node {
-        id: config.node,
+        id: config.node_id,
         peer_address: config.peer_address.to_string(),
         client_address: config.client_address.to_string(),
     });
@@ -119,7 +121,7 @@ async fn console_enforces_user_permissions() {
     ] {
         access_request(&sun, grant(name, role, Scope::default())).await.unwrap();
     }
-    access_request(&sun, AccessControlRequest::Close).await.unwrap();
+    access_request(&sun, AccessControlRequest::EnforceGrants).await.unwrap();
     let enforced = async {
         while test_cluster.nodes.iter().flatten().any(|node| node.context().status().access != "closed") {
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -133,50 +135,54 @@ async fn console_enforces_user_permissions() {
     let mut operator = Browser::log_in(&operator).await;
     operator.wait_for_text("/console/", "Healthy: every shard can commit").await;
     let leader = test_cluster.leader_of(1).unwrap();
-    let node = test_cluster.configs[leader].node;
+    let node = test_cluster.configs[leader].node_id;
     let drained = operator.post("/console/nodes/drain", &format!("node={node}")).await;
-    assert_eq!(drained.status, 303, "{}", drained.text);
-    assert!(drained.head.contains("location: /console/nodes"));
+    assert_eq!(drained.http_status, 303, "{}", drained.body_text);
+    assert!(drained.response_headers.contains("location: /console/nodes"));
     assert!(
         operator
             .open("/console/nodes")
             .await
-            .text
+            .body_text
             .contains(&format!("Node {node} no longer leads any shard"))
     );
     let events = "/console/events?kind=order";
     operator.wait_for_text(events, "leadership transfer to node").await;
-    let page = operator.open(events).await.text;
+    let page = operator.open(events).await.body_text;
     let transfer_to = |node| format!("leadership transfer to node {node} (by person/op)");
-    assert!(test_cluster.configs.iter().any(|config| page.contains(&transfer_to(config.node))), "{page}");
+    assert!(test_cluster.configs.iter().any(|config| page.contains(&transfer_to(config.node_id))), "{page}");
 
     // A teller is not offered that action, and a direct request is rejected.
     let mut teller = Browser::log_in(&teller).await;
-    let nodes = teller.open("/console/nodes").await.text;
+    let nodes = teller.open("/console/nodes").await.body_text;
     assert!(nodes.contains("person/clerk-1") && !nodes.contains("/console/nodes/drain"), "{nodes}");
     let rejected = teller.post("/console/nodes/transfer", "group=1&to=1").await;
-    assert!(rejected.status == 403 && rejected.text.contains("lacks the role operator"), "{}", rejected.text);
-    assert_eq!(teller.open("/console/events").await.status, 403);
+    assert!(
+        rejected.http_status == 403 && rejected.body_text.contains("lacks the role operator"),
+        "{}",
+        rejected.body_text
+    );
+    assert_eq!(teller.open("/console/events").await.http_status, 403);
 
     // Every node accepts a session created by another node, and lists the audit records of all nodes.
     let officer = Browser::log_in(&sun).await;
     for config in &test_cluster.configs {
-        let address = config.clients.console_address.unwrap().to_string();
+        let address = config.client_limits.console_address.unwrap().to_string();
         let mut other_browser = Browser { address, cookies: officer.cookies.clone() };
         other_browser.wait_for_text("/console/audit?who=clerk-1", "lacks the role operator").await;
     }
 
     // Unauthenticated users cannot get in, and a failed node is reported first.
     let mut anonymous = Browser { address: teller.address.clone(), cookies: BTreeMap::new() };
-    assert!(anonymous.open("/console/nodes").await.head.contains("location: /console/login"));
-    assert!(anonymous.open("/").await.head.contains("location: /console/"));
+    assert!(anonymous.open("/console/nodes").await.response_headers.contains("location: /console/login"));
+    assert!(anonymous.open("/").await.response_headers.contains("location: /console/"));
     let address = operator.address.clone();
     let other = test_cluster
         .configs
         .iter()
-        .position(|config| config.clients.console_address.unwrap().to_string() != address)
+        .position(|config| config.client_limits.console_address.unwrap().to_string() != address)
         .unwrap();
-    let lost = test_cluster.configs[other].node;
+    let lost = test_cluster.configs[other].node_id;
     test_cluster.kill(other);
     operator.wait_for_text("/console/", &format!("node {lost} is not responding")).await;
 }

@@ -33,7 +33,7 @@ const CUSTOMERS: u64 = 24;
 
 /// Starts a cluster in which every customer has a balance of 1,000.
 async fn funded_cluster() -> TestCluster {
-    let limits = NodeResourceLimits { replay_mb: 1, ..NodeResourceLimits::default() };
+    let limits = NodeResourceLimits { checkpoint_after_log_mb: 1, ..NodeResourceLimits::default() };
     let test_cluster = TestCluster::bootstrap_with(SHARDS, None, &limits).await;
     let customers: Vec<_> = (1..=CUSTOMERS).map(customer).collect();
     test_cluster.open_accounts(&[&[BANK][..], &customers].concat()).await;

@@ -54,7 +54,8 @@ fn customers_with_names(customers: impl IntoIterator<Item = u64>) -> Vec<(u64, C
 }
 
 fn store_payment_description(file: &dyn CustomerFile, payer: u64) {
-    file.execute(CustomerRequest::Explain { payment: 900 + payer, payer, text: "Rent".to_owned() }).unwrap();
+    file.execute(CustomerRequest::SetPaymentPurpose { payment: 900 + payer, payer, text: "Rent".to_owned() })
+        .unwrap();
 }
 
 /// Returns the customers from 1 to 40 that a search finds, after checking that lookups agree.
@@ -71,7 +72,7 @@ fn customer_entry_key(file: &dyn CustomerFile, customer: u64) -> EntryEncryption
     loop {
         let page = file.export(cursor).unwrap();
         let entries = SealedEntry::decode_all(&BASE64.decode(page.entries.as_bytes()).unwrap()).unwrap();
-        if let Some(entry) = entries.iter().find(|entry| entry.number == customer) {
+        if let Some(entry) = entries.iter().find(|entry| entry.subject_id == customer) {
             return entry.key();
         }
         cursor = page.next.unwrap();
@@ -90,13 +91,13 @@ fn any_file_contains(path: &Path, needle: &[u8]) -> bool {
 }
 
 fn has_key(config: &Config, key: &EntryEncryptionKey) -> bool {
-    any_file_contains(&config.data.join("customer-keys"), key)
-        || any_file_contains(&config.data.join("customers"), key)
+    any_file_contains(&config.data_dir.join("customer-keys"), key)
+        || any_file_contains(&config.data_dir.join("customers"), key)
 }
 
 async fn init(cluster: &TestCluster, shards: u32) {
     let nodes = cluster.configs.iter().map(|config| wire::Node {
-        id: config.node,
+        id: config.node_id,
         peer_address: config.peer_address.to_string(),
         client_address: config.client_address.to_string(),
     });
@@ -198,7 +199,7 @@ async fn changes_and_erasures_survive_an_outage_concurrent_edits_and_a_split() {
         assert_eq!(file.lookup_payment_purposes(&[901, 902]).unwrap(), [Some("Rent".to_owned()), None]);
     })
     .await;
-    let plaintext = cluster.configs.iter().any(|config| any_file_contains(&config.data, b"New Street"));
+    let plaintext = cluster.configs.iter().any(|config| any_file_contains(&config.data_dir, b"New Street"));
     assert!(!plaintext, "no file has personal data in plaintext");
 }
 
@@ -208,7 +209,7 @@ async fn upgrade_merges_the_local_files_and_destroys_them() {
         TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |_configs| {})
             .await;
     cluster.stop(2).await;
-    cluster.releases[2] = ReleaseVersions { behaviour: 5, ..ReleaseVersions::CURRENT };
+    cluster.versions_by_node[2] = ReleaseVersions { behaviour_version_max: 5, ..ReleaseVersions::CURRENT };
     cluster.start(2).await;
     init(&cluster, 2).await;
     cluster.client.upgrade(Some(5)).await.unwrap();
@@ -219,16 +220,16 @@ async fn upgrade_merges_the_local_files_and_destroys_them() {
         customer_entry_key(file, 2)
     })
     .await;
-    assert!(cluster.configs[2].data.join("customers").exists());
+    assert!(cluster.configs[2].data_dir.join("customers").exists());
     // Node 3 misses an erasure, and is the only one to have customer 11.
     cluster.stop(2).await;
     with_customer_file(&cluster, 0, |file| file.erase(2).unwrap()).await;
-    let local = CustomerStore::new(cluster.configs[2].data.join("customers"), 3);
+    let local = CustomerStore::new(cluster.configs[2].data_dir.join("customers"), 3);
     assert!(matches!(
         local.execute(CustomerRequest::Change(customers_with_names([11]))),
         Ok(CustomerReply::Done { .. })
     ));
-    cluster.releases[2] = ReleaseVersions::CURRENT;
+    cluster.versions_by_node[2] = ReleaseVersions::CURRENT;
     cluster.start(2).await;
     wait_until("the upgrade is accepted", async || cluster.client.upgrade(None).await.is_ok()).await;
     with_customer_file(&cluster, 2, |file| {
@@ -236,7 +237,10 @@ async fn upgrade_merges_the_local_files_and_destroys_them() {
     })
     .await;
     wait_until("the local files are destroyed", async || {
-        cluster.configs.iter().all(|config| !config.data.join("customers").exists() && !has_key(config, &key))
+        cluster
+            .configs
+            .iter()
+            .all(|config| !config.data_dir.join("customers").exists() && !has_key(config, &key))
     })
     .await;
     with_customer_file(&cluster, 2, |file| {
@@ -251,7 +255,7 @@ async fn upgrade_merges_the_local_files_and_destroys_them() {
 async fn start_cluster_on_prepared_data(prepare: impl FnOnce(&[Config])) -> TestCluster {
     TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |configs| {
         for config in configs.iter_mut() {
-            "feed".clone_into(&mut config.cluster);
+            "feed".clone_into(&mut config.cluster_id);
         }
         prepare(configs);
     })
@@ -261,13 +265,15 @@ async fn start_cluster_on_prepared_data(prepare: impl FnOnce(&[Config])) -> Test
 #[tokio::test(flavor = "multi_thread")]
 async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
     let dir = tempfile::tempdir().unwrap();
-    let (backups, archive) = (dir.path().join("backups"), dir.path().join("archive"));
-    fs::create_dir(&archive).unwrap();
+    let (backups, log_archive_path) = (dir.path().join("backups"), dir.path().join("archive"));
+    fs::create_dir(&log_archive_path).unwrap();
     let primary =
         TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |configs| {
             for config in configs {
-                config.archive =
-                    Some(ArchiveConfig { every_seconds: 1, ..ArchiveConfig::for_directory(&archive) });
+                config.archive = Some(ArchiveConfig {
+                    interval_seconds: 1,
+                    ..ArchiveConfig::for_directory(&log_archive_path)
+                });
             }
         })
         .await;
@@ -277,11 +283,17 @@ async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
     })
     .await;
     backup::take_backup(&primary.client, backups.as_path(), false, &|_progress| {}).await.unwrap();
-    let nanoseconds =
+    let target_time_ns =
         u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_nanos()).unwrap();
     let north = start_cluster_on_prepared_data(|configs| {
-        backup::restore_standby(backups.as_path(), (None, "north", &archive), configs, None, &|_| {})
-            .unwrap();
+        backup::restore_standby(
+            backups.as_path(),
+            (None, "north", &log_archive_path),
+            configs,
+            None,
+            &|_| {},
+        )
+        .unwrap();
     })
     .await;
     let rejected =
@@ -291,8 +303,8 @@ async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
         .await;
 
     let dirs = BackupDirs {
-        records: dir.path().join("records"),
-        keys: dir.path().join("keys"),
+        records_dir: dir.path().join("records"),
+        keys_dir: dir.path().join("keys"),
         encryption_keys: None,
     };
     let backup_dirs = dirs.clone();
@@ -311,13 +323,14 @@ async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
     .await;
     with_customer_file(&north, 0, |file| file.upsert_customers(customers_with_names([9])).unwrap()).await;
     wait_until("the key is destroyed on the standby and in the archive", async || {
-        !north.configs.iter().any(|config| has_key(config, &key)) && !any_file_contains(&archive, &key)
+        !north.configs.iter().any(|config| has_key(config, &key))
+            && !any_file_contains(&log_archive_path, &key)
     })
     .await;
     drop((primary, north));
 
     // Customer 2 existed at that time and is in the backup, but was erased since.
-    let point = RestorePoint { nanoseconds, archive };
+    let point = RestorePoint { target_time_ns, log_archive_path };
     let restored = start_cluster_on_prepared_data(|configs| {
         backup::restore_to_point_in_time(backups.as_path(), (None, &point), configs, None, &|_| {}).unwrap();
     })
@@ -329,11 +342,11 @@ async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
     drop(restored);
     let restored = start_cluster_on_prepared_data(|configs| {
         backup::restore(backups.as_path(), None, configs, None, &|_| {}).unwrap();
-        restore(&dirs, &CustomerStore::new(configs[1].data.join("customers"), 0)).unwrap();
+        restore(&dirs, &CustomerStore::new(configs[1].data_dir.join("customers"), 0)).unwrap();
     })
     .await;
     wait_until("the customer backup is imported", async || {
-        !restored.configs[1].data.join("customers").exists()
+        !restored.configs[1].data_dir.join("customers").exists()
     })
     .await;
     wait_until("it supplies the keys", async || {

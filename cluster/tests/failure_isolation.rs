@@ -26,7 +26,7 @@ pub(crate) fn ids_homed_on_shard(
     shard: u32,
     first: u128,
 ) -> impl Iterator<Item = u128> + use<> {
-    let directory = cluster.nodes.iter().flatten().next().unwrap().context().router.directory();
+    let directory = cluster.nodes.iter().flatten().next().unwrap().context().shard_router.directory();
     (first..u128::MAX).filter(move |id| {
         matches!(home(AccountId::new(*id)), Home::Slot(slot) if directory.shard_of_slot(slot) == Some(GroupId(shard)))
     })
@@ -36,15 +36,15 @@ pub(crate) fn ids_homed_on_shard(
 pub(crate) async fn stop_shard(cluster: &TestCluster, shard: u32) {
     for (node, config) in cluster.nodes.iter().flatten().zip(&cluster.configs).take(2) {
         let stop = async || {
-            if let Some(proposer) = node.context().router.stop_serving_shard(GroupId(shard)) {
+            if let Some(proposer) = node.context().shard_router.stop_serving_shard(GroupId(shard)) {
                 proposer.group().stop().await;
             }
         };
         stop().await;
         // A node restarts its replicas whenever the cluster directory changes. A file in place of the shard's
         // data directory makes that fail.
-        let path = config.data.join(format!("shards/{shard}"));
-        std::fs::rename(&path, config.data.join(format!("lost-{shard}"))).unwrap();
+        let path = config.data_dir.join(format!("shards/{shard}"));
+        std::fs::rename(&path, config.data_dir.join(format!("lost-{shard}"))).unwrap();
         std::fs::write(&path, "").unwrap();
         stop().await;
     }
@@ -92,9 +92,9 @@ const CLOSING_OPERATIONS: [WriteOperation; 6] = [
 /// A customer with the objects that the examples in the operation table refer to.
 struct Customer {
     number: u128,
-    loan: u128,
-    receivable: u128,
-    decision: u128,
+    loan_id: u128,
+    receivable_id: u128,
+    credit_decision_id: u128,
 }
 
 impl Customer {
@@ -103,7 +103,7 @@ impl Customer {
     async fn create(cluster: &TestCluster, shard: u32, first_id: u128) -> Self {
         let number = ids_homed_on_shard(cluster, shard, first_id).next().unwrap();
         let id = ids_homed_on_shard(cluster, LOST_SHARD, first_id + 50).next().unwrap();
-        let customer = Self { number, loan: id, receivable: id, decision: id };
+        let customer = Self { number, loan_id: id, receivable_id: id, credit_decision_id: id };
         cluster.open_accounts(&[1, 2, 3].map(|account| AccountId::new(customer.account(account)))).await;
         for operation in
             [WriteOperation::OpenLine, WriteOperation::ConfirmReceivable, WriteOperation::RecordDecision]
@@ -128,9 +128,9 @@ impl Customer {
             }
             let Some(number) = value.as_u64().map(u128::from) else { continue };
             let id = match (field.as_str(), number) {
-                ("loan_id", _) => self.loan,
-                ("id" | "receivable_id", 200) => self.receivable,
-                ("id", 300) => self.decision,
+                ("loan_id", _) => self.loan_id,
+                ("id" | "receivable_id", 200) => self.receivable_id,
+                ("id", 300) => self.credit_decision_id,
                 ("id" | "event_id" | "consent", _) => self.number * 1_000 + number,
                 ("to", _) if is_sweep => self.account(number),
                 (field, _) if field.ends_with("account_id") => self.account(number),
@@ -145,27 +145,29 @@ impl Customer {
     fn reports(&self) -> Vec<(Value, bool)> {
         let mut requests = Vec::new();
         for route in Report::REST_ROUTES {
-            let mut request = match route.form {
+            let mut request = match route.parameters {
                 ReportParameters::Query(_) if route.path.contains('{') => {
-                    json!({"op": route.op, "loan_id": self.loan.to_string()})
+                    json!({"op": route.op, "loan_id": self.loan_id.to_string()})
                 }
-                ReportParameters::Nothing | ReportParameters::Query(_) => json!({"op": route.op}),
-                ReportParameters::Account => {
+                ReportParameters::NoParameters | ReportParameters::Query(_) => json!({"op": route.op}),
+                ReportParameters::AccountId => {
                     json!({"op": route.op, "account_id": self.account(1).to_string()})
                 }
                 ReportParameters::Ids => json!({"op": route.op, "ids": []}),
             };
             let report = Report::from_line(&request.to_string()).unwrap();
             let id = match report.subject() {
-                ReportSubject::Loan | ReportSubject::Portfolio => self.loan,
-                ReportSubject::Receivable => self.receivable,
-                ReportSubject::Decision => self.decision,
-                ReportSubject::Account | ReportSubject::Model | ReportSubject::Product => self.account(1),
+                ReportSubject::Loan | ReportSubject::Portfolio => self.loan_id,
+                ReportSubject::Receivable => self.receivable_id,
+                ReportSubject::CreditDecision => self.credit_decision_id,
+                ReportSubject::Account | ReportSubject::CreditModel | ReportSubject::Product => {
+                    self.account(1)
+                }
             };
-            if route.form == ReportParameters::Ids {
+            if route.parameters == ReportParameters::Ids {
                 request["ids"] = json!([id.to_string()]);
             }
-            let is_local = route.form == ReportParameters::Ids
+            let is_local = route.parameters == ReportParameters::Ids
                 || report.routing_account().is_some()
                 || request.get("loan_id").is_some();
             // Any shard can list the products, so that report depends on no customer.
@@ -248,9 +250,9 @@ async fn only_requests_that_need_a_lost_shard_fail() {
     for (home_shard, outcome) in
         [(HEALTHY_SHARD, Ok(json!("created"))), (3, Ok(json!("created"))), (LOST_SHARD, Err(LOST_SHARD))]
     {
-        let loan = ids_homed_on_shard(&cluster, home_shard, 1_000).next().unwrap();
-        let mut line = Customer { loan, ..unaffected }.example(WriteOperation::OpenLine);
-        line["id"] = json!(loan.to_string());
+        let loan_id = ids_homed_on_shard(&cluster, home_shard, 1_000).next().unwrap();
+        let mut line = Customer { loan_id, ..unaffected }.example(WriteOperation::OpenLine);
+        line["id"] = json!(loan_id.to_string());
         let timeout = if outcome.is_ok() { EXPECTED_SUCCESS_TIMEOUT } else { EXPECTED_FAILURE_TIMEOUT };
         assert_eq!(
             send(&cluster, 1, &line, timeout).await.map(|mut result| result["status"].take()),

@@ -85,10 +85,13 @@ async fn wait_for_reconciler(cluster: &TestCluster, shards: usize) {
     for node in cluster.nodes.iter().flatten() {
         let is_done = |directory: &fen_cluster::directory::Directory| {
             directory.shards.len() == shards
-                && directory.shard_split.is_none()
-                && directory.shards.iter().all(|shard| shard.behaviour == ReleaseVersions::CURRENT.behaviour)
+                && directory.split_in_progress.is_none()
+                && directory
+                    .shards
+                    .iter()
+                    .all(|shard| shard.behaviour_version == ReleaseVersions::CURRENT.behaviour_version_max)
         };
-        assert!(node.context().router.wait_for_directory(is_done, deadline).await);
+        assert!(node.context().shard_router.wait_for_directory(is_done, deadline).await);
     }
     while !cluster.client.plan().await.is_ok_and(|steps| steps.is_empty()) {
         assert!(Instant::now() < deadline, "the reconciler does not finish");
@@ -103,10 +106,13 @@ async fn write_orphan_forwarding_record(cluster: &TestCluster, home: u32, loan: 
     body.put_u128_le(loan);
     body.put_u64_le(u64::try_from(owner).unwrap());
     body.put_slice(&[0; 10]);
-    let request = PeerRequest::Submit(PackedCommand { kind: 330, body: Bytes::from(body) });
+    let request = PeerRequest::SubmitCommand(PackedCommand { kind: 330, body: Bytes::from(body) });
     let context = cluster.nodes[0].as_ref().unwrap().context();
-    let response =
-        context.router.request_from_leader(GroupId(home), &request, Instant::now() + TIMEOUT).await.unwrap();
+    let response = context
+        .shard_router
+        .request_from_leader(GroupId(home), &request, Instant::now() + TIMEOUT)
+        .await
+        .unwrap();
     assert_eq!(response.bytes.last(), Some(&1), "the home shard has a forwarding record");
 }
 
@@ -148,9 +154,9 @@ async fn forwarding_records_are_backfilled_on_upgrade_and_survive_a_split() {
     let mut cluster =
         TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |_configs| {})
             .await;
-    restart_all(&mut cluster, ReleaseVersions { behaviour: 5, ..ReleaseVersions::CURRENT }).await;
+    restart_all(&mut cluster, ReleaseVersions { behaviour_version_max: 5, ..ReleaseVersions::CURRENT }).await;
     let nodes = cluster.configs.iter().map(|config| wire::Node {
-        id: config.node,
+        id: config.node_id,
         peer_address: config.peer_address.to_string(),
         client_address: config.client_address.to_string(),
     });
@@ -183,7 +189,7 @@ async fn forwarding_records_are_backfilled_on_upgrade_and_survive_a_split() {
 async fn restart_all(cluster: &mut TestCluster, release: ReleaseVersions) {
     for index in 0..3 {
         cluster.stop(index).await;
-        cluster.releases[index] = release;
+        cluster.versions_by_node[index] = release;
         cluster.start(index).await;
     }
 }

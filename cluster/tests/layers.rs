@@ -67,11 +67,11 @@ fn expand_use<'a>(tree: &[&'a str]) -> Vec<(&'a str, Vec<&'a str>)> {
 #[derive(Default)]
 struct Module<'a> {
     /// The items defined at the top level.
-    items: BTreeSet<&'a str>,
+    defined_items: BTreeSet<&'a str>,
     /// The names bound by `use` declarations, with their paths. A glob binds `*`.
-    bindings: Vec<(&'a str, Vec<&'a str>)>,
+    use_bindings: Vec<(&'a str, Vec<&'a str>)>,
     /// The paths that the file depends on.
-    paths: BTreeSet<Vec<&'a str>>,
+    dependency_paths: BTreeSet<Vec<&'a str>>,
 }
 
 impl<'a> Module<'a> {
@@ -87,13 +87,13 @@ impl<'a> Module<'a> {
                     let length = rest.iter().take_while(|token| **token != ";").count();
                     let leaves = expand_use(&rest[..length]);
                     if !["pub", ")"].contains(&previous) {
-                        module.paths.extend(leaves.iter().map(|(_, path)| path.clone()));
+                        module.dependency_paths.extend(leaves.iter().map(|(_, path)| path.clone()));
                     }
-                    module.bindings.extend(leaves);
+                    module.use_bindings.extend(leaves);
                     index += length;
                 }
                 "struct" | "enum" | "trait" | "type" | "fn" | "const" | "static" if depth == 0 => {
-                    module.items.extend(rest.first());
+                    module.defined_items.extend(rest.first());
                 }
                 "{" => depth += 1,
                 "}" => depth -= 1,
@@ -105,7 +105,7 @@ impl<'a> Module<'a> {
                     let path: Vec<&str> = [token].into_iter().chain(pairs.map(|pair| pair[1])).collect();
                     // A lowercase name on its own is a variable, unless it is called.
                     if path.len() > 1 || token.starts_with(char::is_uppercase) || rest.first() == Some(&"(") {
-                        module.paths.insert(path);
+                        module.dependency_paths.insert(path);
                     }
                 }
                 _ => {}
@@ -131,11 +131,12 @@ fn resolve<'a>(
         ("self", _) => from,
         ("super", _) => from.rsplit_once("::")?.0,
         (_, Some((child, _))) if !rest.is_empty() => *child,
-        (_, None) if module.items.contains(name) => return Some((from, Some(name))),
+        (_, None) if module.defined_items.contains(name) => return Some((from, Some(name))),
         _ => {
             let reexports_left = reexports_left.checked_sub(1)?;
-            let named = module.bindings.iter().filter(|(bound, _)| *bound == name);
-            let globs = module.bindings.iter().filter(|(bound, target)| *bound == "*" && target[0] != name);
+            let named = module.use_bindings.iter().filter(|(bound, _)| *bound == name);
+            let globs =
+                module.use_bindings.iter().filter(|(bound, target)| *bound == "*" && target[0] != name);
             let named = named.map(|(_, target)| [&target[..], rest].concat());
             let globs = globs.map(|(_, target)| [&target[..], path].concat());
             let mut targets = named.chain(globs);
@@ -151,7 +152,7 @@ fn file_imports(sources: &[(String, String)]) -> Imports {
     let modules: Modules<'_> = sources.iter().map(|(name, text)| (&name[..], Module::parse(text))).collect();
     let mut imports = Imports::new();
     for (&importer, module) in &modules {
-        for path in &module.paths {
+        for path in &module.dependency_paths {
             if let Some((owner, Some(name))) = resolve(&modules, importer, path, REEXPORTS_MAX)
                 && owner != importer
             {

@@ -73,7 +73,7 @@ async fn await_split_with_crashes(test_cluster: &mut TestCluster) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn shard_split_moves_half_the_customers_under_load() {
-    let limits = NodeResourceLimits { replay_mb: 1, ..NodeResourceLimits::default() };
+    let limits = NodeResourceLimits { checkpoint_after_log_mb: 1, ..NodeResourceLimits::default() };
     let mut test_cluster = TestCluster::bootstrap_with(1, None, &limits).await;
     fund_customers(&test_cluster).await;
     let client = test_cluster.client.clone();

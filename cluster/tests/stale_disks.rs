@@ -28,10 +28,10 @@ async fn node_on_stale_disk_image_is_rejected_by_its_peer() {
     let newest = cluster.disks[stale].clone();
     cluster.stop(stale).await;
     cluster.disks[stale] = image;
-    let (message, node) = (cluster.startup_error(stale).await, cluster.configs[stale].node);
+    let (message, node) = (cluster.startup_error(stale).await, cluster.configs[stale].node_id);
     assert!(message.starts_with(&format!("node {node} runs on an older copy of its disk")), "{message}");
     assert!(message.contains(&format!("fen cluster replace-node --lost {node}")), "{message}");
-    let rejected = cluster.nodes[leader].as_ref().unwrap().context().router.rejected_peers();
+    let rejected = cluster.nodes[leader].as_ref().unwrap().context().shard_router.rejected_peers();
     assert!(
         rejected.iter().any(|(rejected, ..)| *rejected == node),
         "the peer should report the node as rejected: {rejected:?}"
@@ -43,7 +43,7 @@ async fn node_on_stale_disk_image_is_rejected_by_its_peer() {
     assert_eq!(tokio::time::timeout(TIMEOUT, cluster.balance(anna)).await.unwrap(), 100);
     // The peer reports the rejection until it has checked the identity of the restarted node.
     let rejection_cleared = async {
-        while !cluster.nodes[leader].as_ref().unwrap().context().router.rejected_peers().is_empty() {
+        while !cluster.nodes[leader].as_ref().unwrap().context().shard_router.rejected_peers().is_empty() {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };

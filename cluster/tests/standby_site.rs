@@ -37,7 +37,7 @@ async fn wait_until(message: &str, mut condition: impl AsyncFnMut() -> bool) {
 
 /// Bootstraps a primary site that archives its logs every second.
 async fn primary_site(archive: &Path) -> TestCluster {
-    let archive = ArchiveConfig { every_seconds: 1, ..ArchiveConfig::for_directory(archive) };
+    let archive = ArchiveConfig { interval_seconds: 1, ..ArchiveConfig::for_directory(archive) };
     let test_cluster =
         TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |configs| {
             for config in configs {
@@ -46,7 +46,7 @@ async fn primary_site(archive: &Path) -> TestCluster {
         })
         .await;
     let entries = test_cluster.configs.iter().map(|config| wire::Node {
-        id: config.node,
+        id: config.node_id,
         peer_address: config.peer_address.to_string(),
         client_address: config.client_address.to_string(),
     });
@@ -58,12 +58,12 @@ async fn primary_site(archive: &Path) -> TestCluster {
 async fn standby(backups: &Path, archive: &Path) -> TestCluster {
     TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |configs| {
         for config in configs.iter_mut() {
-            "feed".clone_into(&mut config.cluster);
+            "feed".clone_into(&mut config.cluster_id);
         }
         let started =
             backup::restore_standby(backups, (None, "north", archive), configs, None, &ignore_progress)
                 .unwrap();
-        assert_eq!(started.shards, 2);
+        assert_eq!(started.shard_count, 2);
     })
     .await
 }

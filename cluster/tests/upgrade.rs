@@ -70,8 +70,8 @@ async fn assert_restore_preserves_version(test_cluster: &TestCluster) {
         .await
         .unwrap();
     let config = Config {
-        cluster: "feed".to_owned(),
-        data: directory.path().join("data"),
+        cluster_id: "feed".to_owned(),
+        data_dir: directory.path().join("data"),
         peer_address: "127.0.0.1:0".parse().unwrap(),
         client_address: "127.0.0.1:0".parse().unwrap(),
         ..test_cluster.configs[0].clone()
@@ -82,7 +82,8 @@ async fn assert_restore_preserves_version(test_cluster: &TestCluster) {
     let mut started = None;
     wait_until("timed out waiting for the next release to start from the backup", async || {
         let Ok(environment) = NodeEnvironment::from_host_machine(&config) else { return false };
-        let environment = NodeEnvironment { release: ReleaseVersions::NEXT_RELEASE, ..environment };
+        let environment =
+            NodeEnvironment { supported_versions: ReleaseVersions::NEXT_RELEASE, ..environment };
         started = Node::start_in_environment(environment, config.clone()).await.ok();
         started.is_some()
     })
@@ -90,7 +91,10 @@ async fn assert_restore_preserves_version(test_cluster: &TestCluster) {
     let node = started.unwrap();
     let client = Client::new(&[node.client_address().unwrap().to_string()], CLIENT_OPTIONS).unwrap();
     assert_verifies(&client).await;
-    assert_eq!(client.status().await.unwrap().behaviour, u32::from(ReleaseVersions::NEXT_RELEASE.behaviour));
+    assert_eq!(
+        client.status().await.unwrap().behaviour,
+        u32::from(ReleaseVersions::NEXT_RELEASE.behaviour_version_max)
+    );
     node.stop().await;
 }
 
@@ -98,15 +102,15 @@ async fn assert_restore_preserves_version(test_cluster: &TestCluster) {
 async fn new_cluster_starts_on_the_newest_behaviour() {
     let test_cluster = TestCluster::bootstrap(4, None).await;
     // The node that bootstrapped the cluster knows the version; the others may learn it slightly later.
-    let directories = test_cluster.nodes.iter().flatten().map(|node| node.context().router.directory());
-    let oldest =
-        directories.filter_map(|directory| directory.shards.iter().map(|shard| shard.behaviour).min());
-    assert_eq!(oldest.max(), Some(ReleaseVersions::CURRENT.behaviour));
+    let directories = test_cluster.nodes.iter().flatten().map(|node| node.context().shard_router.directory());
+    let oldest = directories
+        .filter_map(|directory| directory.shards.iter().map(|shard| shard.behaviour_version).min());
+    assert_eq!(oldest.max(), Some(ReleaseVersions::CURRENT.behaviour_version_max));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rolling_upgrade_activates_new_behaviour() {
-    let limits = NodeResourceLimits { replay_mb: 1, ..NodeResourceLimits::default() };
+    let limits = NodeResourceLimits { checkpoint_after_log_mb: 1, ..NodeResourceLimits::default() };
     let mut test_cluster = TestCluster::bootstrap_with(2, None, &limits).await;
     let customers: Vec<_> = (1..=CUSTOMERS).map(customer).collect();
     test_cluster.open_accounts(&[&[BANK][..], &customers].concat()).await;
@@ -118,10 +122,10 @@ async fn rolling_upgrade_activates_new_behaviour() {
     }
     let (stop, paid) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
     let payer = tokio::spawn(send_payments(test_cluster.client.clone(), stop.clone(), paid.clone()));
-    let next = ReleaseVersions::NEXT_RELEASE.behaviour;
+    let next = ReleaseVersions::NEXT_RELEASE.behaviour_version_max;
     for index in 0..3 {
         test_cluster.stop(index).await;
-        test_cluster.releases[index] = ReleaseVersions::NEXT_RELEASE;
+        test_cluster.versions_by_node[index] = ReleaseVersions::NEXT_RELEASE;
         test_cluster.start(index).await;
         let target = paid.load(Ordering::Relaxed) + 20;
         wait_until("timed out waiting for payments to resume", async || {
@@ -139,7 +143,7 @@ async fn rolling_upgrade_activates_new_behaviour() {
     }
     assert_eq!(
         test_cluster.client.status().await.unwrap().behaviour,
-        u32::from(ReleaseVersions::CURRENT.behaviour)
+        u32::from(ReleaseVersions::CURRENT.behaviour_version_max)
     );
     let unknown = test_cluster.client.upgrade(Some(next + 1)).await.unwrap_err().to_string();
     assert!(unknown.contains("not supported by all nodes"), "{unknown}");
@@ -206,7 +210,8 @@ async fn mixed_release_nodes_serve_each_others_queries() {
     assert_eq!(post(&test_cluster.client, pay(1, BANK, customer(1), 700)).await, Status::Created);
     assert_eq!(post(&test_cluster.client, pay(2, customer(1), customer(2), 200)).await, Status::Created);
     test_cluster.stop(0).await;
-    test_cluster.releases[0] = ReleaseVersions { protocol: 3, ..ReleaseVersions::CURRENT };
+    test_cluster.versions_by_node[0] =
+        ReleaseVersions { protocol_version_max: 3, ..ReleaseVersions::CURRENT };
     test_cluster.start(0).await;
     // Each node queries all replicas of both shards, and their leaders.
     for config in &test_cluster.configs {

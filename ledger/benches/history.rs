@@ -51,13 +51,13 @@ impl Rng {
 
 fn transfer(number: u64, config: &BenchConfig) -> Transfer {
     let mut rng = Rng(number.wrapping_mul(0x1234_5678_9abc_def1));
-    let is_spread = number.is_multiple_of((config.transfers / u64::from(PAGE)).max(2));
+    let is_spread = number.is_multiple_of((config.transfer_count / u64::from(PAGE)).max(2));
     let debit = match number {
         0..10 => QUIET,
         _ if is_spread => SPREAD,
         _ => AccountId::new(u128::from(4 + rng.next() % (ACCOUNTS - 3))),
     };
-    let id = if config.has_random_id { rng.next_u128() } else { u128::from(number) + 1 };
+    let id = if config.uses_random_ids { rng.next_u128() } else { u128::from(number) + 1 };
     Transfer {
         id: TransferId::new(id),
         debit_account_id: debit,
@@ -106,15 +106,15 @@ fn ratio(amount: u64, divisor: u64) -> String {
 struct Run {
     elapsed: Duration,
     /// Size in bytes of all files except the log.
-    at_rest: u64,
-    written: u64,
+    stored_bytes: u64,
+    written_bytes: u64,
     /// Each query's name, latency and target.
-    queries: Vec<[String; 3]>,
+    query_results: Vec<[String; 3]>,
 }
 
 struct BenchConfig {
-    transfers: u64,
-    has_random_id: bool,
+    transfer_count: u64,
+    uses_random_ids: bool,
     secondary_indexes: bool,
 }
 
@@ -135,7 +135,7 @@ fn ingest(ledger: &Ledger, config: &BenchConfig) -> Duration {
     for batch in accounts.chunks(BATCH) {
         ledger.create_accounts(batch).expect("opened");
     }
-    let numbers: Vec<u64> = (0..config.transfers).collect();
+    let numbers: Vec<u64> = (0..config.transfer_count).collect();
     let batches: Vec<Vec<Transfer>> = numbers
         .chunks(BATCH)
         .map(|batch| batch.iter().map(|number| transfer(*number, config)).collect())
@@ -204,7 +204,8 @@ fn run_queries(dir: &Path, config: &BenchConfig) -> Vec<[String; 3]> {
         record(name, percentiles(page), target);
     }
     let mut rng = Rng(5);
-    let sample: Vec<Transfer> = (0..400).map(|_| transfer(rng.next() % config.transfers, config)).collect();
+    let sample: Vec<Transfer> =
+        (0..400).map(|_| transfer(rng.next() % config.transfer_count, config)).collect();
     let found =
         time_runs(sample.len(), || (), |at| ledger.lookup_transfers(&[sample[at].id]).expect("found"));
     record("one transfer by id, warm", percentiles(found), "");
@@ -228,7 +229,7 @@ fn run_queries(dir: &Path, config: &BenchConfig) -> Vec<[String; 3]> {
     let audit = ledger.audit().expect("audited");
     assert!(audit.faults.is_empty(), "{:?}", audit.faults);
     let took = u64::try_from(start.elapsed().as_micros()).unwrap_or(u64::MAX);
-    record("full audit", format!("{} M transfers/s", ratio(config.transfers, took)), "5 M/s");
+    record("full audit", format!("{} M transfers/s", ratio(config.transfer_count, took)), "5 M/s");
     table
 }
 
@@ -238,7 +239,7 @@ fn run(config: &BenchConfig, runs_queries: bool) -> Run {
     let ledger = open(dir.path(), config.secondary_indexes);
     let elapsed = ingest(&ledger, config);
     let start = Instant::now();
-    let sealed = config.transfers / 65_536 * 65_536;
+    let sealed = config.transfer_count / 65_536 * 65_536;
     while config.secondary_indexes && ledger.indexed().is_some_and(|[records, _]| records < sealed) {
         std::thread::sleep(Duration::from_millis(5));
     }
@@ -246,22 +247,22 @@ fn run(config: &BenchConfig, runs_queries: bool) -> Run {
     drop(ledger);
     let bytes_written = written() - before;
     let bytes_of = |name: &str| bytes_in(&dir.path().join(name));
-    let part = |name: &str| ratio(bytes_of(name), config.transfers);
+    let part = |name: &str| ratio(bytes_of(name), config.transfer_count);
     println!(
         "indexes {}: {} k transfers/s, index lag {} ms; bytes written per transfer {}; at rest: \
          journal {}, secondary indexes {}, log {}, checkpoints {}",
         if config.secondary_indexes { "on " } else { "off" },
-        u128::from(config.transfers) / elapsed.as_millis().max(1),
+        u128::from(config.transfer_count) / elapsed.as_millis().max(1),
         index_lag.as_millis(),
-        ratio(bytes_written, config.transfers),
+        ratio(bytes_written, config.transfer_count),
         part("journal"),
         part("lookup"),
         part("log"),
         part("checkpoint"),
     );
-    let at_rest = bytes_of("journal") + bytes_of("lookup");
+    let stored_bytes = bytes_of("journal") + bytes_of("lookup");
     let config = if runs_queries { run_queries(dir.path(), config) } else { Vec::new() };
-    Run { elapsed, at_rest, written: bytes_written, queries: config }
+    Run { elapsed, stored_bytes, written_bytes: bytes_written, query_results: config }
 }
 
 /// Prints each metric next to its target.
@@ -274,12 +275,12 @@ fn table(transfers: u64, without: &[Run], with: &[Run]) {
         ["what".to_owned(), "measured".to_owned(), "aim".to_owned()],
         [
             "journal and all indexes on disk, bytes per transfer".to_owned(),
-            ratio(last.at_rest, transfers),
+            ratio(last.stored_bytes, transfers),
             "64".to_owned(),
         ],
         [
             "write amplification per 128-byte record, including log and checkpoints".to_owned(),
-            ratio(last.written, transfers * 128),
+            ratio(last.written_bytes, transfers * 128),
             "3".to_owned(),
         ],
         [
@@ -288,7 +289,7 @@ fn table(transfers: u64, without: &[Run], with: &[Run]) {
             "5 %".to_owned(),
         ],
     ];
-    rows.extend(last.queries.iter().cloned());
+    rows.extend(last.query_results.iter().cloned());
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
     let [first, second, third] = [width(0), width(1), width(2)];
     for [metric, measured, target] in rows {
@@ -302,16 +303,19 @@ fn main() {
     }
     let args: Vec<String> = std::env::args().skip(1).filter(|arg| !arg.starts_with('-')).collect();
     let number = |at: usize, default: u64| args.get(at).and_then(|arg| arg.parse().ok()).unwrap_or(default);
-    let (transfers, runs) = (number(0, 2_000_000), number(1, 3));
-    let has_random_id = args.iter().any(|arg| arg == "random");
+    let (transfer_count, runs) = (number(0, 2_000_000), number(1, 3));
+    let uses_random_ids = args.iter().any(|arg| arg == "random");
     println!(
-        "{transfers} transfers, {} ids, {runs} runs each",
-        if has_random_id { "random" } else { "rising" }
+        "{transfer_count} transfers, {} ids, {runs} runs each",
+        if uses_random_ids { "random" } else { "rising" }
     );
     let (mut without, mut with) = (Vec::new(), Vec::new());
     for round in 0..runs {
-        without.push(run(&BenchConfig { transfers, has_random_id, secondary_indexes: false }, false));
-        with.push(run(&BenchConfig { transfers, has_random_id, secondary_indexes: true }, round + 1 == runs));
+        without.push(run(&BenchConfig { transfer_count, uses_random_ids, secondary_indexes: false }, false));
+        with.push(run(
+            &BenchConfig { transfer_count, uses_random_ids, secondary_indexes: true },
+            round + 1 == runs,
+        ));
     }
-    table(transfers, &without, &with);
+    table(transfer_count, &without, &with);
 }

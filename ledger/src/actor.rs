@@ -104,9 +104,9 @@ enum CallerLookup {
     Unknown,
     Found(String),
     /// The book has no matching caller record, so the sealed records before this number must be searched.
-    Sealed(RecordNumber),
+    SearchSealedBefore(RecordNumber),
     /// The transfer itself is in sealed history.
-    InJournal,
+    TransferIsSealed,
 }
 
 fn caller_if_known_without_search(
@@ -133,7 +133,7 @@ fn caller_before_record(
         Some(name) => CallerLookup::Found(name),
         // No caller had been named before this record.
         None if callers.since.is_some_and(|since| tail_start <= since) => CallerLookup::Found(String::new()),
-        None => CallerLookup::Sealed(tail_start.min(number)),
+        None => CallerLookup::SearchSealedBefore(tail_start.min(number)),
     }
 }
 
@@ -162,7 +162,7 @@ fn find_account_opener(book: &Book, callers: &RecordedCallers, timestamp: Timest
     let (Some(since), tail_start) = (callers.since, book.tail_start()) else { return CallerLookup::Unknown };
     let tail_is_complete = tail_start == RecordNumber::default();
     match book.tail_number_at_timestamp(timestamp).or_else(|| tail_is_complete.then_some(tail_start)) {
-        None => CallerLookup::InJournal,
+        None => CallerLookup::TransferIsSealed,
         Some(number) if number < since => CallerLookup::Unknown,
         Some(number) => caller_before_record(book, callers, number.min(callers.told_at), timestamp),
     }
@@ -186,10 +186,10 @@ pub fn opened_by(history: &impl HistorySource, ids: &[AccountId]) -> LedgerResul
     })?;
     let resolve = |found| match (found, history.journal()) {
         (Some((_, CallerLookup::Found(name))), _) => Ok(Some(name)),
-        (Some((timestamp, CallerLookup::Sealed(number))), Some(journal)) => {
+        (Some((timestamp, CallerLookup::SearchSealedBefore(number))), Some(journal)) => {
             search_sealed_for_caller(journal, &callers, number, timestamp)
         }
-        (Some((timestamp, CallerLookup::InJournal)), Some(journal)) => {
+        (Some((timestamp, CallerLookup::TransferIsSealed)), Some(journal)) => {
             let number = journal.record_number_at_timestamp(timestamp).map_err(corruption_error)?;
             if callers.since.is_none_or(|since| number < since) {
                 return Ok(None);
@@ -211,7 +211,7 @@ pub fn requested_by(history: &impl HistorySource, ids: &[TransferId]) -> LedgerR
     let (lookups, callers, tail_start) = history.look(move |book| {
         let callers = book.recorded_callers().clone();
         let look_up = |id: &TransferId| {
-            let Some(record) = book.tail().find(*id) else { return CallerLookup::InJournal };
+            let Some(record) = book.tail().find(*id) else { return CallerLookup::TransferIsSealed };
             let number = book.tail_number_at_timestamp(record.timestamp).unwrap_or_else(|| book.tail_start());
             find_tail_record_caller(book, &callers, number)
         };
@@ -223,10 +223,10 @@ pub fn requested_by(history: &impl HistorySource, ids: &[TransferId]) -> LedgerR
         names.push(match (lookups, journal) {
             (CallerLookup::Found(name), _) => Some(name),
             (CallerLookup::Unknown, _) | (_, None) => None,
-            (CallerLookup::Sealed(number), Some(journal)) => {
+            (CallerLookup::SearchSealedBefore(number), Some(journal)) => {
                 search_sealed_for_caller(journal, &callers, number, Timestamp::MAX)?
             }
-            (CallerLookup::InJournal, Some(journal)) => {
+            (CallerLookup::TransferIsSealed, Some(journal)) => {
                 let found = journal.find_transfers_before(tail_start, &[*id]).map_err(corruption_error)?;
                 match found.first().map(|(_, found)| found.number) {
                     None => None,

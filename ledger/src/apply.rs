@@ -47,20 +47,20 @@ pub(crate) type ReadRequest = Box<dyn FnOnce(&Shard) + Send>;
 /// The state owned by the apply thread.
 pub(crate) struct ApplyThread {
     pub(crate) shard: Shard,
-    pub(crate) reads: Receiver<ReadRequest>,
+    pub(crate) read_requests: Receiver<ReadRequest>,
     pub(crate) notifications: Receiver<ApplyNotification>,
-    pub(crate) to_seal: Sender<Arc<Chunk>>,
+    pub(crate) seal_sender: Sender<Arc<Chunk>>,
     /// Reports a lack of disk space while the seal thread is blocked on a full disk.
     pub(crate) disk_space: DiskSpace,
-    pub(crate) to_checkpoint: Sender<CheckpointWork>,
+    pub(crate) checkpoint_sender: Sender<CheckpointWork>,
     /// The next expiry time of a pending transfer, published for readers. It is the maximum timestamp if
     /// there is none.
     pub(crate) next_expiry: Arc<AtomicU64>,
     /// A checkpoint starts once this many bytes have been logged since the previous one.
-    pub(crate) checkpoint_bytes: u64,
+    pub(crate) checkpoint_interval_bytes: u64,
     pub(crate) progress: ApplyProgress,
     /// Rebuilds the shard after a command has failed.
-    pub(crate) recoverer: RecoveryStorage,
+    pub(crate) recovery_storage: RecoveryStorage,
     pub(crate) index_files: IdIndexFiles,
 }
 
@@ -70,31 +70,36 @@ pub(crate) struct ApplyProgress {
     /// The bytes that a restart would replay, excluding those covered by a running checkpoint.
     bytes_since_checkpoint: u64,
     /// The segment of the last applied entry, or the log's last segment at opening.
-    segment: Option<SegmentNumber>,
+    last_applied_segment: Option<SegmentNumber>,
     checkpoint_is_running: bool,
     /// The number of checkpoints that were started since the ledger was opened.
     checkpoints_started: u64,
-    pages_are_pending: bool,
+    has_pages_to_checkpoint: bool,
     /// Whether inactive records may remain to be retired (evicted from memory). The next checkpoint waits until none
     /// remain.
-    is_retiring: bool,
+    is_evicting_records: bool,
     fatal_error: Option<LedgerError>,
     /// Full chunks that the seal thread cannot accept yet because it is waiting for disk space. There are
     /// few, since the log accepts nothing in the meantime.
-    unsealed: VecDeque<Arc<Chunk>>,
+    chunks_awaiting_seal: VecDeque<Arc<Chunk>>,
     /// The number of chunks that the seal thread has not finished yet.
-    sealing: usize,
-    /// The entries waiting to be applied. `applying` is the current one.
-    waiting: VecDeque<DurableCommand>,
-    applying: Option<DurableCommand>,
+    sealing_chunk_count: usize,
+    /// The entries waiting to be applied. `current_command` is the current one.
+    queued_commands: VecDeque<DurableCommand>,
+    current_command: Option<DurableCommand>,
 }
 
 impl ApplyProgress {
     /// Returns the initial progress after a restart that replayed `replayed_bytes` of commands, up to
-    /// `segment`.
-    pub(crate) fn after_replay(replayed_bytes: u64, segment: SegmentNumber) -> Self {
-        let segment = Some(segment);
-        Self { bytes_since_checkpoint: replayed_bytes, segment, is_retiring: true, ..Self::default() }
+    /// `last_applied_segment`.
+    pub(crate) fn after_replay(replayed_bytes: u64, last_applied_segment: SegmentNumber) -> Self {
+        let last_applied_segment = Some(last_applied_segment);
+        Self {
+            bytes_since_checkpoint: replayed_bytes,
+            last_applied_segment,
+            is_evicting_records: true,
+            ..Self::default()
+        }
     }
 }
 
@@ -112,11 +117,12 @@ impl ApplyThread {
     /// changes. The stored id indexes are replaced only after a checkpoint, because a short session changes few ids.
     fn close(&mut self) {
         // A checkpoint requires the history before it to be sealed.
-        if self.progress.fatal_error.is_some() || !self.progress.unsealed.is_empty() {
+        if self.progress.fatal_error.is_some() || !self.progress.chunks_awaiting_seal.is_empty() {
             return;
         }
         self.copy_remaining_checkpoint_pages();
-        if self.progress.bytes_since_checkpoint > self.checkpoint_bytes / SHUTDOWN_CHECKPOINT_DIVISOR {
+        if self.progress.bytes_since_checkpoint > self.checkpoint_interval_bytes / SHUTDOWN_CHECKPOINT_DIVISOR
+        {
             self.begin_checkpoint();
             self.copy_remaining_checkpoint_pages();
         }
@@ -124,7 +130,7 @@ impl ApplyThread {
     }
 
     fn copy_remaining_checkpoint_pages(&mut self) {
-        while self.progress.pages_are_pending {
+        while self.progress.has_pages_to_checkpoint {
             self.copy_next_checkpoint_pages();
         }
     }
@@ -134,9 +140,9 @@ impl ApplyThread {
         loop {
             // While a checkpoint runs, copy its pages between commits as fast as they can be written.
             self.advance_retirement();
-            let has_work = self.progress.pages_are_pending || self.progress.is_retiring;
+            let has_work = self.progress.has_pages_to_checkpoint || self.progress.is_evicting_records;
             let idle = if has_work { CHECKPOINT_POLL_INTERVAL } else { Duration::MAX };
-            if self.progress.pages_are_pending && !self.to_checkpoint.is_full() {
+            if self.progress.has_pages_to_checkpoint && !self.checkpoint_sender.is_full() {
                 self.copy_next_checkpoint_pages();
             }
             let batch = select! {
@@ -144,12 +150,12 @@ impl ApplyThread {
                     Ok(batch) => Some(batch),
                     Err(_) => return,
                 },
-                recv(self.reads) -> read => { self.serve_read(read.ok()); None }
+                recv(self.read_requests) -> read => { self.serve_read(read.ok()); None }
                 recv(self.notifications) -> notification => { self.handle_notification(notification.ok()); None }
                 default(idle) => None,
             };
             if let Some(batch) = batch {
-                self.progress.waiting.extend(batch);
+                self.progress.queued_commands.extend(batch);
                 self.apply_queued_commands();
             }
             self.drain_notifications_and_reads();
@@ -160,7 +166,7 @@ impl ApplyThread {
         while let Ok(notification) = self.notifications.try_recv() {
             self.handle_notification(Some(notification));
         }
-        while let Ok(read) = self.reads.try_recv() {
+        while let Ok(read) = self.read_requests.try_recv() {
             self.serve_read(Some(read));
         }
     }
@@ -176,7 +182,7 @@ impl ApplyThread {
     fn handle_notification(&mut self, notification: Option<ApplyNotification>) {
         match notification {
             Some(ApplyNotification::ChunkSealed(number)) => {
-                self.progress.sealing -= 1;
+                self.progress.sealing_chunk_count -= 1;
                 self.shard.chunk_is_sealed(number);
                 self.seal();
             }
@@ -184,7 +190,7 @@ impl ApplyThread {
                 self.progress.checkpoint_is_running = false;
                 if let Some(generation) = durable.filter(|_| self.progress.fatal_error.is_none()) {
                     self.shard.attach_checkpoint(generation);
-                    self.progress.is_retiring = true;
+                    self.progress.is_evicting_records = true;
                 }
                 // A lot may have been logged in the meantime, and the next command may not come for a long
                 // time.
@@ -196,9 +202,9 @@ impl ApplyThread {
     }
 
     fn apply_queued_commands(&mut self) {
-        while let Some(logged) = self.progress.waiting.pop_front() {
-            self.progress.segment = Some(logged.segment);
-            let logged = self.progress.applying.insert(logged);
+        while let Some(logged) = self.progress.queued_commands.pop_front() {
+            self.progress.last_applied_segment = Some(logged.segment);
+            let logged = self.progress.current_command.insert(logged);
             let result = if let Some(error) = &self.progress.fatal_error {
                 Err(error.clone())
             } else {
@@ -210,10 +216,10 @@ impl ApplyThread {
             if let Err(error) = &result {
                 self.progress.fatal_error = Some(error.clone());
             }
-            if let Some(logged) = self.progress.applying.take() {
-                send_reply(logged.submission.reply, result);
+            if let Some(logged) = self.progress.current_command.take() {
+                send_reply(logged.submission.reply_sender, result);
             }
-            self.progress.unsealed.extend(self.shard.take_full_chunks());
+            self.progress.chunks_awaiting_seal.extend(self.shard.take_full_chunks());
             self.seal();
         }
         self.publish_next_expiry();
@@ -223,11 +229,11 @@ impl ApplyThread {
     /// Sends full chunks to the seal thread, with backpressure. If that thread is blocked on a full disk,
     /// commands and queries continue.
     fn seal(&mut self) {
-        while let Some(chunk) = self.progress.unsealed.pop_front() {
-            match self.to_seal.send_timeout(chunk, SEAL_WAIT_INTERVAL) {
-                Ok(()) => self.progress.sealing += 1,
+        while let Some(chunk) = self.progress.chunks_awaiting_seal.pop_front() {
+            match self.seal_sender.send_timeout(chunk, SEAL_WAIT_INTERVAL) {
+                Ok(()) => self.progress.sealing_chunk_count += 1,
                 Err(SendTimeoutError::Timeout(chunk)) => {
-                    self.progress.unsealed.push_front(chunk);
+                    self.progress.chunks_awaiting_seal.push_front(chunk);
                     if self.disk_space.has_waiters() {
                         return;
                     }
@@ -240,39 +246,41 @@ impl ApplyThread {
     /// Recovers from a failed assertion. The ledger stops if the failure was not in a command or the shard
     /// cannot be rebuilt without it.
     fn recover_from_panic(&mut self, panic: Box<dyn Any + Send>) {
-        let Some(failed) = self.progress.applying.take() else { resume_unwind(panic) };
+        let Some(failed) = self.progress.current_command.take() else { resume_unwind(panic) };
         tracing::error!("log entry {} failed: {}", failed.index, panic_message(&*panic));
-        let rebuilt =
-            self.drain_background_work().and_then(|()| self.recoverer.rebuild_through_entry(failed.index));
-        let RebuiltShard { shard, reply, replayed_bytes, unsealed } = match rebuilt {
+        let rebuilt = self
+            .drain_background_work()
+            .and_then(|()| self.recovery_storage.rebuild_through_entry(failed.index));
+        let RebuiltShard { shard, failed_entry_reply, replayed_bytes, unsealed_chunks } = match rebuilt {
             Ok(rebuilt) => rebuilt,
             Err(error) => {
-                send_reply(failed.submission.reply, Err(error.clone()));
+                send_reply(failed.submission.reply_sender, Err(error.clone()));
                 resume_unwind(Box::new(error.to_string()))
             }
         };
         self.shard = shard;
-        self.progress.unsealed = unsealed.into();
+        self.progress.chunks_awaiting_seal = unsealed_chunks.into();
         self.progress.bytes_since_checkpoint = replayed_bytes;
-        send_reply(failed.submission.reply, reply);
+        send_reply(failed.submission.reply_sender, failed_entry_reply);
         self.publish_next_expiry();
     }
 
     /// Waits until the background threads have finished all work for this shard. Abandons a checkpoint that
     /// is still missing pages.
     fn drain_background_work(&mut self) -> LedgerResult<()> {
-        if std::mem::take(&mut self.progress.pages_are_pending) {
+        if std::mem::take(&mut self.progress.has_pages_to_checkpoint) {
             // Starting a checkpoint aborts the previous one, and this new one has no pages.
-            let _stopped = self.to_checkpoint.send(CheckpointWork::Begin(Box::<CheckpointHeader>::default()));
+            let _stopped =
+                self.checkpoint_sender.send(CheckpointWork::Begin(Box::<CheckpointHeader>::default()));
         }
         loop {
             self.seal();
-            let is_in_flight = self.progress.checkpoint_is_running || self.progress.sealing > 0;
-            if !is_in_flight && self.progress.unsealed.is_empty() {
+            let is_in_flight = self.progress.checkpoint_is_running || self.progress.sealing_chunk_count > 0;
+            if !is_in_flight && self.progress.chunks_awaiting_seal.is_empty() {
                 return Ok(());
             }
             match self.notifications.recv_timeout(SEAL_WAIT_INTERVAL) {
-                Ok(ApplyNotification::ChunkSealed(_)) => self.progress.sealing -= 1,
+                Ok(ApplyNotification::ChunkSealed(_)) => self.progress.sealing_chunk_count -= 1,
                 Ok(ApplyNotification::CheckpointDone(_)) => self.progress.checkpoint_is_running = false,
                 Ok(ApplyNotification::StorageFailed(error)) => return Err(error),
                 Err(_timeout) if self.disk_space.is_closing() => {
@@ -290,17 +298,17 @@ impl ApplyThread {
 
     /// Runs one retirement step, or several if a checkpoint is due. Starts that checkpoint after the last step.
     fn advance_retirement(&mut self) {
-        if !self.progress.is_retiring {
+        if !self.progress.is_evicting_records {
             return;
         }
-        let is_urgent = self.progress.bytes_since_checkpoint >= self.checkpoint_bytes;
+        let is_urgent = self.progress.bytes_since_checkpoint >= self.checkpoint_interval_bytes;
         let mut step = Ok(self.progress.fatal_error.is_none());
         for _ in 0..if is_urgent { RETIRE_STEPS_IF_CHECKPOINT_DUE } else { 1 } {
             if matches!(step, Ok(true)) {
                 step = self.shard.run_retirement_step();
             }
         }
-        self.progress.is_retiring = matches!(step, Ok(true));
+        self.progress.is_evicting_records = matches!(step, Ok(true));
         if let Err(error) = step {
             self.progress.fatal_error = Some(error);
         }
@@ -308,8 +316,8 @@ impl ApplyThread {
     }
 
     fn begin_checkpoint_if_due(&mut self) {
-        let due = self.progress.bytes_since_checkpoint >= self.checkpoint_bytes;
-        let is_busy = self.progress.checkpoint_is_running || self.progress.is_retiring;
+        let due = self.progress.bytes_since_checkpoint >= self.checkpoint_interval_bytes;
+        let is_busy = self.progress.checkpoint_is_running || self.progress.is_evicting_records;
         if due && !is_busy && self.progress.fatal_error.is_none() {
             self.begin_checkpoint();
         }
@@ -317,18 +325,18 @@ impl ApplyThread {
 
     fn begin_checkpoint(&mut self) {
         self.progress.checkpoints_started += 1;
-        let Some(segment) = self.progress.segment else { return };
+        let Some(segment) = self.progress.last_applied_segment else { return };
         let (header, pages) = self.shard.freeze(segment);
-        let _stopped = self.to_checkpoint.send(CheckpointWork::Begin(Box::new(header)));
-        let _stopped = self.to_checkpoint.send(CheckpointWork::Pages(pages));
+        let _stopped = self.checkpoint_sender.send(CheckpointWork::Begin(Box::new(header)));
+        let _stopped = self.checkpoint_sender.send(CheckpointWork::Pages(pages));
         self.progress.checkpoint_is_running = true;
-        self.progress.pages_are_pending = true;
+        self.progress.has_pages_to_checkpoint = true;
         self.progress.bytes_since_checkpoint = 0;
     }
 
     fn copy_next_checkpoint_pages(&mut self) {
         let next = self.shard.take_frozen(CHECKPOINT_PAGES_PER_STEP);
-        self.progress.pages_are_pending = next.is_some();
-        let _stopped = self.to_checkpoint.send(next.map_or(CheckpointWork::End, CheckpointWork::Pages));
+        self.progress.has_pages_to_checkpoint = next.is_some();
+        let _stopped = self.checkpoint_sender.send(next.map_or(CheckpointWork::End, CheckpointWork::Pages));
     }
 }

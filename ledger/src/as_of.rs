@@ -20,13 +20,13 @@ use std::sync::Arc;
 pub struct AsOf<'a> {
     book: &'a Book,
     past_balances: &'a PastBalances,
-    close: Timestamp,
+    cutoff_timestamp: Timestamp,
 }
 
 impl AsOf<'_> {
     /// Returns the point in time, or the maximum timestamp for the present.
     pub fn close(&self) -> Timestamp {
-        self.close
+        self.cutoff_timestamp
     }
 
     /// Iterates over every account that was open at that time, with its balances then. Includes accounts that
@@ -45,7 +45,7 @@ impl AsOf<'_> {
                 credits_posted: as_of.credits_posted,
                 ..account
             };
-            (account.timestamp <= self.close).then_some(historical)
+            (account.timestamp <= self.cutoff_timestamp).then_some(historical)
         })
     }
 }
@@ -64,7 +64,7 @@ fn next_timestamp(close: Timestamp) -> Timestamp {
 enum AsOfReadAttempt<T> {
     Done(T),
     /// More chunks were sealed in the meantime, up to this one.
-    Sealed(u32),
+    MoreChunksSealed(u32),
 }
 
 fn segment_of_record(number: RecordNumber) -> u32 {
@@ -83,18 +83,18 @@ pub fn read_as_of<T: Send + 'static>(
     reader: impl Fn(&AsOf<'_>) -> T + Send + Sync + 'static,
 ) -> LedgerResult<T> {
     let corrupt = |error| LedgerError::Damaged(error_message(&error));
-    let (close, bound, mut sealed, accounts) = history.look(move |book| {
-        let close = last_timestamp_of_day(book, date);
+    let (cutoff_timestamp, bound, mut sealed, accounts) = history.look(move |book| {
+        let cutoff_timestamp = last_timestamp_of_day(book, date);
         (
-            close,
-            bound_at_timestamp(book, next_timestamp(close)),
+            cutoff_timestamp,
+            bound_at_timestamp(book, next_timestamp(cutoff_timestamp)),
             segment_of_record(book.tail_start()),
             book.accounts().len(),
         )
     })?;
     let tail_start = RecordNumber::new(u64::from(sealed) * fen_book::CHUNK_RECORDS as u64);
     let number = match (bound, history.journal()) {
-        (PeriodBound::Number(number), _) => number,
+        (PeriodBound::Record(number), _) => number,
         (PeriodBound::Timestamp(timestamp), Some(journal)) => {
             journal.record_number_at_timestamp(timestamp).map_err(corrupt)?.min(tail_start)
         }
@@ -110,17 +110,17 @@ pub fn read_as_of<T: Send + 'static>(
         let result = history.look(move |book| {
             let now = segment_of_record(book.tail_start());
             if now > sealed {
-                return AsOfReadAttempt::Sealed(now);
+                return AsOfReadAttempt::MoreChunksSealed(now);
             }
             let mut past_balances = snapshot;
             book.visit_balances_before(number, |slot, balances| {
                 past_balances.insert_if_absent(slot, balances);
             });
-            AsOfReadAttempt::Done(reader(&AsOf { book, past_balances: &past_balances, close }))
+            AsOfReadAttempt::Done(reader(&AsOf { book, past_balances: &past_balances, cutoff_timestamp }))
         })?;
         match result {
             AsOfReadAttempt::Done(result) => return Ok(result),
-            AsOfReadAttempt::Sealed(now) => {
+            AsOfReadAttempt::MoreChunksSealed(now) => {
                 let sealed_end = RecordNumber::new(u64::from(sealed) * fen_book::CHUNK_RECORDS as u64);
                 (from, sealed) = (number.max(sealed_end), now);
             }

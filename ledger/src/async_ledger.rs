@@ -21,7 +21,7 @@ type QueuedQuery = Box<dyn FnOnce() + Send>;
 pub(crate) struct QueryPool {
     sender: Sender<QueuedQuery>,
     receiver: Receiver<QueuedQuery>,
-    threads: AtomicUsize,
+    thread_count: AtomicUsize,
     /// The number of queries in flight.
     in_flight: Arc<AtomicUsize>,
 }
@@ -29,7 +29,7 @@ pub(crate) struct QueryPool {
 impl Default for QueryPool {
     fn default() -> Self {
         let (sender, receiver) = unbounded();
-        Self { sender, receiver, threads: AtomicUsize::new(0), in_flight: Arc::default() }
+        Self { sender, receiver, thread_count: AtomicUsize::new(0), in_flight: Arc::default() }
     }
 }
 
@@ -37,7 +37,7 @@ impl QueryPool {
     fn submit(&self, query_fn: QueuedQuery) -> LedgerResult<()> {
         let in_flight = self.in_flight.fetch_add(1, Ordering::AcqRel) + 1;
         let grow = |threads: usize| (threads < in_flight.min(QUERY_THREADS_MAX)).then_some(threads + 1);
-        if let Ok(threads) = self.threads.fetch_update(Ordering::AcqRel, Ordering::Acquire, grow) {
+        if let Ok(threads) = self.thread_count.fetch_update(Ordering::AcqRel, Ordering::Acquire, grow) {
             let (receiver, in_flight) = (self.receiver.clone(), self.in_flight.clone());
             let worker = move || {
                 for query_fn in receiver {
@@ -46,7 +46,7 @@ impl QueryPool {
                 }
             };
             if let Err(error) = std::thread::Builder::new().name("fen-ask".to_owned()).spawn(worker) {
-                self.threads.fetch_sub(1, Ordering::AcqRel);
+                self.thread_count.fetch_sub(1, Ordering::AcqRel);
                 if threads == 0 {
                     self.in_flight.fetch_sub(1, Ordering::AcqRel);
                     return Err(LedgerError::Open(error_message(&error)));
@@ -77,7 +77,7 @@ impl Ledger {
         query_fn: impl FnOnce(&Self) -> LedgerResult<T> + Send + 'static,
     ) -> ReplyFuture<T> {
         let (reply, response) = oneshot::async_channel();
-        let (ledger, stop) = (Arc::clone(self), StopReason::default());
+        let (ledger, stop_reason) = (Arc::clone(self), StopReason::default());
         let submitted = self.query_threads.submit(Box::new(move || {
             let result = catch_panic(|| query_fn(&ledger)).and_then(|result| result);
             // The last owner closes the ledger. This thread must not be that owner once the result has been
@@ -86,9 +86,9 @@ impl Ledger {
             let _receiver_dropped = reply.send(result);
         }));
         if let Err(error) = submitted {
-            stop.record(error);
+            stop_reason.record(error);
         }
-        ReplyFuture { receiver: response, stop }
+        ReplyFuture { receiver: response, stop_reason }
     }
 }
 

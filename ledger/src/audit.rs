@@ -62,11 +62,11 @@ pub(crate) fn audit_book(book: &Book) -> Audit {
 #[derive(Clone, Default)]
 struct BalanceRecount {
     /// The chunks that could not be read completely.
-    lost: BTreeSet<u32>,
+    unreadable_chunks: BTreeSet<u32>,
     /// The accounts that a record changed by an amount known only from a lost record.
-    uncertain: BTreeSet<AccountSlot>,
+    unverifiable_accounts: BTreeSet<AccountSlot>,
     balances: Vec<Balances>,
-    open: BTreeMap<TransferId, Amount>,
+    open_reservations: BTreeMap<TransferId, Amount>,
     audit: Audit,
     last_transfer_timestamp: u64,
     non_money_records: NonMoneyReader,
@@ -144,7 +144,8 @@ impl BalanceRecount {
     /// Marks the chunks of an unreadable range of records as lost.
     fn mark_chunks_unreadable(&mut self, from: RecordNumber, to: RecordNumber) {
         if from < to {
-            self.lost.extend(chunk_of_record(from)..=chunk_of_record(RecordNumber::new(to.get() - 1)));
+            self.unreadable_chunks
+                .extend(chunk_of_record(from)..=chunk_of_record(RecordNumber::new(to.get() - 1)));
         }
     }
 
@@ -159,7 +160,7 @@ impl BalanceRecount {
             || next.is_zero()
             || chunk_of_record(RecordNumber::new(next.get() - 1)) < chunk_of_record(number);
         self.mark_chunks_unreadable(next, number);
-        if is_new && !self.lost.is_empty() {
+        if is_new && !self.unreadable_chunks.is_empty() {
             let openings = journal.segment(chunk_of_record(number));
             let loaded = openings.and_then(|segment| {
                 segment.for_each_opening_balance(&mut |slot, opening| {
@@ -173,14 +174,15 @@ impl BalanceRecount {
     }
 
     fn resume_from_opening_balances(&mut self, slot: AccountSlot, opening: Balances) {
-        self.uncertain.remove(&slot);
+        self.unverifiable_accounts.remove(&slot);
         *self.balances_mut(slot) = opening;
     }
 
     /// Returns whether every record that changed an account since its last known balance was readable.
     fn has_readable_history(&self, slot: AccountSlot, account: &Account) -> bool {
         let newest = account.reserved.checked_sub(1);
-        !self.uncertain.contains(&slot) && newest.is_none_or(|newest| !self.lost.contains(&newest))
+        !self.unverifiable_accounts.contains(&slot)
+            && newest.is_none_or(|newest| !self.unreadable_chunks.contains(&newest))
     }
 
     fn balances_mut(&mut self, slot: AccountSlot) -> &mut Balances {
@@ -194,7 +196,7 @@ impl BalanceRecount {
     /// Adds the journal tail that the book still holds, and compares the book with the totals.
     fn add_tail_and_compare(&mut self, book: &Book) -> Audit {
         for chunk in book.tail().chunks() {
-            if !self.lost.is_empty() {
+            if !self.unreadable_chunks.is_empty() {
                 chunk
                     .touches
                     .iter()
@@ -289,17 +291,17 @@ impl BalanceRecount {
             None => Err(RecountError::OverReleased),
         };
         if record.flags.contains(TransferFlags::PENDING) {
-            self.open.insert(record.id, record.amount);
+            self.open_reservations.insert(record.id, record.amount);
             plus(&mut self.balances_mut(debit).debits_pending, record.amount)?;
             return plus(&mut self.balances_mut(credit).credits_pending, record.amount);
         }
         if !record.ended_pending_id().is_zero() {
-            let Some(reserved) = self.open.remove(&record.pending_id) else {
-                if self.lost.is_empty() {
+            let Some(reserved) = self.open_reservations.remove(&record.pending_id) else {
+                if self.unreadable_chunks.is_empty() {
                     return Err(RecountError::UnknownReservation);
                 }
                 // The reserved amount is in a lost record.
-                self.uncertain.extend([debit, credit]);
+                self.unverifiable_accounts.extend([debit, credit]);
                 return Ok(());
             };
             minus(&mut self.balances_mut(debit).debits_pending, reserved)?;
@@ -338,7 +340,7 @@ impl BalanceRecount {
                 self.record_error(message);
             }
             let recorded_limit = self.limits.get(&account.id).copied().unwrap_or_default();
-            if recorded_limit != book.accounts().limit(slot) && self.lost.is_empty() {
+            if recorded_limit != book.accounts().limit(slot) && self.unreadable_chunks.is_empty() {
                 let message = format!(
                     "account {}: its limit is {}, but history shows {recorded_limit}",
                     account.id,
@@ -351,7 +353,7 @@ impl BalanceRecount {
         }
         self.audit.accounts = u64::try_from(book.accounts().len()).unwrap_or(u64::MAX);
         self.audit.open_pendings = u64::try_from(book.pendings().owned_pending_count()).unwrap_or(u64::MAX);
-        if self.lost.is_empty() {
+        if self.unreadable_chunks.is_empty() {
             self.check_pending_transfers(book);
         } else {
             self.record_error(format!(
@@ -388,7 +390,7 @@ impl BalanceRecount {
     }
 
     fn check_pending_transfers(&mut self, book: &Book) {
-        let open = std::mem::take(&mut self.open);
+        let open = std::mem::take(&mut self.open_reservations);
         let recorded = book.pendings().len() - book.pendings().unrecorded().count();
         if open.len() != recorded {
             let message =

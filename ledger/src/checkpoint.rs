@@ -95,7 +95,7 @@ pub fn write_keeping_unchanged_pages(
     };
     let mut stale_pages: BTreeSet<PageId> =
         store.current().pages().map(|(id, _)| id).filter(is_replaced).collect();
-    let is_full = |error: &CheckpointError| matches!(error, CheckpointError::Full { .. });
+    let is_full = |error: &CheckpointError| matches!(error, CheckpointError::DiskFull { .. });
     let Ok(CheckpointWork::Pages(first)) = work.recv() else { return Ok(false) };
     let mut draft = draft(store, first.iter().map(|page| page.table.number()))?;
     if let Some(page) = first.iter().find(|page| page.table == Table::Behaviour) {
@@ -142,9 +142,9 @@ pub fn write_keeping_unchanged_pages(
 pub(crate) struct CheckpointThread {
     pub(crate) store: PageStore,
     pub(crate) journal: Arc<Journal>,
-    pub(crate) sealed: Receiver<u32>,
+    pub(crate) sealed_chunk_receiver: Receiver<u32>,
     pub(crate) notifications: Sender<ApplyNotification>,
-    pub(crate) release: Arc<AtomicU64>,
+    pub(crate) first_needed_segment: Arc<AtomicU64>,
     /// The disk space monitor, which is closed together with the ledger.
     pub(crate) disk_space: DiskSpace,
     /// The chunk at which the current checkpoint starts.
@@ -160,12 +160,12 @@ impl CheckpointThread {
         while let Ok(next) = work.recv() {
             let CheckpointWork::Begin(header) = next else { continue };
             let checkpoint = Checkpoint { header: header.as_bytes(), chunk: header.book.chunk, beside: &[] };
-            let journal = (&*self.journal, &self.sealed);
+            let journal = (&*self.journal, &self.sealed_chunk_receiver);
             match write(&mut self.store, &checkpoint, work, journal, &self.disk_space) {
                 Ok(true) => {
                     // Also retain the log for the previous generation, so that a corrupt latest checkpoint
                     // can be repaired.
-                    self.release.store(self.replay_from, Ordering::Release);
+                    self.first_needed_segment.store(self.replay_from, Ordering::Release);
                     self.replay_from = header.replay_from;
                     self.checkpointed_chunk.store(header.book.chunk, Ordering::Release);
                     let durable = Some(self.store.current());

@@ -44,7 +44,7 @@ impl Direction {
 pub struct Cursor {
     pub(crate) account_id: AccountId,
     pub(crate) direction: Direction,
-    pub(crate) number: RecordNumber,
+    pub(crate) record_number: RecordNumber,
     pub(crate) timestamp: Timestamp,
 }
 
@@ -90,7 +90,7 @@ impl Cursor {
             let accounts = [record.debit_account_id, record.credit_account_id];
             record.timestamp == self.timestamp && accounts.contains(&self.account_id)
         };
-        let number = self.number;
+        let number = self.record_number;
         match record.filter(is_match) {
             Some(_) => Ok(()),
             None if record.is_some() => Err(cursor_error(&format!(
@@ -107,7 +107,7 @@ impl Cursor {
         bytes[0] = FORMAT_VERSION;
         bytes[1] = u8::from(self.direction.is_reversed());
         bytes[2..18].copy_from_slice(&self.account_id.get().to_be_bytes());
-        bytes[18..26].copy_from_slice(&self.number.get().to_be_bytes());
+        bytes[18..26].copy_from_slice(&self.record_number.get().to_be_bytes());
         bytes[26..34].copy_from_slice(&self.timestamp.get().to_be_bytes());
         bytes
     }
@@ -142,7 +142,7 @@ impl FromStr for Cursor {
         Ok(Self {
             account_id: AccountId::new(account),
             direction: if body[1] == 1 { Direction::NewestFirst } else { Direction::OldestFirst },
-            number: RecordNumber::new(read_u64(18)),
+            record_number: RecordNumber::new(read_u64(18)),
             timestamp: Timestamp::new(read_u64(26)),
         })
     }
@@ -157,7 +157,7 @@ mod tests {
         let cursor = Cursor {
             account_id: AccountId::new(u128::MAX - 7),
             direction: Direction::NewestFirst,
-            number: RecordNumber::new(1 << 40),
+            record_number: RecordNumber::new(1 << 40),
             timestamp: Timestamp::new(1_700_000_000_000_000_001),
         };
         let text = cursor.to_string();

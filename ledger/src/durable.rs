@@ -15,13 +15,12 @@ use crate::index_files::IdIndexFiles;
 use crate::log::{LogThread, SubmittedCommand};
 use crate::lookup::IndexerThread;
 use crate::maintenance::MaintenanceWorker;
-use crate::notification::ApplyNotification;
 use crate::recovery::{MalformedEntry, RecoveredLedger, Recovery, checkpoint_header, recover};
 use crate::seal::SealThread;
 use crate::shard::Shard;
 use crate::skipped::{SkippedCommand, SkippedCommandList};
 use crate::stop::{StopReason, catch_panic, spawn};
-use crossbeam_channel::{Sender, TrySendError, bounded, unbounded};
+use crossbeam_channel::{Receiver, Sender, TrySendError, bounded, unbounded};
 use fen_book::{Reply, Timestamp};
 use fen_lookup::Lookup;
 use fen_store::disk::Disk;
@@ -59,25 +58,38 @@ impl Default for Options {
 /// The running ledger.
 pub(crate) struct DurableBackend {
     submissions: Option<Sender<SubmittedCommand>>,
-    reads: Sender<ReadRequest>,
+    read_requests: Sender<ReadRequest>,
     threads: Vec<JoinHandle<()>>,
     next_expiry: Arc<AtomicU64>,
     clock: Arc<dyn Clock>,
     journal: Arc<Journal>,
-    lookup: Option<Arc<Lookup>>,
-    identity: u64,
-    recovery: Recovery,
+    secondary_indexes: Option<Arc<Lookup>>,
+    ledger_identity: u64,
+    recovery_report: Recovery,
     /// The disk space monitor for all background writers except the seal thread.
     disk_space: DiskSpace,
     /// The disk space monitor for the seal thread.
     seal_disk_space: DiskSpace,
     /// The log entries that could not be decoded at opening.
-    unreadable: Vec<MalformedEntry>,
+    malformed_entries: Vec<MalformedEntry>,
     /// The commands that were skipped because they failed an assertion.
-    skipped: SkippedCommandList,
-    stop: StopReason,
+    skipped_commands: SkippedCommandList,
+    stop_reason: StopReason,
     /// The number of commands submitted.
-    commands: AtomicU64,
+    submitted_command_count: AtomicU64,
+}
+
+/// Starts the indexer thread, and waits briefly for it so that immediate queries need not scan. A slow or broken index
+/// must not block opening.
+fn start_indexer(
+    indexer: IndexerThread,
+    sealed: Receiver<()>,
+    stop_reason: &StopReason,
+) -> LedgerResult<JoinHandle<()>> {
+    let (opened, ready) = bounded(1);
+    let thread = spawn("fen-lookup", stop_reason, move || indexer.run(&sealed, &opened))?;
+    let _ready_or_later = ready.recv_timeout(INDEX_OPEN_TIMEOUT);
+    Ok(thread)
 }
 
 impl DurableBackend {
@@ -87,42 +99,48 @@ impl DurableBackend {
         options: &Options,
         lookup: Option<Lookup>,
     ) -> LedgerResult<Self> {
-        let RecoveredLedger { shard, store, wal, recovery, replayed_bytes, malformed: unreadable, recoverer } =
-            recover(disk)?;
-        let (identity, skipped) = (recoverer.identity, recoverer.skipped.clone());
+        let RecoveredLedger {
+            shard,
+            store,
+            wal,
+            recovery_report,
+            replayed_bytes,
+            malformed_entries,
+            recovery_storage,
+        } = recover(disk)?;
+        let (ledger_identity, skipped_commands) =
+            (recovery_storage.ledger_identity, recovery_storage.skipped_commands.clone());
         let (submissions, submitted) = bounded::<SubmittedCommand>(options.queue_commands_max);
-        let (reads, read_queue) = unbounded::<ReadRequest>();
-        let (notifications, notification_queue) = unbounded::<ApplyNotification>();
-        let (durable, durable_queue) = bounded(2);
-        let (to_seal, seal_queue) = bounded(1);
-        let (to_checkpoint, checkpoint_queue) = bounded(8);
-        let (sealed, sealed_queue) = bounded(1);
-        let release = Arc::new(AtomicU64::new(0));
-        let (disk_space, seal_disk_space, stop) =
+        let ((read_requests, read_queue), (notifications, notification_queue)) = (unbounded(), unbounded());
+        let (durable_command_sender, durable_queue) = bounded(2);
+        let ((seal_sender, seal_queue), (checkpoint_sender, checkpoint_queue)) = (bounded(1), bounded(8));
+        let (sealed_chunk_sender, sealed_queue) = bounded(1);
+        let first_needed_segment = Arc::new(AtomicU64::new(0));
+        let (disk_space, seal_disk_space, stop_reason) =
             (DiskSpace::default(), DiskSpace::default(), StopReason::default());
         let header = checkpoint_header(&store);
         let checkpointed_chunk = Arc::new(AtomicU32::new(header.book.chunk));
         // Set this before the first read can arrive, rather than when the apply thread starts.
-        let next_expiry = shard.book().next_expiry().unwrap_or(Timestamp::MAX);
-        let next_expiry = Arc::new(AtomicU64::new(next_expiry.get()));
-        let journal = Arc::clone(shard.journal());
+        let next_expiry =
+            Arc::new(AtomicU64::new(shard.book().next_expiry().unwrap_or(Timestamp::MAX).get()));
+        let (journal, secondary_indexes) = (Arc::clone(shard.journal()), lookup.map(Arc::new));
         let log = LogThread {
             clock: Arc::clone(&clock),
             last_index: LogIndex::new(shard.applied().get()),
             last_timestamp: shard.book().clock(),
             behaviour: shard.book().behaviour(),
-            may_have_takings: shard.book().microfinance().has_takings_loans(),
+            may_have_takings_loans: shard.book().microfinance().has_takings_loans(),
             current_caller: Some(shard.book().caller()).filter(|name| !name.is_empty()).map(Arc::from),
             disk_space: seal_disk_space.clone(),
-            release: Arc::clone(&release),
-            durable,
+            first_needed_segment: Arc::clone(&first_needed_segment),
+            durable_command_sender,
             wal,
-            skipped: skipped.clone(),
+            skipped_commands: skipped_commands.clone(),
         };
         let (cleanup, cleanup_queue) = bounded(1);
         let cleaner = MaintenanceWorker {
             journal: Arc::clone(&journal),
-            spares: log.wal.spare_pool(),
+            spare_files: log.wal.spare_pool(),
             notifications: notifications.clone(),
             checkpoint_chunk: Arc::clone(&checkpointed_chunk),
         };
@@ -130,7 +148,7 @@ impl DurableBackend {
         let sealer = SealThread {
             journal: Arc::clone(&journal),
             notifications: notifications.clone(),
-            sealed,
+            sealed_chunk_sender,
             wake_maintenance: cleanup,
             wake_indexer: indexable,
             disk_space: seal_disk_space.clone(),
@@ -139,94 +157,88 @@ impl DurableBackend {
             replay_from: header.replay_from,
             store,
             journal: Arc::clone(&journal),
-            sealed: sealed_queue,
+            sealed_chunk_receiver: sealed_queue,
             notifications,
-            release,
+            first_needed_segment,
             disk_space: disk_space.clone(),
             checkpointed_chunk,
         };
         let apply = ApplyThread {
             shard,
-            reads: read_queue,
+            read_requests: read_queue,
             notifications: notification_queue,
-            to_seal,
+            seal_sender,
             disk_space: seal_disk_space.clone(),
-            to_checkpoint,
+            checkpoint_sender,
             next_expiry: Arc::clone(&next_expiry),
-            checkpoint_bytes: options.checkpoint_bytes,
+            checkpoint_interval_bytes: options.checkpoint_bytes,
             progress: ApplyProgress::after_replay(replayed_bytes, log.wal.current_segment()),
-            recoverer,
+            recovery_storage,
             index_files: IdIndexFiles(Arc::clone(disk)),
         };
         let mut threads = vec![
-            spawn("fen-log", &stop, move || log.run(&submitted))?,
-            spawn("fen-apply", &stop, move || apply.run(&durable_queue))?,
-            spawn("fen-seal", &stop, move || sealer.run(&seal_queue))?,
-            spawn("fen-tidy", &stop, move || cleaner.run(&cleanup_queue))?,
-            spawn("fen-checkpoint", &stop, move || checkpoints.run(&checkpoint_queue))?,
+            spawn("fen-log", &stop_reason, move || log.run(&submitted))?,
+            spawn("fen-apply", &stop_reason, move || apply.run(&durable_queue))?,
+            spawn("fen-seal", &stop_reason, move || sealer.run(&seal_queue))?,
+            spawn("fen-tidy", &stop_reason, move || cleaner.run(&cleanup_queue))?,
+            spawn("fen-checkpoint", &stop_reason, move || checkpoints.run(&checkpoint_queue))?,
         ];
-        let lookup = lookup.map(Arc::new);
-        if let Some(lookup) = &lookup {
+        if let Some(secondary_indexes) = &secondary_indexes {
             let feeder = IndexerThread {
                 journal: Arc::clone(&journal),
-                lookup: Arc::clone(lookup),
-                reads: reads.clone(),
+                secondary_indexes: Arc::clone(secondary_indexes),
+                read_requests: read_requests.clone(),
                 disk_space: disk_space.clone(),
-                stop: stop.clone(),
+                stop_reason: stop_reason.clone(),
             };
-            let (opened, ready) = bounded(1);
-            threads.push(spawn("fen-lookup", &stop, move || feeder.run(&indexable_queue, &opened))?);
-            // Wait briefly so that immediate queries need not scan. A slow or broken index must not block
-            // opening.
-            let _ready_or_later = ready.recv_timeout(INDEX_OPEN_TIMEOUT);
+            threads.push(start_indexer(feeder, indexable_queue, &stop_reason)?);
         }
-        let submissions = Some(submissions);
         Ok(Self {
-            submissions,
-            reads,
+            submissions: Some(submissions),
+            read_requests,
             threads,
             next_expiry,
             clock,
             journal,
-            lookup,
-            identity,
-            recovery,
+            secondary_indexes,
+            ledger_identity,
+            recovery_report,
             disk_space,
             seal_disk_space,
-            unreadable,
-            skipped,
-            stop,
-            commands: AtomicU64::new(0),
+            malformed_entries,
+            skipped_commands,
+            stop_reason,
+            submitted_command_count: AtomicU64::new(0),
         })
     }
 
     pub(crate) fn command_count(&self) -> u64 {
-        self.commands.load(Ordering::Relaxed)
+        self.submitted_command_count.load(Ordering::Relaxed)
     }
 
     pub(crate) fn lookup(&self) -> Option<&Lookup> {
-        self.lookup.as_deref()
+        self.secondary_indexes.as_deref()
     }
 
     pub(crate) fn recovery(&self) -> Recovery {
-        self.recovery
+        self.recovery_report
     }
 
     pub(crate) fn unreadable(&self) -> &[MalformedEntry] {
-        &self.unreadable
+        &self.malformed_entries
     }
 
     pub(crate) fn skipped(&self) -> Vec<SkippedCommand> {
-        self.skipped.all()
+        self.skipped_commands.all()
     }
 
     /// Returns the handle that reports why the ledger stopped, once it has.
     pub(crate) fn stop(&self) -> &StopReason {
-        &self.stop
+        &self.stop_reason
     }
 
     pub(crate) fn identity(&self) -> u64 {
-        self.identity
+        self.ledger_identity
     }
 
     pub(crate) fn journal(&self) -> &Arc<Journal> {
@@ -241,18 +253,18 @@ impl DurableBackend {
     pub(crate) fn try_submit(
         &self,
         body: Body,
-        actor: Option<Arc<str>>,
+        caller: Option<Arc<str>>,
     ) -> LedgerResult<Result<oneshot::Receiver<LedgerResult<Reply>>, Body>> {
-        let (reply, receiver) = oneshot::channel();
+        let (reply_sender, receiver) = oneshot::channel();
         let submissions =
             self.submissions.as_ref().expect("the submission queue is open until the ledger is dropped");
-        match submissions.try_send(SubmittedCommand { body, actor, reply }) {
+        match submissions.try_send(SubmittedCommand { body, caller, reply_sender }) {
             Ok(()) => {
-                self.commands.fetch_add(1, Ordering::Relaxed);
+                self.submitted_command_count.fetch_add(1, Ordering::Relaxed);
                 Ok(Ok(receiver))
             }
             Err(TrySendError::Full(submission)) => Ok(Err(submission.body)),
-            Err(TrySendError::Disconnected(_)) => Err(self.stop.wait_for_error()),
+            Err(TrySendError::Disconnected(_)) => Err(self.stop_reason.wait_for_error()),
         }
     }
 
@@ -260,13 +272,15 @@ impl DurableBackend {
     pub(crate) fn submit(
         &self,
         body: Body,
-        actor: Option<Arc<str>>,
+        caller: Option<Arc<str>>,
     ) -> LedgerResult<oneshot::Receiver<LedgerResult<Reply>>> {
-        let (reply, receiver) = oneshot::channel();
+        let (reply_sender, receiver) = oneshot::channel();
         let submissions =
             self.submissions.as_ref().expect("the submission queue is open until the ledger is dropped");
-        submissions.send(SubmittedCommand { body, actor, reply }).map_err(|_| self.stop.wait_for_error())?;
-        self.commands.fetch_add(1, Ordering::Relaxed);
+        submissions
+            .send(SubmittedCommand { body, caller, reply_sender })
+            .map_err(|_| self.stop_reason.wait_for_error())?;
+        self.submitted_command_count.fetch_add(1, Ordering::Relaxed);
         Ok(receiver)
     }
 
@@ -277,7 +291,7 @@ impl DurableBackend {
         reader: impl FnOnce(&Shard) -> T + Send + 'static,
     ) -> LedgerResult<T> {
         if self.next_expiry.load(Ordering::Acquire) <= self.clock.now().get() {
-            match self.submit(Body::Pulse, None)?.recv().map_err(|_| self.stop.wait_for_error())? {
+            match self.submit(Body::Pulse, None)?.recv().map_err(|_| self.stop_reason.wait_for_error())? {
                 // Reservations expire once disk space is available again. Queries are still served until
                 // then.
                 Ok(_) | Err(LedgerError::DiskFull(_)) => {}
@@ -288,8 +302,8 @@ impl DurableBackend {
         let read: ReadRequest = Box::new(move |shard| {
             let _disconnected = reply.send(catch_panic(|| reader(shard)));
         });
-        self.reads.send(read).map_err(|_| self.stop.wait_for_error())?;
-        receiver.recv().map_err(|_| self.stop.wait_for_error())?
+        self.read_requests.send(read).map_err(|_| self.stop_reason.wait_for_error())?;
+        receiver.recv().map_err(|_| self.stop_reason.wait_for_error())?
     }
 }
 

@@ -195,27 +195,27 @@ fn record_count(book: &Book) -> RecordNumber {
 
 /// The state captured from the book at the start of an export.
 struct ExportStart {
-    first: Timestamp,
-    end: Option<Timestamp>,
-    days: BankDays,
+    start_timestamp: Timestamp,
+    end_timestamp: Option<Timestamp>,
+    business_days: BankDays,
     explicit_value_dates: BTreeMap<TransferId, BusinessDate>,
     tail_start: RecordNumber,
 }
 
 impl ExportStart {
     fn for_period(book: &Book, period: &Period) -> Self {
-        let (mut first, end) = period_timestamp_range(period, book);
+        let (mut start_timestamp, end_timestamp) = period_timestamp_range(period, book);
         let explicit_value_dates = book.explicit_value_dates(None);
         // A future-dated transfer may have been booked at any earlier time.
         if let Period::Valued { first: from, .. } = period
             && explicit_value_dates.values().any(|on| on >= from)
         {
-            first = Timestamp::ZERO;
+            start_timestamp = Timestamp::ZERO;
         }
         Self {
-            first,
-            end,
-            days: book.loans().days().clone(),
+            start_timestamp,
+            end_timestamp,
+            business_days: book.loans().days().clone(),
             explicit_value_dates,
             tail_start: book.tail_start(),
         }
@@ -224,7 +224,9 @@ impl ExportStart {
     /// Returns the number of the range's first record. If that record is in a corrupt part of the journal, returns the
     /// start of that part.
     fn first_record(&self, journal: Option<&Journal>) -> RecordNumber {
-        journal.map_or(RecordNumber::ZERO, |journal| journal.record_range_at_timestamp(self.first).start)
+        journal.map_or(RecordNumber::ZERO, |journal| {
+            journal.record_range_at_timestamp(self.start_timestamp).start
+        })
     }
 }
 
@@ -233,9 +235,9 @@ type RecordIter<'a> = Box<dyn Iterator<Item = LedgerResult<(RecordNumber, Transf
 /// An iterator over exported records. See the module documentation.
 pub struct Export<'a> {
     request: ExportRequest,
-    first: Timestamp,
-    end: Option<Timestamp>,
-    days: BankDays,
+    start_timestamp: Timestamp,
+    end_timestamp: Option<Timestamp>,
+    business_days: BankDays,
     /// The value dates that were set explicitly, by transfer.
     explicit_value_dates: BTreeMap<TransferId, BusinessDate>,
     records: RecordIter<'a>,
@@ -252,7 +254,8 @@ impl<'a> Export<'a> {
         tail: impl Iterator<Item = (RecordNumber, Transfer)> + 'a,
         request: ExportRequest,
     ) -> Self {
-        let ExportStart { first, end, days, explicit_value_dates, tail_start } = start;
+        let ExportStart { start_timestamp, end_timestamp, business_days, explicit_value_dates, tail_start } =
+            start;
         let tail = tail.map(Ok);
         let records: RecordIter<'a> = match journal {
             None => Box::new(tail),
@@ -265,7 +268,15 @@ impl<'a> Export<'a> {
                 Box::new(sealed.chain(tail))
             }
         };
-        Self { request, first, end, days, explicit_value_dates, records, is_finished: false }
+        Self {
+            request,
+            start_timestamp,
+            end_timestamp,
+            business_days,
+            explicit_value_dates,
+            records,
+            is_finished: false,
+        }
     }
 
     fn matches_filter(&self, line: &ExportLine) -> bool {
@@ -277,7 +288,7 @@ impl<'a> Export<'a> {
         };
         is_valued
             && !record.flags.intersects(TransferFlags::BURNED.with(TransferFlags::NON_MONEY))
-            && record.timestamp >= self.first
+            && record.timestamp >= self.start_timestamp
             && (ledgers.is_empty() || ledgers.contains(&record.ledger))
             && (accounts.is_empty()
                 || accounts.contains(&record.debit_account_id)
@@ -300,13 +311,13 @@ impl Iterator for Export<'_> {
                 Err(error) => return Some(Err(error)),
             };
             // Timestamps never decrease along the journal.
-            if self.end.is_some_and(|end| record.timestamp >= end) {
+            if self.end_timestamp.is_some_and(|end| record.timestamp >= end) {
                 self.is_finished = true;
                 return None;
             }
-            let booked_on = self.days.day_of(record.timestamp);
+            let booked_on = self.business_days.day_of(record.timestamp);
             let explicit_value_dates = self.explicit_value_dates.get(&record.id).copied();
-            let value_on = explicit_value_dates.unwrap_or_else(|| self.days.value_date_of(&record));
+            let value_on = explicit_value_dates.unwrap_or_else(|| self.business_days.value_date_of(&record));
             let line = ExportLine { number, record, booked_on, value_on };
             if self.matches_filter(&line) {
                 return Some(Ok(line));

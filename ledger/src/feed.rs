@@ -42,26 +42,26 @@ pub const RECORDS_SCANNED_PER_PAGE_MAX: u64 = 1 << 20;
 /// A position in the feed. The default is the beginning.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub struct FeedPosition {
-    records: u64,
-    accounts: u64,
+    records_read: u64,
+    accounts_read: u64,
     /// The timestamp of the last record or account returned.
     timestamp: Timestamp,
 }
 
 impl FeedPosition {
     /// The beginning of history.
-    pub const BEGIN: Self = Self { records: 0, accounts: 0, timestamp: Timestamp::ZERO };
+    pub const BEGIN: Self = Self { records_read: 0, accounts_read: 0, timestamp: Timestamp::ZERO };
 
-    /// Creates the position after `records` records, the last of which has timestamp `timestamp`, and
-    /// `accounts` accounts.
-    pub const fn after(records: u64, accounts: u64, timestamp: Timestamp) -> Self {
-        Self { records, accounts, timestamp }
+    /// Creates the position after `records_read` records, the last of which has timestamp `timestamp`, and
+    /// `accounts_read` accounts.
+    pub const fn after(records_read: u64, accounts_read: u64, timestamp: Timestamp) -> Self {
+        Self { records_read, accounts_read, timestamp }
     }
 }
 
 impl fmt::Display for FeedPosition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}.{}", self.records, self.accounts, self.timestamp)
+        write!(f, "{}.{}.{}", self.records_read, self.accounts_read, self.timestamp)
     }
 }
 
@@ -71,8 +71,8 @@ impl FromStr for FeedPosition {
     fn from_str(text: &str) -> LedgerResult<Self> {
         let mut parts = text.split('.').map(str::parse::<u64>);
         match (parts.next(), parts.next(), parts.next(), parts.next()) {
-            (Some(Ok(records)), Some(Ok(accounts)), Some(Ok(timestamp)), None) => {
-                Ok(Self { records, accounts, timestamp: Timestamp::new(timestamp) })
+            (Some(Ok(records_read)), Some(Ok(accounts_read)), Some(Ok(timestamp)), None) => {
+                Ok(Self { records_read, accounts_read, timestamp: Timestamp::new(timestamp) })
             }
             _ => Err(cursor_error(&"not a valid feed position: pass the text exactly as it was returned")),
         }
@@ -184,13 +184,13 @@ struct UnsealedFeedPart {
     accounts: Vec<Account>,
     tail_start: u64,
     /// The timestamp of the last record before the position, if it is still in memory.
-    last_booked: Option<Timestamp>,
+    last_record_timestamp: Option<Timestamp>,
     /// The timestamp of the last account before the position.
-    last_opened: Option<Timestamp>,
+    last_account_timestamp: Option<Timestamp>,
     /// The records from the position, or from the start of the tail if that is later.
-    tail: Vec<Transfer>,
+    tail_records: Vec<Transfer>,
     /// The total numbers of accounts and records.
-    totals: [u64; 2],
+    account_and_record_counts: [u64; 2],
 }
 
 fn to_u64(index: usize) -> u64 {
@@ -199,13 +199,13 @@ fn to_u64(index: usize) -> u64 {
 
 /// Returns the number of the record just before a position.
 fn record_number_before(position: &FeedPosition) -> Option<RecordNumber> {
-    position.records.checked_sub(1).map(RecordNumber::new)
+    position.records_read.checked_sub(1).map(RecordNumber::new)
 }
 
 fn read_tail_page(book: &Book, from: &FeedPosition) -> UnsealedFeedPart {
     let accounts_max = usize::try_from(CHANGES_MAX).unwrap_or(usize::MAX);
     let total = to_u64(book.accounts().len());
-    let slots = (from.accounts.min(total)..total).take(accounts_max);
+    let slots = (from.accounts_read.min(total)..total).take(accounts_max);
     let opened = |slot: u64| {
         let account = &book.accounts().read(AccountSlot::new(u32::try_from(slot).unwrap_or(u32::MAX)));
         Account {
@@ -223,27 +223,27 @@ fn read_tail_page(book: &Book, from: &FeedPosition) -> UnsealedFeedPart {
         }
     };
     let tail_start = book.tail_start().get();
-    let begin = from.records.max(tail_start);
+    let begin = from.records_read.max(tail_start);
     let chunk_end = |chunk: &fen_book::Chunk| chunk.first().get() + to_u64(chunk.records.len());
-    let mut tail = Vec::new();
+    let mut tail_records = Vec::new();
     for chunk in book.tail().chunks().filter(|chunk| chunk_end(chunk) > begin) {
         let skip = usize::try_from(begin.saturating_sub(chunk.first().get())).unwrap_or(usize::MAX);
-        let capacity = accounts_max.saturating_sub(tail.len());
-        tail.extend(chunk.records.iter().skip(skip).take(capacity).copied());
+        let capacity = accounts_max.saturating_sub(tail_records.len());
+        tail_records.extend(chunk.records.iter().skip(skip).take(capacity).copied());
     }
     UnsealedFeedPart {
         accounts: slots.map(opened).collect(),
         tail_start,
-        last_booked: record_number_before(from)
+        last_record_timestamp: record_number_before(from)
             .and_then(|last| book.tail_record(last))
             .map(|record| record.timestamp),
-        last_opened: from
-            .accounts
+        last_account_timestamp: from
+            .accounts_read
             .checked_sub(1)
             .filter(|last| *last < total)
             .map(|last| opened(last).timestamp),
-        tail,
-        totals: [total, book.tail().next_number().get()],
+        tail_records,
+        account_and_record_counts: [total, book.tail().next_number().get()],
     }
 }
 
@@ -251,21 +251,21 @@ fn read_tail_page(book: &Book, from: &FeedPosition) -> UnsealedFeedPart {
 struct FeedPageBuilder {
     request: FeedRequest,
     accounts: std::vec::IntoIter<Account>,
-    last_opened: Timestamp,
+    last_account_timestamp: Timestamp,
     /// Whether `accounts` includes all remaining accounts.
     has_all_accounts: bool,
     output: FeedPage,
-    scanned: u64,
+    scanned_record_count: u64,
     non_money_records: NonMoneyReader,
     /// The start of the non-money record currently being read.
-    non_money_from: FeedPosition,
+    non_money_record_start: FeedPosition,
 }
 
 impl FeedPageBuilder {
     fn is_full(&self) -> bool {
         let limit = if self.request.limit == 0 { CHANGES_MAX } else { self.request.limit.min(CHANGES_MAX) };
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-        self.output.changes.len() >= limit || self.scanned >= RECORDS_SCANNED_PER_PAGE_MAX
+        self.output.changes.len() >= limit || self.scanned_record_count >= RECORDS_SCANNED_PER_PAGE_MAX
     }
 
     /// Adds the accounts opened before a timestamp. Returns `false` if the page fills up first.
@@ -278,10 +278,10 @@ impl FeedPageBuilder {
                     }
                     let account = *account;
                     self.accounts.next();
-                    self.last_opened = account.timestamp;
-                    self.output.next.accounts += 1;
+                    self.last_account_timestamp = account.timestamp;
+                    self.output.next.accounts_read += 1;
                     self.output.next.timestamp = account.timestamp;
-                    self.scanned += 1;
+                    self.scanned_record_count += 1;
                     if self.request.matches_account(&account) {
                         self.output.changes.push((self.output.next, Change::Opened(account)));
                     }
@@ -302,8 +302,8 @@ impl FeedPageBuilder {
             return false;
         }
         let next = &mut self.output.next;
-        (next.records, next.timestamp) = (number + 1, record.timestamp);
-        self.scanned += 1;
+        (next.records_read, next.timestamp) = (number + 1, record.timestamp);
+        self.scanned_record_count += 1;
         if self.request.matches_record(&record) {
             self.output.changes.push((*next, record_to_change(record)));
         }
@@ -321,11 +321,11 @@ impl FeedPageBuilder {
             if !self.push_accounts_opened_before(after_command) || self.is_full() {
                 return false;
             }
-            self.non_money_from = self.output.next;
+            self.non_money_record_start = self.output.next;
         }
         let next = &mut self.output.next;
-        (next.records, next.timestamp) = (number + 1, record.timestamp);
-        self.scanned += 1;
+        (next.records_read, next.timestamp) = (number + 1, record.timestamp);
+        self.scanned_record_count += 1;
         match self.non_money_records.take(record) {
             NonMoneyReadStep::Whole(non_money) if self.request.matches_non_money_record(&non_money) => {
                 self.output.changes.push((self.output.next, Change::Applied(non_money)));
@@ -340,7 +340,9 @@ impl FeedPageBuilder {
     fn report_partial_record_as_gap(&mut self) {
         if self.non_money_records.is_mid_record() {
             self.non_money_records.discard_partial();
-            self.report_orphan_parts_as_gap(self.non_money_from.records..self.output.next.records);
+            self.report_orphan_parts_as_gap(
+                self.non_money_record_start.records_read..self.output.next.records_read,
+            );
         }
     }
 
@@ -359,7 +361,7 @@ impl FeedPageBuilder {
 
     /// Adds sealed records up to the start of the tail. Returns `false` if the page fills up first.
     fn push_sealed_records(&mut self, journal: &Journal, below: u64) -> bool {
-        let mut expected = self.output.next.records;
+        let mut expected = self.output.next.records_read;
         let mut reason: Option<Arc<str>> = None;
         for found in journal.records_from(RecordNumber::new(expected)) {
             match found {
@@ -377,7 +379,8 @@ impl FeedPageBuilder {
         if expected < below {
             self.report_missing_records(expected..below, reason);
             // The last record's timestamp is unknown.
-            (self.output.next.records, self.output.next.timestamp) = (below, self.last_opened);
+            (self.output.next.records_read, self.output.next.timestamp) =
+                (below, self.last_account_timestamp);
         }
         true
     }
@@ -397,17 +400,17 @@ fn finish(
     tail_page: UnsealedFeedPart,
     request: &FeedRequest,
 ) -> LedgerResult<FeedPage> {
-    let [accounts, records] = tail_page.totals;
+    let [accounts, records] = tail_page.account_and_record_counts;
     let from = request.from;
     let foreign_position =
         |detail: &str| Err(cursor_error(&format!("it is from another ledger or shard: {detail}")));
-    if from.records > records || from.accounts > accounts {
+    if from.records_read > records || from.accounts_read > accounts {
         return foreign_position("it is beyond the end of this ledger's history");
     }
-    if !from.timestamp.is_zero() && tail_page.last_opened != Some(from.timestamp) {
+    if !from.timestamp.is_zero() && tail_page.last_account_timestamp != Some(from.timestamp) {
         let last = record_number_before(&from);
         let sealed = || journal?.read_record(last?).ok().map(|record| record.timestamp);
-        let is_mismatch = match tail_page.last_booked.or_else(sealed) {
+        let is_mismatch = match tail_page.last_record_timestamp.or_else(sealed) {
             Some(timestamp) => timestamp != from.timestamp,
             // If the segment needed for this check is corrupt, trust the position.
             None => last.is_none(),
@@ -416,33 +419,33 @@ fn finish(
             return foreign_position("the preceding entry in this ledger is different");
         }
     }
-    let has_all_accounts = from.accounts + to_u64(tail_page.accounts.len()) == accounts;
+    let has_all_accounts = from.accounts_read + to_u64(tail_page.accounts.len()) == accounts;
     let mut page = FeedPageBuilder {
         request: *request,
         accounts: tail_page.accounts.into_iter(),
-        last_opened: tail_page.last_opened.unwrap_or_default(),
+        last_account_timestamp: tail_page.last_account_timestamp.unwrap_or_default(),
         has_all_accounts,
         output: FeedPage { next: from, ..FeedPage::default() },
-        scanned: 0,
+        scanned_record_count: 0,
         non_money_records: NonMoneyReader::default(),
-        non_money_from: from,
+        non_money_record_start: from,
     };
-    let reached = match journal.filter(|_| from.records < tail_page.tail_start) {
+    let reached = match journal.filter(|_| from.records_read < tail_page.tail_start) {
         Some(journal) => page.push_sealed_records(journal, tail_page.tail_start),
         None => true,
     };
-    let begin = page.output.next.records;
-    let is_complete =
-        reached && (begin..).zip(tail_page.tail).all(|(number, record)| page.push_record(number, record));
+    let begin = page.output.next.records_read;
+    let is_complete = reached
+        && (begin..).zip(tail_page.tail_records).all(|(number, record)| page.push_record(number, record));
     if page.non_money_records.is_mid_record() {
         // The tail excerpt ended inside the record, so the next page starts with it.
-        page.output.next = page.non_money_from;
+        page.output.next = page.non_money_record_start;
     }
     let is_complete = is_complete
-        && page.output.next.records == records
+        && page.output.next.records_read == records
         && page.push_accounts_opened_before(Timestamp::MAX);
     let mut page = page.output;
-    page.is_end = is_complete && page.next.accounts == accounts;
+    page.is_end = is_complete && page.next.accounts_read == accounts;
     Ok(page)
 }
 

@@ -16,7 +16,7 @@ const FORMAT_FILE_BYTES_MAX: u64 = 4096;
 /// The parsed contents of the file.
 pub(crate) struct FormatFile {
     /// Written into every log segment, so that another ledger's log is never mistaken for this one's.
-    pub(crate) identity: u64,
+    pub(crate) ledger_identity: u64,
 }
 
 fn open_error(error: &dyn std::fmt::Display) -> LedgerError {
@@ -40,8 +40,8 @@ pub(crate) fn check_or_create(disk: &Arc<dyn Disk>) -> LedgerResult<FormatFile> 
 fn parse(text: &str) -> LedgerResult<FormatFile> {
     let mut lines = text.lines();
     let version = lines.next().and_then(|line| line.strip_prefix("fen ledger, format "));
-    let identity = lines.next().and_then(|line| line.strip_prefix("identity "));
-    let (Some(version), Some(identity)) = (version, identity) else {
+    let ledger_identity = lines.next().and_then(|line| line.strip_prefix("identity "));
+    let (Some(version), Some(ledger_identity)) = (version, ledger_identity) else {
         return Err(open_error(&"its FORMAT file was not written by Fen: is this the right directory?"));
     };
     match version.trim().parse::<u32>() {
@@ -62,15 +62,15 @@ fn parse(text: &str) -> LedgerResult<FormatFile> {
         }
         Err(_) => return Err(open_error(&format!("its FORMAT file has an invalid version: {version:?}"))),
     }
-    let identity = u64::from_str_radix(identity.trim(), 16)
-        .map_err(|_| open_error(&format!("its FORMAT file has an invalid identity: {identity:?}")))?;
-    Ok(FormatFile { identity })
+    let ledger_identity = u64::from_str_radix(ledger_identity.trim(), 16)
+        .map_err(|_| open_error(&format!("its FORMAT file has an invalid identity: {ledger_identity:?}")))?;
+    Ok(FormatFile { ledger_identity })
 }
 
 fn create(disk: &Arc<dyn Disk>) -> LedgerResult<FormatFile> {
     let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    let identity = u64::try_from(since_epoch.as_nanos() & u128::from(u64::MAX)).unwrap_or(1).max(1);
-    let text = format!("fen ledger, format {LEDGER_FORMAT_VERSION}\nidentity {identity:016x}\n");
+    let ledger_identity = u64::try_from(since_epoch.as_nanos() & u128::from(u64::MAX)).unwrap_or(1).max(1);
+    let text = format!("fen ledger, format {LEDGER_FORMAT_VERSION}\nidentity {ledger_identity:016x}\n");
     let write = || -> std::io::Result<()> {
         let temp_path = Path::new("FORMAT.new");
         match disk.remove(temp_path) {
@@ -84,5 +84,5 @@ fn create(disk: &Arc<dyn Disk>) -> LedgerResult<FormatFile> {
         disk.sync_dir(Path::new(""))
     };
     write().map_err(|error| open_error(&error))?;
-    Ok(FormatFile { identity })
+    Ok(FormatFile { ledger_identity })
 }

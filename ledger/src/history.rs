@@ -20,35 +20,43 @@ pub use {
 
 /// An account's entries in the book's tail, and where its history continues in the journal.
 pub struct TailPart<T> {
-    tail: Vec<T>,
-    slot: AccountSlot,
-    newest_sealed: Option<u32>,
+    entries: Vec<T>,
+    account_slot: AccountSlot,
+    newest_sealed_chunk: Option<u32>,
 }
 
 impl<T> TailPart<T> {
     /// Returns the tail entries, which are the whole history if nothing is sealed.
     pub fn into_tail(self) -> Vec<T> {
-        self.tail
+        self.entries
     }
 }
 
 /// Returns the in-memory part of an account's transfers.
 pub fn tail_transfers(book: &Book, filter: &AccountFilter) -> Option<TailPart<Transfer>> {
     filter.range()?;
-    let slot = book.accounts().slot_of(filter.account_id)?;
-    let tail = book.tail_account_transfers(filter);
-    Some(TailPart { tail, slot, newest_sealed: book.newest_sealed_chunk_of(slot).checked_sub(1) })
+    let account_slot = book.accounts().slot_of(filter.account_id)?;
+    let entries = book.tail_account_transfers(filter);
+    Some(TailPart {
+        entries,
+        account_slot,
+        newest_sealed_chunk: book.newest_sealed_chunk_of(account_slot).checked_sub(1),
+    })
 }
 
 /// Returns the in-memory part of an account's balance history. An account without the history flag has none.
 pub fn tail_balances(book: &Book, filter: &AccountFilter) -> Option<TailPart<BalanceLine>> {
     filter.range()?;
-    let slot = book.accounts().slot_of(filter.account_id)?;
-    if !book.accounts().get(slot).flags.contains(AccountFlags::HISTORY) {
+    let account_slot = book.accounts().slot_of(filter.account_id)?;
+    if !book.accounts().get(account_slot).flags.contains(AccountFlags::HISTORY) {
         return None;
     }
-    let tail = book.tail_account_balances(filter);
-    Some(TailPart { tail, slot, newest_sealed: book.newest_sealed_chunk_of(slot).checked_sub(1) })
+    let entries = book.tail_account_balances(filter);
+    Some(TailPart {
+        entries,
+        account_slot,
+        newest_sealed_chunk: book.newest_sealed_chunk_of(account_slot).checked_sub(1),
+    })
 }
 
 /// Combines the in-memory part with the items from `sealed`, in the filter's order and up to its limit.
@@ -89,9 +97,9 @@ pub fn account_transfers(
     filter: &AccountFilter,
 ) -> LedgerResult<Vec<Transfer>> {
     let sealed = journal
-        .account_transfers(part.slot, part.newest_sealed, filter)
+        .account_transfers(part.account_slot, part.newest_sealed_chunk, filter)
         .map(|found| found.map(|found| found.record).map_err(|error| corruption_error(&error)));
-    join_tail_and_sealed(part.tail, filter.reversed, filter.limit, sealed)
+    join_tail_and_sealed(part.entries, filter.reversed, filter.limit, sealed)
 }
 
 /// Returns an account's balance history from the in-memory part and the journal.
@@ -103,14 +111,14 @@ pub fn account_balances(
     part: TailPart<BalanceLine>,
     filter: &AccountFilter,
 ) -> LedgerResult<Vec<BalanceLine>> {
-    let sealed = journal.account_balances(part.slot, part.newest_sealed, filter).map(|found| {
+    let sealed = journal.account_balances(part.account_slot, part.newest_sealed_chunk, filter).map(|found| {
         let line = |(found, balances): (fen_store::journal::FoundRecord, _)| BalanceLine {
             timestamp: found.record.timestamp,
             balances,
         };
         found.map(line).map_err(|error| corruption_error(&error))
     });
-    join_tail_and_sealed(part.tail, filter.reversed, filter.limit, sealed)
+    join_tail_and_sealed(part.entries, filter.reversed, filter.limit, sealed)
 }
 
 /// Returns the matching transfers in the tail, and the number of the tail's first record.

@@ -24,8 +24,8 @@ const ENTRY_BYTES: u64 = 8;
 #[repr(C)]
 struct IdIndexFileHeader {
     magic: [u8; 8],
-    buckets: u64,
-    repeated: u64,
+    bucket_count: u64,
+    duplicate_hash_count: u64,
     /// The CRC-32C of everything after the header.
     checksum: u64,
 }
@@ -58,14 +58,18 @@ impl IdIndexFiles {
         let _may_not_exist = self.0.remove(path);
         let file = self.0.create(path)?;
         let (mut offset, mut checksum) = (HEADER_BYTES, 0);
-        for chunk in index.buckets.chunks(ENTRIES_PER_IO).chain(index.repeated.chunks(ENTRIES_PER_IO)) {
+        for chunk in
+            index.buckets.chunks(ENTRIES_PER_IO).chain(index.duplicate_hash_entries.chunks(ENTRIES_PER_IO))
+        {
             checksum = crc32c::crc32c_append(checksum, chunk.as_bytes());
             file.write_at(chunk.as_bytes(), offset)?;
             offset += size_of_val(chunk) as u64;
         }
-        let (buckets, repeated) = (index.buckets.len() as u64, index.repeated.len() as u64);
+        let (bucket_count, duplicate_hash_count) =
+            (index.buckets.len() as u64, index.duplicate_hash_entries.len() as u64);
         file.write_at(
-            IdIndexFileHeader { magic: MAGIC, buckets, repeated, checksum: checksum.into() }.as_bytes(),
+            IdIndexFileHeader { magic: MAGIC, bucket_count, duplicate_hash_count, checksum: checksum.into() }
+                .as_bytes(),
             0,
         )
     }
@@ -74,14 +78,19 @@ impl IdIndexFiles {
         let (file, mut header) = (self.0.open(path)?, IdIndexFileHeader::new_zeroed());
         file.read_at(header.as_mut_bytes(), 0)?;
         let entries = file.size()?.saturating_sub(HEADER_BYTES) / ENTRY_BYTES;
-        if header.magic != MAGIC || header.buckets.checked_add(header.repeated) != Some(entries) {
+        if header.magic != MAGIC
+            || header.bucket_count.checked_add(header.duplicate_hash_count) != Some(entries)
+        {
             return Err(io::Error::new(ErrorKind::InvalidData, "the header does not match the file"));
         }
         let zeros =
             |count: u64| usize::try_from(count).map(|count| vec![0_u64; count]).map_err(io::Error::other);
-        let (mut buckets, mut repeated) = (zeros(header.buckets)?, zeros(header.repeated)?);
+        let (mut buckets, mut duplicate_hash_entries) =
+            (zeros(header.bucket_count)?, zeros(header.duplicate_hash_count)?);
         let (mut offset, mut checksum) = (HEADER_BYTES, 0);
-        for chunk in buckets.chunks_mut(ENTRIES_PER_IO).chain(repeated.chunks_mut(ENTRIES_PER_IO)) {
+        for chunk in
+            buckets.chunks_mut(ENTRIES_PER_IO).chain(duplicate_hash_entries.chunks_mut(ENTRIES_PER_IO))
+        {
             file.read_at(chunk.as_mut_bytes(), offset)?;
             checksum = crc32c::crc32c_append(checksum, chunk.as_bytes());
             offset += size_of_val(chunk) as u64;
@@ -89,7 +98,7 @@ impl IdIndexFiles {
         if u64::from(checksum) != header.checksum {
             return Err(io::Error::new(ErrorKind::InvalidData, "checksum mismatch"));
         }
-        Ok(StoredIndex { buckets: buckets.into(), repeated })
+        Ok(StoredIndex { buckets: buckets.into(), duplicate_hash_entries })
     }
 }
 

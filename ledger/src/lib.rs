@@ -272,14 +272,14 @@ impl Ledger {
         match &self.backend {
             Backend::Durable(durable) => {
                 let receiver = durable.submit(body, actor.cloned())?;
-                Ok(Ticket { receiver, stop: durable.stop().clone() })
+                Ok(Ticket { receiver, stop_reason: durable.stop().clone() })
             }
             Backend::Memory(memory) => {
                 let (reply, receiver) = oneshot::channel();
                 let mut memory = lock_memory_backend(memory);
                 memory.book.set_caller(actor.map_or("", |actor| actor));
                 let _receiver_is_alive = reply.send(memory.apply(&body));
-                Ok(Ticket { receiver, stop: StopReason::default() })
+                Ok(Ticket { receiver, stop_reason: StopReason::default() })
             }
         }
     }
@@ -303,7 +303,7 @@ impl Ledger {
         };
         body.check()?;
         let submitted = durable.try_submit(body, actor.cloned())?;
-        Ok(submitted.map(|receiver| Ticket { receiver, stop: durable.stop().clone() }))
+        Ok(submitted.map(|receiver| Ticket { receiver, stop_reason: durable.stop().clone() }))
     }
 
     /// Returns the number of commands that all clients have submitted since the ledger was opened. Bulk jobs

@@ -28,8 +28,8 @@ const COMPLETION_MARKER_DELAY: Duration = Duration::from_millis(20);
 pub(crate) struct SubmittedCommand {
     pub(crate) body: Body,
     /// The caller. `None` is the process that embeds the ledger.
-    pub(crate) actor: Option<Arc<str>>,
-    pub(crate) reply: oneshot::Sender<LedgerResult<Reply>>,
+    pub(crate) caller: Option<Arc<str>>,
+    pub(crate) reply_sender: oneshot::Sender<LedgerResult<Reply>>,
 }
 
 /// A command that is durable.
@@ -49,16 +49,16 @@ pub(crate) struct LogThread {
     /// The behaviour version in force at the end of the log.
     pub(crate) behaviour: Behaviour,
     /// Whether the book may have a takings loan at the end of the log, so that transfers need more timestamps.
-    pub(crate) may_have_takings: bool,
+    pub(crate) may_have_takings_loans: bool,
     /// The caller in force at the end of the log.
     pub(crate) current_caller: Option<Arc<str>>,
     /// Reports low disk space while history cannot be written. No commands are accepted in that state.
     pub(crate) disk_space: DiskSpace,
     /// Segments below this number are no longer needed. Set by the checkpoint thread.
-    pub(crate) release: Arc<AtomicU64>,
-    pub(crate) durable: Sender<Vec<DurableCommand>>,
+    pub(crate) first_needed_segment: Arc<AtomicU64>,
+    pub(crate) durable_command_sender: Sender<Vec<DurableCommand>>,
     /// Commands that are known to fail, which are not logged again.
-    pub(crate) skipped: SkippedCommandList,
+    pub(crate) skipped_commands: SkippedCommandList,
 }
 
 impl LogThread {
@@ -73,10 +73,10 @@ impl LogThread {
                 fail_all_submissions(staged, submissions, &error);
                 return;
             }
-            if self.durable.send(staged).is_err() {
+            if self.durable_command_sender.send(staged).is_err() {
                 return;
             }
-            let release = self.release.load(Ordering::Acquire);
+            let release = self.first_needed_segment.load(Ordering::Acquire);
             if release > released {
                 if let Err(error) = self.wal.release_segments(SegmentNumber::new(release)) {
                     fail_all_submissions(
@@ -132,11 +132,14 @@ impl LogThread {
         staged: &mut Vec<DurableCommand>,
     ) -> LedgerResult<()> {
         if self.disk_space.has_waiters() {
-            send_reply(submission.reply, Err(LedgerError::DiskFull(Arc::from("cannot write history"))));
+            send_reply(
+                submission.reply_sender,
+                Err(LedgerError::DiskFull(Arc::from("cannot write history"))),
+            );
             return Ok(());
         }
-        if let Some(error) = self.skipped.error_if_previously_failed(&submission.body) {
-            send_reply(submission.reply, Err(error));
+        if let Some(error) = self.skipped_commands.error_if_previously_failed(&submission.body) {
+            send_reply(submission.reply_sender, Err(error));
             return Ok(());
         }
         if matches!(submission.body, Body::Pulse) {
@@ -147,16 +150,16 @@ impl LogThread {
         {
             self.behaviour = Behaviour::NEWEST;
         }
-        if self.current_caller != submission.actor {
-            let name = submission.actor.as_deref().unwrap_or_default().to_owned();
+        if self.current_caller != submission.caller {
+            let name = submission.caller.as_deref().unwrap_or_default().to_owned();
             if !self.stage_entry_before_command(Body::Caller(name), staged)? {
                 send_reply(
-                    submission.reply,
+                    submission.reply_sender,
                     Err(LedgerError::DiskFull(Arc::from("cannot write the caller's name to the log"))),
                 );
                 return Ok(());
             }
-            self.current_caller.clone_from(&submission.actor);
+            self.current_caller.clone_from(&submission.caller);
         }
         self.append(submission, staged)
     }
@@ -167,18 +170,18 @@ impl LogThread {
         body: Body,
         staged: &mut Vec<DurableCommand>,
     ) -> LedgerResult<bool> {
-        let (reply, _unused_receiver) = oneshot::channel();
+        let (reply_sender, _unused_receiver) = oneshot::channel();
         let before = staged.len();
-        self.append(SubmittedCommand { body, actor: None, reply }, staged)?;
+        self.append(SubmittedCommand { body, caller: None, reply_sender }, staged)?;
         Ok(staged.len() > before)
     }
 
     fn append(&mut self, submission: SubmittedCommand, staged: &mut Vec<DurableCommand>) -> LedgerResult<()> {
         let command = submission.body.command();
         let (kind, body) = command.encode();
-        self.may_have_takings |=
+        self.may_have_takings_loans |=
             matches!(submission.body, Body::Agreements(_)) && AgreementCommand::has_microfinance(body);
-        let timestamps = if self.may_have_takings {
+        let timestamps = if self.may_have_takings_loans {
             command.timestamp_count_with_takings()
         } else {
             command.timestamp_count()
@@ -208,13 +211,13 @@ impl LogThread {
                 staged.push(DurableCommand { submission, index, timestamp, segment: position.segment });
                 Ok(())
             }
-            Err(error @ WalError::Full { .. }) => {
-                send_reply(submission.reply, Err(LedgerError::DiskFull(error_message(&error))));
+            Err(error @ WalError::DiskFull { .. }) => {
+                send_reply(submission.reply_sender, Err(LedgerError::DiskFull(error_message(&error))));
                 Ok(())
             }
             Err(error) => {
                 let error = LedgerError::Stopped(error_message(&error));
-                send_reply(submission.reply, Err(error.clone()));
+                send_reply(submission.reply_sender, Err(error.clone()));
                 Err(error)
             }
         }
@@ -237,9 +240,9 @@ fn fail_all_submissions(
     error: &LedgerError,
 ) {
     for logged in staged {
-        send_reply(logged.submission.reply, Err(error.clone()));
+        send_reply(logged.submission.reply_sender, Err(error.clone()));
     }
     for submission in submissions {
-        send_reply(submission.reply, Err(error.clone()));
+        send_reply(submission.reply_sender, Err(error.clone()));
     }
 }

@@ -119,7 +119,7 @@ pub fn feed(
     should_continue: &dyn Fn() -> bool,
 ) -> Result<(), IndexUpdateError> {
     if let Some(journal) = past.journal() {
-        lookup.catch_up(IndexKind::Reference, &ReferenceIndexSource(journal), should_continue)?;
+        lookup.catch_up(IndexKind::ExternalReference, &ReferenceIndexSource(journal), should_continue)?;
     }
     lookup.catch_up(IndexKind::Customer, &CustomerIndexSource(past), should_continue)
 }
@@ -127,10 +127,10 @@ pub fn feed(
 /// The indexing thread.
 pub(crate) struct IndexerThread {
     pub(crate) journal: Arc<Journal>,
-    pub(crate) lookup: Arc<Lookup>,
-    pub(crate) reads: Sender<ReadRequest>,
+    pub(crate) secondary_indexes: Arc<Lookup>,
+    pub(crate) read_requests: Sender<ReadRequest>,
     pub(crate) disk_space: DiskSpace,
-    pub(crate) stop: StopReason,
+    pub(crate) stop_reason: StopReason,
 }
 
 impl HistorySource for IndexerThread {
@@ -139,8 +139,8 @@ impl HistorySource for IndexerThread {
         let read: ReadRequest = Box::new(move |shard| {
             let _ignored = reply.send(look(shard.book()));
         });
-        self.reads.send(read).map_err(|_| self.stop.wait_for_error())?;
-        receiver.recv().map_err(|_| self.stop.wait_for_error())
+        self.read_requests.send(read).map_err(|_| self.stop_reason.wait_for_error())?;
+        receiver.recv().map_err(|_| self.stop_reason.wait_for_error())
     }
 
     fn journal(&self) -> Option<&Journal> {
@@ -167,7 +167,7 @@ impl IndexerThread {
 
     /// Updates the indexes. A persistent error is logged only once.
     fn update(&self, should_continue: &dyn Fn() -> bool, last_logged: &mut Option<BrokenIndex>) {
-        match feed(self, &self.lookup, should_continue) {
+        match feed(self, &self.secondary_indexes, should_continue) {
             Err(IndexUpdateError::Broken(error)) => {
                 if last_logged.as_ref() != Some(&error) {
                     tracing::warn!("{error}");
@@ -175,7 +175,7 @@ impl IndexerThread {
                 *last_logged = Some(error);
             }
             // Unreadable data is retried later. Until then, searches scan history directly.
-            Ok(()) | Err(IndexUpdateError::Source(_)) => {}
+            Ok(()) | Err(IndexUpdateError::SourceReadFailed(_)) => {}
         }
     }
 }
@@ -192,9 +192,9 @@ enum ReferenceQueryStage<'a> {
 pub(crate) struct SealedTransferIter<'a> {
     journal: &'a Journal,
     filter: QueryFilter,
-    numbers: Range<RecordNumber>,
+    record_range: Range<RecordNumber>,
     stages: VecDeque<ReferenceQueryStage<'a>>,
-    remaining: u32,
+    remaining_limit: u32,
 }
 
 /// Returns the sealed transfers below a record number that match a filter, in the filter's order and up to
@@ -206,15 +206,16 @@ pub(crate) fn sealed_transfers<'a>(
     below: RecordNumber,
 ) -> SealedTransferIter<'a> {
     let lookup = lookup.filter(|_| filter.user_data_128 != 0);
-    let positions = lookup
-        .and_then(|lookup| lookup.find(IndexKind::Reference, filter.user_data_128, filter.reversed).ok());
+    let positions = lookup.and_then(|lookup| {
+        lookup.find(IndexKind::ExternalReference, filter.user_data_128, filter.reversed).ok()
+    });
     let from = journal.record_range_at_timestamp(filter.timestamp_min).start;
     let mut query = SealedTransferIter {
         journal,
         filter: *filter,
-        numbers: from..below,
+        record_range: from..below,
         stages: VecDeque::new(),
-        remaining: filter.limit,
+        remaining_limit: filter.limit,
     };
     let indexed_position_count = positions.as_ref().map_or(0, KeyPositions::indexed_position_count);
     query.stages.extend(positions.map(|positions| ReferenceQueryStage::Index(positions, VecDeque::new())));
@@ -229,8 +230,8 @@ pub(crate) fn sealed_transfers<'a>(
 
 impl<'a> SealedTransferIter<'a> {
     fn build_scan_stage(&self, positions: Range<u64>) -> ReferenceQueryStage<'a> {
-        let start = RecordNumber::new(positions.start).max(self.numbers.start);
-        let end = RecordNumber::new(positions.end).min(self.numbers.end);
+        let start = RecordNumber::new(positions.start).max(self.record_range.start);
+        let end = RecordNumber::new(positions.end).min(self.record_range.end);
         let filter = QueryFilter { limit: u32::MAX, ..self.filter };
         ReferenceQueryStage::Scan(self.journal.query_transfers_in_range(&filter, start..end.max(start)))
     }
@@ -259,7 +260,7 @@ impl SealedTransferIter<'_> {
             }
             Some(ReferenceQueryStage::Index(_, buffered)) => {
                 match buffered.pop_front().map(RecordNumber::new) {
-                    Some(number) if self.numbers.contains(&number) => self.read(number),
+                    Some(number) if self.record_range.contains(&number) => self.read(number),
                     Some(_) => QueryStepResult::Continue,
                     None => self.refill_from_index(),
                 }
@@ -300,10 +301,10 @@ impl Iterator for SealedTransferIter<'_> {
     type Item = Result<FoundRecord, JournalError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        while self.remaining > 0 && !self.stages.is_empty() {
+        while self.remaining_limit > 0 && !self.stages.is_empty() {
             match self.advance_current_stage() {
                 QueryStepResult::Found(found) => {
-                    self.remaining -= u32::from(found.is_ok());
+                    self.remaining_limit -= u32::from(found.is_ok());
                     return Some(found);
                 }
                 QueryStepResult::Continue => {}

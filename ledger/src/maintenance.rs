@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 /// The state of the maintenance thread.
 pub(crate) struct MaintenanceWorker {
     pub(crate) journal: Arc<Journal>,
-    pub(crate) spares: Arc<SpareFilePool>,
+    pub(crate) spare_files: Arc<SpareFilePool>,
     pub(crate) notifications: Sender<ApplyNotification>,
     /// The first chunk of the current checkpoint. Replay never needs anything before it.
     pub(crate) checkpoint_chunk: Arc<AtomicU32>,
@@ -25,7 +25,7 @@ impl MaintenanceWorker {
         lower_priority();
         while wakeups.recv().is_ok() {
             // A file that could not be preallocated is created on demand, and that path reports the error.
-            let _retried_on_demand = self.spares.replenish();
+            let _retried_on_demand = self.spare_files.replenish();
             if let Err(error) = self.merge() {
                 let _disconnected = self
                     .notifications

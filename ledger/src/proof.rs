@@ -75,8 +75,8 @@ pub struct Excerpt {
 struct HistoryHeadFields {
     business_date: Option<BusinessDate>,
     clock: Timestamp,
-    books: Option<[u8; 32]>,
-    ledgers: BTreeMap<u32, LedgerTotals>,
+    state_digest: Option<[u8; 32]>,
+    totals_by_ledger: BTreeMap<u32, LedgerTotals>,
 }
 
 impl HistoryHeadFields {
@@ -84,8 +84,9 @@ impl HistoryHeadFields {
         Self {
             business_date: book.loans().business_date(),
             clock: book.clock(),
-            books: (content == HistoryHeadContent::TotalsAndBooks).then(|| compute_book_digest(book, sealed)),
-            ledgers: totals_by_ledger(book),
+            state_digest: (content == HistoryHeadContent::TotalsAndBooks)
+                .then(|| compute_book_digest(book, sealed)),
+            totals_by_ledger: totals_by_ledger(book),
         }
     }
 
@@ -97,8 +98,8 @@ impl HistoryHeadFields {
             identity,
             business_date: self.business_date,
             clock: self.clock,
-            books: self.books,
-            ledgers: self.ledgers,
+            books: self.state_digest,
+            ledgers: self.totals_by_ledger,
         })
     }
 }
@@ -151,32 +152,34 @@ fn totals_by_ledger(book: &Book) -> BTreeMap<u32, LedgerTotals> {
 
 /// A snapshot of the unsealed records.
 pub(crate) struct UnsealedRecords {
-    full: Vec<Arc<Chunk>>,
-    open_number: u32,
-    open: Vec<Transfer>,
+    full_chunks: Vec<Arc<Chunk>>,
+    open_chunk_number: u32,
+    open_chunk_records: Vec<Transfer>,
 }
 
 impl UnsealedRecords {
     pub(crate) fn of(book: &Book) -> Self {
         let open = book.tail().open_chunk();
         Self {
-            full: book.tail().full_chunks().cloned().collect(),
-            open_number: open.number,
-            open: open.records.clone(),
+            full_chunks: book.tail().full_chunks().cloned().collect(),
+            open_chunk_number: open.number,
+            open_chunk_records: open.records.clone(),
         }
     }
 
     /// Returns a chunk's records, or `None` if it was sealed and evicted.
     fn chunk_records(&self, number: u32) -> Option<&[Transfer]> {
-        if number == self.open_number {
-            return Some(&self.open);
+        if number == self.open_chunk_number {
+            return Some(&self.open_chunk_records);
         }
-        self.full.iter().find(|chunk| chunk.number == number).map(|chunk| &chunk.records[..])
+        self.full_chunks.iter().find(|chunk| chunk.number == number).map(|chunk| &chunk.records[..])
     }
 
     /// Returns the number of the first record.
     fn first_record_number(&self) -> u64 {
-        first_record_of(self.full.iter().map(|chunk| chunk.number).min().unwrap_or(self.open_number))
+        first_record_of(
+            self.full_chunks.iter().map(|chunk| chunk.number).min().unwrap_or(self.open_chunk_number),
+        )
     }
 
     fn record(&self, number: u64) -> Option<Transfer> {
@@ -191,13 +194,13 @@ impl UnsealedRecords {
             let numbers = (first_record_of(chunk)..).map(RecordNumber::new);
             numbers.zip(records)
         };
-        let full = self.full.into_iter().map(|chunk| (chunk.number, chunk.records.clone()));
-        full.chain([(self.open_number, self.open)]).flat_map(numbered)
+        let full = self.full_chunks.into_iter().map(|chunk| (chunk.number, chunk.records.clone()));
+        full.chain([(self.open_chunk_number, self.open_chunk_records)]).flat_map(numbered)
     }
 
     fn find(&self, id: TransferId) -> Option<(RecordNumber, Transfer)> {
-        let full = self.full.iter().map(|chunk| (chunk.number, &chunk.records));
-        full.chain([(self.open_number, &self.open)]).find_map(|(number, records)| {
+        let full = self.full_chunks.iter().map(|chunk| (chunk.number, &chunk.records));
+        full.chain([(self.open_chunk_number, &self.open_chunk_records)]).find_map(|(number, records)| {
             let position = records.iter().position(|record| record.id == id)?;
             Some((RecordNumber::new(first_record_of(number) + to_u64(position)), records[position]))
         })
@@ -236,20 +239,20 @@ fn leaf_hashes(records: &[Transfer]) -> Vec<TreeHash> {
 pub struct RecordTree<'a> {
     journal: Option<&'a Journal>,
     tail: UnsealedRecords,
-    open_leaves: Vec<TreeHash>,
+    open_chunk_leaf_hashes: Vec<TreeHash>,
     /// The cached trees of recently accessed full chunks.
-    trees: BTreeMap<u32, PerfectTree>,
+    cached_chunk_trees: BTreeMap<u32, PerfectTree>,
 }
 
 impl<'a> RecordTree<'a> {
     pub(crate) fn new(journal: Option<&'a Journal>, tail: UnsealedRecords) -> Self {
-        let open_leaves = leaf_hashes(&tail.open);
-        Self { journal, tail, open_leaves, trees: BTreeMap::new() }
+        let open_chunk_leaf_hashes = leaf_hashes(&tail.open_chunk_records);
+        Self { journal, tail, open_chunk_leaf_hashes, cached_chunk_trees: BTreeMap::new() }
     }
 
     /// Returns the number of records.
     pub fn size(&self) -> u64 {
-        first_record_of(self.tail.open_number) + to_u64(self.tail.open.len())
+        first_record_of(self.tail.open_chunk_number) + to_u64(self.tail.open_chunk_records.len())
     }
 
     /// Returns the root of the first `size` records, or `None` if there are fewer.
@@ -411,18 +414,18 @@ impl<'a> RecordTree<'a> {
     }
 
     fn chunk_merkle_tree(&mut self, number: u32) -> LedgerResult<&PerfectTree> {
-        if !self.trees.contains_key(&number) {
+        if !self.cached_chunk_trees.contains_key(&number) {
             let tree = match (self.tail.chunk_records(number), self.journal) {
                 (Some(records), _) => PerfectTree::new(leaf_hashes(records)),
                 (None, Some(journal)) => journal.record_tree(number).map_err(corruption_error)?,
                 (None, None) => unreachable!("an in-memory ledger retains all of its chunks"),
             };
-            if self.trees.len() == CACHED_MERKLE_TREES_MAX {
-                self.trees.pop_first();
+            if self.cached_chunk_trees.len() == CACHED_MERKLE_TREES_MAX {
+                self.cached_chunk_trees.pop_first();
             }
-            self.trees.insert(number, tree);
+            self.cached_chunk_trees.insert(number, tree);
         }
-        Ok(&self.trees[&number])
+        Ok(&self.cached_chunk_trees[&number])
     }
 }
 
@@ -443,9 +446,11 @@ impl Subtrees for RecordTree<'_> {
         let levels_below_chunk = CHUNK_TREE_LEVEL - level;
         let (chunk, offset) =
             (chunk_of(index >> levels_below_chunk), index & ((1 << levels_below_chunk) - 1));
-        if chunk == self.tail.open_number {
+        if chunk == self.tail.open_chunk_number {
             let first = usize::try_from(offset << level).unwrap_or(usize::MAX);
-            return Ok(PerfectTree::new(self.open_leaves[first..first + (1 << level)].to_vec()).root());
+            return Ok(
+                PerfectTree::new(self.open_chunk_leaf_hashes[first..first + (1 << level)].to_vec()).root()
+            );
         }
         if level == CHUNK_TREE_LEVEL {
             return self.chunk_merkle_root(chunk);

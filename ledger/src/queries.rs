@@ -166,7 +166,8 @@ impl Ledger {
     /// they are disabled.
     pub fn indexed(&self) -> Option<[u64; 2]> {
         self.lookup().map(|lookup| {
-            [IndexKind::Reference, IndexKind::Customer].map(|kind| lookup.indexed_position_count(kind))
+            [IndexKind::ExternalReference, IndexKind::Customer]
+                .map(|kind| lookup.indexed_position_count(kind))
         })
     }
 

@@ -62,30 +62,30 @@ pub(crate) struct RecoveredLedger {
     pub(crate) shard: Shard,
     pub(crate) store: PageStore,
     pub(crate) wal: Wal,
-    pub(crate) recovery: Recovery,
+    pub(crate) recovery_report: Recovery,
     /// The bytes of commands replayed, with day-ends weighted by their work.
     pub(crate) replayed_bytes: u64,
-    pub(crate) malformed: Vec<MalformedEntry>,
+    pub(crate) malformed_entries: Vec<MalformedEntry>,
     /// Rebuilds the book if a command fails.
-    pub(crate) recoverer: RecoveryStorage,
+    pub(crate) recovery_storage: RecoveryStorage,
 }
 
 /// The storage from which a ledger's book is rebuilt.
 pub(crate) struct RecoveryStorage {
     disk: Arc<dyn Disk>,
     journal: Arc<Journal>,
-    pub(crate) identity: u64,
-    pub(crate) skipped: SkippedCommandList,
+    pub(crate) ledger_identity: u64,
+    pub(crate) skipped_commands: SkippedCommandList,
 }
 
 /// The book as rebuilt up to and including a failed entry.
 pub(crate) struct RebuiltShard {
     pub(crate) shard: Shard,
     /// The final result of that entry.
-    pub(crate) reply: LedgerResult<Reply>,
+    pub(crate) failed_entry_reply: LedgerResult<Reply>,
     pub(crate) replayed_bytes: u64,
     /// The chunks that are full but not sealed.
-    pub(crate) unsealed: Vec<Arc<Chunk>>,
+    pub(crate) unsealed_chunks: Vec<Arc<Chunk>>,
 }
 
 fn open_error(error: &dyn std::fmt::Display) -> LedgerError {
@@ -94,48 +94,65 @@ fn open_error(error: &dyn std::fmt::Display) -> LedgerError {
 
 /// Recovers a data directory. Commands that fail an assertion are skipped; see the module documentation.
 pub(crate) fn recover(disk: &Arc<dyn Disk>) -> LedgerResult<RecoveredLedger> {
-    let FormatFile { identity } = check_or_create(disk)?;
+    let FormatFile { ledger_identity } = check_or_create(disk)?;
     let journal =
         Journal::open(Arc::clone(disk), Path::new("journal")).map_err(|error| open_error(&error))?;
-    let recoverer = RecoveryStorage {
+    let recovery_storage = RecoveryStorage {
         disk: Arc::clone(disk),
         journal: Arc::new(journal),
-        identity,
-        skipped: SkippedCommandList::open(disk)?,
+        ledger_identity,
+        skipped_commands: SkippedCommandList::open(disk)?,
     };
     let mut suspect = None;
     loop {
-        let RestoredCheckpoint { store, shard, newest_was_corrupt } = restore(disk, &recoverer.journal)?;
-        let mut replay = LogReplay::from_checkpoint(shard, &recoverer.skipped, suspect);
+        let RestoredCheckpoint { store, shard, newest_was_corrupt } =
+            restore(disk, &recovery_storage.journal)?;
+        let mut replay = LogReplay::from_checkpoint(shard, &recovery_storage.skipped_commands, suspect);
         let from = SegmentNumber::new(checkpoint_header(&store).replay_from);
         let opened = catch_unwind(AssertUnwindSafe(|| {
             let mut visit = |_, found: RecoveredFrame<'_>| -> Result<(), VisitError> {
                 replay.replay_frame(&found)?;
                 Ok(seal_full_chunks(&mut replay.shard)?)
             };
-            Wal::open(Arc::clone(disk), Path::new(LOG_DIRECTORY), &recoverer.wal_options(), from, &mut visit)
+            Wal::open(
+                Arc::clone(disk),
+                Path::new(LOG_DIRECTORY),
+                &recovery_storage.wal_options(),
+                from,
+                &mut visit,
+            )
         }));
         let (wal, found) = match opened {
             Ok(opened) => opened.map_err(|error| open_error(&error))?,
             Err(panic) => {
-                suspect = recoverer.handle_replay_panic(replay, &*panic)?;
+                suspect = recovery_storage.handle_replay_panic(replay, &*panic)?;
                 continue;
             }
         };
-        let LogReplay { shard, checkpoint_index, replayed_entries, replayed_bytes, malformed, .. } = replay;
-        let recovery = Recovery {
+        let LogReplay {
+            shard, checkpoint_index, replayed_entries, replayed_bytes, malformed_entries, ..
+        } = replay;
+        let recovery_report = Recovery {
             checkpoint_index,
             replayed_entries,
-            cut_a_torn_write: found.torn.is_some(),
+            cut_a_torn_write: found.torn_commit_position.is_some(),
             newest_checkpoint_was_damaged: newest_was_corrupt,
         };
-        return Ok(RecoveredLedger { shard, store, wal, recovery, replayed_bytes, malformed, recoverer });
+        return Ok(RecoveredLedger {
+            shard,
+            store,
+            wal,
+            recovery_report,
+            replayed_bytes,
+            malformed_entries,
+            recovery_storage,
+        });
     }
 }
 
 impl RecoveryStorage {
     fn wal_options(&self) -> WalOptions {
-        WalOptions::new(self.identity)
+        WalOptions::new(self.ledger_identity)
     }
 
     /// Rebuilds the book up to and including an entry that has just failed, from the current checkpoint and
@@ -149,13 +166,13 @@ impl RecoveryStorage {
                     "the newest checkpoint is corrupt: reopen the ledger",
                 )));
             }
-            let mut replay = LogReplay::from_checkpoint(shard, &self.skipped, suspect);
-            let mut unsealed = Vec::new();
+            let mut replay = LogReplay::from_checkpoint(shard, &self.skipped_commands, suspect);
+            let mut unsealed_chunks = Vec::new();
             let from = SegmentNumber::new(checkpoint_header(&store).replay_from);
             let read = catch_unwind(AssertUnwindSafe(|| {
                 let mut visit = |found: RecoveredFrame<'_>| -> Result<bool, VisitError> {
                     replay.replay_frame(&found)?;
-                    unsealed.extend(evict_sealed_chunks(&mut replay.shard));
+                    unsealed_chunks.extend(evict_sealed_chunks(&mut replay.shard));
                     Ok(replay.shard.applied() < entry)
                 };
                 Wal::read_from(&self.disk, Path::new(LOG_DIRECTORY), &self.wal_options(), from, &mut visit)
@@ -163,12 +180,17 @@ impl RecoveryStorage {
             match read {
                 Ok(read) => {
                     read.map_err(|error| LedgerError::Stopped(error_message(&error)))?;
-                    let LogReplay { shard, reply, replayed_bytes, .. } = replay;
+                    let LogReplay { shard, last_reply: reply, replayed_bytes, .. } = replay;
                     let reply = reply.filter(|_| shard.applied() == entry);
                     let reply = reply.ok_or_else(|| {
                         LedgerError::Stopped(Arc::from("the log ended before the entry to be replayed"))
                     })?;
-                    return Ok(RebuiltShard { shard, reply, replayed_bytes, unsealed });
+                    return Ok(RebuiltShard {
+                        shard,
+                        failed_entry_reply: reply,
+                        replayed_bytes,
+                        unsealed_chunks,
+                    });
                 }
                 Err(panic) => suspect = self.handle_replay_panic(replay, &*panic)?,
             }
@@ -187,9 +209,11 @@ impl RecoveryStorage {
             return Err(LedgerError::Open(Arc::from(format!("a ledger invariant was violated: {reason}"))));
         }
         let book = replay.shard.book();
-        let Some(failed) = replay.suspect_entry else { return Ok(Some(replay.shard.applied().get() + 1)) };
+        let Some(failed) = replay.previously_failed_command else {
+            return Ok(Some(replay.shard.applied().get() + 1));
+        };
         let task = book.day_end_task().map(|task| (task, book.day_end_task_id(task)));
-        self.skipped.add(failed.with_failure(reason, task))?;
+        self.skipped_commands.add(failed.with_failure(reason, task))?;
         Ok(None)
     }
 }
@@ -210,36 +234,46 @@ enum ReplayError {
 /// The state of a log replay on top of a checkpoint.
 struct LogReplay<'a> {
     shard: Shard,
-    skipped: &'a SkippedCommandList,
+    skipped_commands: &'a SkippedCommandList,
     /// The entry at which the previous replay failed.
-    suspect: Option<u64>,
+    previously_failed_index: Option<u64>,
     /// The description of the suspect while it is being applied.
-    suspect_entry: Option<SkippedCommand>,
+    previously_failed_command: Option<SkippedCommand>,
     is_applying: bool,
     checkpoint_index: u64,
     replayed_entries: u64,
     replayed_bytes: u64,
-    malformed: Vec<MalformedEntry>,
+    malformed_entries: Vec<MalformedEntry>,
     /// The reply to the last entry.
-    reply: Option<LedgerResult<Reply>>,
+    last_reply: Option<LedgerResult<Reply>>,
 }
 
 impl<'a> LogReplay<'a> {
-    fn from_checkpoint(shard: Shard, skipped: &'a SkippedCommandList, suspect: Option<u64>) -> Self {
+    fn from_checkpoint(
+        shard: Shard,
+        skipped_commands: &'a SkippedCommandList,
+        previously_failed_index: Option<u64>,
+    ) -> Self {
         let checkpoint_index = shard.applied().get();
-        let (suspect_entry, is_applying, replayed_entries, replayed_bytes, malformed, reply) =
-            Default::default();
+        let (
+            previously_failed_command,
+            is_applying,
+            replayed_entries,
+            replayed_bytes,
+            malformed_entries,
+            last_reply,
+        ) = Default::default();
         Self {
             shard,
-            skipped,
-            suspect,
-            suspect_entry,
+            skipped_commands,
+            previously_failed_index,
+            previously_failed_command,
             is_applying,
             checkpoint_index,
             replayed_entries,
             replayed_bytes,
-            malformed,
-            reply,
+            malformed_entries,
+            last_reply,
         }
     }
 
@@ -257,13 +291,14 @@ impl<'a> LogReplay<'a> {
             .map_err(|reason| ReplayError::Undecodable { reason })?;
         if let Command::Unreadable { kind, body } = command {
             let reason = Command::decode(kind, body).err().unwrap_or_default();
-            self.malformed.push(MalformedEntry { index, kind, reason });
+            self.malformed_entries.push(MalformedEntry { index, kind, reason });
         }
-        self.suspect_entry = (self.suspect == Some(index)).then(|| SkippedCommand::new(index, &command));
+        self.previously_failed_command =
+            (self.previously_failed_index == Some(index)).then(|| SkippedCommand::new(index, &command));
         self.is_applying = true;
         let reply = self.apply(entry, &command)?;
         self.is_applying = false;
-        self.reply = Some(reply);
+        self.last_reply = Some(reply);
         self.replayed_entries += 1;
         self.replayed_bytes += entry.body.len() as u64 + self.shard.take_day_end_replay_cost_bytes();
         Ok(())
@@ -271,13 +306,13 @@ impl<'a> LogReplay<'a> {
 
     /// Applies an entry, omitting whatever is listed as skipped. The clock advances either way.
     fn apply(&mut self, entry: &WalEntry<'_>, command: &Command<'_>) -> LedgerResult<LedgerResult<Reply>> {
-        let listed = self.skipped.skipped_at_log_index(entry.index.get());
-        if let Some(skipped_entry) = listed.iter().find(|listed| listed.quarantined.is_none()) {
+        let listed = self.skipped_commands.skipped_at_log_index(entry.index.get());
+        if let Some(skipped_entry) = listed.iter().find(|listed| listed.quarantined_task.is_none()) {
             let no_op = Command::Unreadable { kind: entry.kind, body: entry.body };
             self.shard.apply(entry.index, &no_op, entry.timestamp)?;
             return Ok(Err(skipped_command_error(skipped_entry)));
         }
-        for (task, _) in listed.iter().filter_map(|listed| listed.quarantined) {
+        for (task, _) in listed.iter().filter_map(|listed| listed.quarantined_task) {
             self.shard.quarantine_day_end_task(task);
         }
         self.shard.apply(entry.index, command, entry.timestamp).map(Ok)

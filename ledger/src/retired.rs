@@ -9,13 +9,17 @@ use std::sync::Arc;
 /// A checkpoint as a source of pages. Both fields are immutable, so a panic cannot leave them inconsistent.
 struct CheckpointPageSource {
     generation: AssertUnwindSafe<Arc<Generation>>,
-    marker: AssertUnwindSafe<CorruptionMarker>,
+    corruption_marker: AssertUnwindSafe<CorruptionMarker>,
 }
 
 /// Returns a source that keeps the checkpoint's pages from being overwritten for as long as it exists.
-pub(crate) fn page_source(generation: Arc<Generation>, marker: &CorruptionMarker) -> Arc<dyn PageSource> {
-    let (generation, marker) = (AssertUnwindSafe(generation), AssertUnwindSafe(marker.clone()));
-    Arc::new(CheckpointPageSource { generation, marker })
+pub(crate) fn page_source(
+    generation: Arc<Generation>,
+    corruption_marker: &CorruptionMarker,
+) -> Arc<dyn PageSource> {
+    let (generation, corruption_marker) =
+        (AssertUnwindSafe(generation), AssertUnwindSafe(corruption_marker.clone()));
+    Arc::new(CheckpointPageSource { generation, corruption_marker })
 }
 
 impl PageSource for CheckpointPageSource {
@@ -26,7 +30,7 @@ impl PageSource for CheckpointPageSource {
             Err(error) => {
                 tracing::error!("cannot read retired records: {error}");
                 if error.is_corruption()
-                    && let Err(error) = self.marker.set()
+                    && let Err(error) = self.corruption_marker.set()
                 {
                     tracing::error!("cannot mark the checkpoint for verification at the next start: {error}");
                 }

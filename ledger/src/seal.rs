@@ -14,7 +14,7 @@ use std::sync::Arc;
 pub(crate) struct SealThread {
     pub(crate) journal: Arc<Journal>,
     pub(crate) notifications: Sender<ApplyNotification>,
-    pub(crate) sealed: Sender<u32>,
+    pub(crate) sealed_chunk_sender: Sender<u32>,
     /// Wakes the maintenance thread.
     pub(crate) wake_maintenance: Sender<()>,
     /// Wakes the thread that feeds the secondary indexes.
@@ -42,7 +42,7 @@ impl SealThread {
                 return;
             }
             let _disconnected = self.notifications.send(ApplyNotification::ChunkSealed(number));
-            let _no_waiter = self.sealed.try_send(number);
+            let _no_waiter = self.sealed_chunk_sender.try_send(number);
             let _already_awake = self.wake_maintenance.try_send(());
             let _already_awake = self.wake_indexer.try_send(());
         }

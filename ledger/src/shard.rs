@@ -57,13 +57,13 @@ pub struct Shard {
     book: Book,
     journal: Arc<Journal>,
     repairer: Option<Repairer>,
-    applied: LogIndex,
+    last_applied_index: LogIndex,
     replay_from: SegmentNumber,
-    next_to_seal: u32,
-    day_end_work: DayEndReplayCost,
+    next_chunk_to_seal: u32,
+    day_end_replay_cost: DayEndReplayCost,
     /// The index of the last applied entry at the last `freeze`. Cleared when that checkpoint is attached.
-    frozen_at: Option<LogIndex>,
-    marker: CorruptionMarker,
+    checkpoint_freeze_index: Option<LogIndex>,
+    corruption_marker: CorruptionMarker,
 }
 
 /// The work done by day-ends, expressed as bytes of transfers that take about as long to apply. A day-end
@@ -71,16 +71,16 @@ pub struct Shard {
 #[derive(Default)]
 struct DayEndReplayCost {
     /// The work of the day-end in progress.
-    in_progress: u64,
+    in_progress_bytes: u64,
     /// The work of completed day-ends that has not been collected yet.
-    done: u64,
+    completed_bytes: u64,
 }
 
 impl DayEndReplayCost {
     fn add_chunk(&mut self, chunk: &DayEndReply, records: u64) {
-        self.in_progress += records.max(u64::from(chunk.loans)) * size_of::<Transfer>() as u64;
+        self.in_progress_bytes += records.max(u64::from(chunk.loans)) * size_of::<Transfer>() as u64;
         if chunk.is_done {
-            self.done += std::mem::take(&mut self.in_progress);
+            self.completed_bytes += std::mem::take(&mut self.in_progress_bytes);
         }
     }
 }
@@ -130,18 +130,18 @@ impl Shard {
     ) -> LedgerResult<Self> {
         let open_error = |error: &dyn std::fmt::Display| LedgerError::Open(error_message(error));
         if store.generation_number() == 0 {
-            let next_to_seal = 0;
-            let (applied, replay_from) = (LogIndex::new(0), SegmentNumber::FIRST);
+            let next_chunk_to_seal = 0;
+            let (last_applied_index, replay_from) = (LogIndex::new(0), SegmentNumber::FIRST);
             return Ok(Self {
                 book: Book::new(),
                 journal,
                 repairer: None,
-                applied,
+                last_applied_index,
                 replay_from,
-                next_to_seal,
-                day_end_work: DayEndReplayCost::default(),
-                frozen_at: None,
-                marker: store.corruption_marker(),
+                next_chunk_to_seal,
+                day_end_replay_cost: DayEndReplayCost::default(),
+                checkpoint_freeze_index: None,
+                corruption_marker: store.corruption_marker(),
             });
         }
         // The bytes after the header belong to the shard's owner, such as a cluster node.
@@ -156,9 +156,11 @@ impl Shard {
             )));
         }
         let mut restore = Restore::of(&header.book).map_err(|reason| open_error(&reason))?;
-        let (generation, marker) = (store.pin_current_generation(), store.corruption_marker());
-        verify_retired_records(&generation, &marker).map_err(|error| checkpoint_load_error(&error))?;
-        let skipped = restore.leave_retired_records_on_disk(page_source(Arc::clone(&generation), &marker));
+        let (generation, corruption_marker) = (store.pin_current_generation(), store.corruption_marker());
+        verify_retired_records(&generation, &corruption_marker)
+            .map_err(|error| checkpoint_load_error(&error))?;
+        let skipped =
+            restore.leave_retired_records_on_disk(page_source(Arc::clone(&generation), &corruption_marker));
         let skipped = skipped.map_err(|reason| open_error(&reason))?;
         if let Some(indexes) = indexes {
             restore.use_stored_indexes(indexes);
@@ -182,12 +184,12 @@ impl Shard {
             book,
             journal,
             repairer: None,
-            applied: LogIndex::new(header.applied),
+            last_applied_index: LogIndex::new(header.applied),
             replay_from: SegmentNumber::new(header.replay_from),
-            next_to_seal: header.book.chunk,
-            day_end_work: DayEndReplayCost::default(),
-            frozen_at: None,
-            marker,
+            next_chunk_to_seal: header.book.chunk,
+            day_end_replay_cost: DayEndReplayCost::default(),
+            checkpoint_freeze_index: None,
+            corruption_marker,
         })
     }
 
@@ -209,7 +211,7 @@ impl Shard {
 
     /// Returns the index of the last applied entry.
     pub fn applied(&self) -> LogIndex {
-        self.applied
+        self.last_applied_index
     }
 
     /// Returns the first log segment that a restart from the last checkpoint may need.
@@ -228,13 +230,16 @@ impl Shard {
         command: &Command<'_>,
         timestamp: Timestamp,
     ) -> LedgerResult<Reply> {
-        assert!(index.get() == self.applied.get() + 1, "entries must be applied in order without gaps");
+        assert!(
+            index.get() == self.last_applied_index.get() + 1,
+            "entries must be applied in order without gaps"
+        );
         let prefetch = self.prefetch(command)?;
         let first = self.book.tail().next_number();
         let reply = self.catch_storage_failure(|shard| shard.book.apply(command, timestamp, &prefetch))?;
-        self.applied = index;
+        self.last_applied_index = index;
         if let Reply::Loans(LoanReply::DayEnd(chunk)) = &reply {
-            self.day_end_work.add_chunk(chunk, self.book.tail().next_number().get() - first.get());
+            self.day_end_replay_cost.add_chunk(chunk, self.book.tail().next_number().get() - first.get());
         }
         Ok(reply)
     }
@@ -255,8 +260,8 @@ impl Shard {
     pub fn attach_checkpoint(&mut self, generation: Arc<Generation>) {
         let header = CheckpointHeader::read_from_prefix(generation.header()).ok();
         let applied = header.map(|(header, _)| LogIndex::new(header.applied));
-        if self.frozen_at.take_if(|frozen_at| Some(*frozen_at) == applied).is_some() {
-            self.book.attach_checkpoint(page_source(generation, &self.marker));
+        if self.checkpoint_freeze_index.take_if(|frozen_at| Some(*frozen_at) == applied).is_some() {
+            self.book.attach_checkpoint(page_source(generation, &self.corruption_marker));
         }
     }
 
@@ -271,7 +276,7 @@ impl Shard {
     /// Returns the work of day-ends since the last call, as bytes of transfers that take about as long to
     /// replay. A day-end counts only once it completes, so that it never triggers a checkpoint midway.
     pub fn take_day_end_replay_cost_bytes(&mut self) -> u64 {
-        std::mem::take(&mut self.day_end_work.done)
+        std::mem::take(&mut self.day_end_replay_cost.completed_bytes)
     }
 
     /// Loads the stored records that a command refers to.
@@ -354,11 +359,11 @@ impl Shard {
         if self.book.behaviour().indexes_ascending_ids_as_ranges() {
             self.journal.enable_id_ranges();
         }
-        let next = self.next_to_seal;
+        let next = self.next_chunk_to_seal;
         let full: Vec<Arc<Chunk>> =
             self.book.tail().full_chunks().filter(|chunk| chunk.number >= next).cloned().collect();
         if let Some(last) = full.last() {
-            self.next_to_seal = last.number + 1;
+            self.next_chunk_to_seal = last.number + 1;
         }
         full
     }
@@ -451,10 +456,10 @@ impl Shard {
     /// the last applied entry.
     pub fn freeze(&mut self, segment: SegmentNumber) -> (CheckpointHeader, Vec<TablePage>) {
         let frozen = self.book.freeze();
-        self.frozen_at = Some(self.applied);
+        self.checkpoint_freeze_index = Some(self.last_applied_index);
         let header = CheckpointHeader {
             version: CHECKPOINT_VERSION,
-            applied: self.applied.get(),
+            applied: self.last_applied_index.get(),
             replay_from: segment.get(),
             book: frozen.header,
         };

@@ -51,8 +51,8 @@ pub struct SkippedCommand {
     pub reason: String,
     /// For a day-end, the one quarantined task and its client id. For any other command, `None`: the whole
     /// command was skipped.
-    pub quarantined: Option<(DayEndTask, u128)>,
-    /// The form of `quarantined` in release 0.3.0, which cannot represent later kinds of task.
+    pub quarantined_task: Option<(DayEndTask, u128)>,
+    /// The form of `quarantined_task` in release 0.3.0, which cannot represent later kinds of task.
     #[doc(hidden)]
     pub set_aside: Option<(DayEndItem, u128)>,
     /// The SHA-256 of the command's kind and bytes.
@@ -63,7 +63,7 @@ impl SkippedCommand {
     /// Creates an entry for a command before it is known to fail.
     pub(crate) fn new(entry: u64, command: &Command<'_>) -> Self {
         let (op, digest) = (op(command).to_owned(), hash_command(command));
-        Self { entry, op, reason: String::new(), quarantined: None, set_aside: None, digest }
+        Self { entry, op, reason: String::new(), quarantined_task: None, set_aside: None, digest }
     }
 
     /// Completes the entry after a failure, with the assertion message and the item that a day-end was
@@ -71,11 +71,11 @@ impl SkippedCommand {
     pub(crate) fn with_failure(self, reason: &str, task: Option<(DayEndTask, u128)>) -> Self {
         let reason: String = reason.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
         let end = reason.floor_char_boundary(SKIP_REASON_BYTES_MAX.min(reason.len()));
-        let quarantined = task.filter(|_| self.op == DAY_END_OPERATION);
+        let quarantined_task = task.filter(|_| self.op == DAY_END_OPERATION);
         Self {
             reason: reason[..end].trim().to_owned(),
-            quarantined,
-            set_aside: to_legacy_day_end_item(quarantined),
+            quarantined_task,
+            set_aside: to_legacy_day_end_item(quarantined_task),
             ..self
         }
     }
@@ -83,12 +83,12 @@ impl SkippedCommand {
     /// Returns whether the ledger can continue without the command. For a day-end, the failing item must be
     /// known.
     pub(crate) fn can_be_skipped(&self) -> bool {
-        self.quarantined.is_some() || self.op != DAY_END_OPERATION
+        self.quarantined_task.is_some() || self.op != DAY_END_OPERATION
     }
 
     fn to_line(&self) -> String {
-        let Self { entry, op, reason, quarantined, digest, .. } = self;
-        let scope = quarantined.map_or("whole".to_owned(), |(item, id)| format!("{item} named {id}"));
+        let Self { entry, op, reason, quarantined_task, digest, .. } = self;
+        let scope = quarantined_task.map_or("whole".to_owned(), |(item, id)| format!("{item} named {id}"));
         format!("entry {entry} of {op}, {scope}, {}: {reason}", HEXLOWER.encode(digest))
     }
 
@@ -96,7 +96,7 @@ impl SkippedCommand {
         let (head, reason) = line.split_once(": ")?;
         let mut parts = head.split(", ");
         let (entry, op) = parts.next()?.strip_prefix("entry ")?.split_once(" of ")?;
-        let quarantined = match parts.next()? {
+        let quarantined_task = match parts.next()? {
             "whole" => None,
             scope => {
                 let (item, id) = scope.split_once(" named ")?;
@@ -109,8 +109,8 @@ impl SkippedCommand {
             entry: entry.parse().ok()?,
             op: op.to_owned(),
             reason: reason.to_owned(),
-            quarantined,
-            set_aside: to_legacy_day_end_item(quarantined),
+            quarantined_task,
+            set_aside: to_legacy_day_end_item(quarantined_task),
             digest,
         })
     }
@@ -124,7 +124,7 @@ fn to_legacy_day_end_item(quarantined: Option<(DayEndTask, u128)>) -> Option<(Da
 #[derive(Clone)]
 pub(crate) struct SkippedCommandList {
     disk: Arc<dyn Disk>,
-    listed: Arc<Mutex<Vec<SkippedCommand>>>,
+    commands: Arc<Mutex<Vec<SkippedCommand>>>,
     /// Whether the list has any entries. A healthy ledger only ever checks this flag.
     has_any: Arc<AtomicBool>,
 }
@@ -136,13 +136,13 @@ impl SkippedCommandList {
         Ok(Self {
             disk: Arc::clone(disk),
             has_any: Arc::new(AtomicBool::new(!listed.is_empty())),
-            listed: Arc::new(Mutex::new(listed)),
+            commands: Arc::new(Mutex::new(listed)),
         })
     }
 
     /// Returns all entries in log order.
     pub(crate) fn all(&self) -> Vec<SkippedCommand> {
-        self.listed.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.commands.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Returns the entries for a log index. A day-end may have several.
@@ -162,16 +162,17 @@ impl SkippedCommandList {
         let known = self
             .all()
             .into_iter()
-            .find(|listed| listed.quarantined.is_none() && listed.digest == command_digest)?;
+            .find(|listed| listed.quarantined_task.is_none() && listed.digest == command_digest)?;
         Some(skipped_command_error(&known))
     }
 
     /// Durably adds a command to the list.
     pub(crate) fn add(&self, command: SkippedCommand) -> LedgerResult<()> {
         let SkippedCommand { entry, op, reason, .. } = &command;
-        let mut listed = self.listed.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_known =
-            |known: &SkippedCommand| known.entry == *entry && known.quarantined == command.quarantined;
+        let mut listed = self.commands.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_known = |known: &SkippedCommand| {
+            known.entry == *entry && known.quarantined_task == command.quarantined_task
+        };
         if !command.can_be_skipped() || listed.iter().any(is_known) {
             let text = format!("entry {entry} of the log, {op}, fails and cannot be skipped: {reason}");
             return Err(LedgerError::Stopped(Arc::from(text)));
@@ -282,12 +283,12 @@ mod tests {
 
     #[test]
     fn line_round_trips_for_any_reason() {
-        let of = |op: &str, quarantined| SkippedCommand {
+        let of = |op: &str, quarantined_task| SkippedCommand {
             entry: 8,
             op: op.to_owned(),
             reason: "a, b: left == right, 7".to_owned(),
-            quarantined,
-            set_aside: to_legacy_day_end_item(quarantined),
+            quarantined_task,
+            set_aside: to_legacy_day_end_item(quarantined_task),
             digest: [7; 32],
         };
         let loan = of("day_end", Some((DayEndItem::Loan(3).into(), u128::MAX)));

@@ -92,7 +92,7 @@ pub struct StatementLine {
 impl Cursor {
     /// Returns the cursor that points after a statement line.
     pub fn after(account_id: AccountId, direction: Direction, line: &StatementLine) -> Self {
-        Self { account_id, direction, number: line.number, timestamp: line.transfer.timestamp }
+        Self { account_id, direction, record_number: line.number, timestamp: line.transfer.timestamp }
     }
 }
 
@@ -117,7 +117,7 @@ pub struct Statement {
 #[derive(Clone, Copy)]
 pub(crate) enum PeriodBound {
     /// A specific record.
-    Number(RecordNumber),
+    Record(RecordNumber),
     /// The first sealed record at or after this timestamp.
     Timestamp(Timestamp),
 }
@@ -126,23 +126,23 @@ pub(crate) enum PeriodBound {
 struct UnsealedStatementPart {
     account: Account,
     slot: AccountSlot,
-    newest_sealed: Option<u32>,
+    newest_sealed_chunk: Option<u32>,
     tail_start: RecordNumber,
-    bounds: [PeriodBound; 2],
+    period_bounds: [PeriodBound; 2],
     /// The account's balances after its last sealed entry.
-    closing_sealed: Option<Balances>,
+    balances_after_sealed: Option<Balances>,
     /// The account's balances at each bound, if the tail determines them.
-    bound_balances: [Option<Balances>; 2],
-    tail: Vec<Entry>,
-    days: BankDays,
+    balances_at_bounds: [Option<Balances>; 2],
+    tail_entries: Vec<Entry>,
+    business_days: BankDays,
     /// Explicitly set value dates, by transfer.
     value_dates: BTreeMap<TransferId, BusinessDate>,
 }
 
 pub(crate) fn bound_at_timestamp(book: &Book, timestamp: Timestamp) -> PeriodBound {
     match book.tail_number_at_timestamp(timestamp) {
-        Some(number) => PeriodBound::Number(number),
-        None if timestamp.is_zero() || book.tail_start().is_zero() => PeriodBound::Number(RecordNumber::ZERO),
+        Some(number) => PeriodBound::Record(number),
+        None if timestamp.is_zero() || book.tail_start().is_zero() => PeriodBound::Record(RecordNumber::ZERO),
         None => PeriodBound::Timestamp(timestamp),
     }
 }
@@ -195,9 +195,9 @@ impl StatementQuery {
     fn records_after_cursor(&self, numbers: Range<RecordNumber>) -> Range<RecordNumber> {
         match (self.after, self.direction) {
             (None, _) => numbers,
-            (Some(cursor), Direction::NewestFirst) => numbers.start..numbers.end.min(cursor.number),
+            (Some(cursor), Direction::NewestFirst) => numbers.start..numbers.end.min(cursor.record_number),
             (Some(cursor), Direction::OldestFirst) => {
-                let next = RecordNumber::new(cursor.number.get().saturating_add(1));
+                let next = RecordNumber::new(cursor.record_number.get().saturating_add(1));
                 numbers.start.max(next)..numbers.end
             }
         }
@@ -213,26 +213,26 @@ fn read_tail(book: &Book, request: &StatementQuery) -> LedgerResult<Option<Unsea
     let Some(account) = book.account(request.account_id) else { return Ok(None) };
     if let Some(cursor) = &request.after {
         cursor.ensure_matches_query(request.account_id, request.direction)?;
-        if cursor.number >= book.tail_start() {
-            cursor.check_record(book.tail_record(cursor.number))?;
+        if cursor.record_number >= book.tail_start() {
+            cursor.check_record(book.tail_record(cursor.record_number))?;
         }
     }
-    let days = book.loans().days().clone();
+    let business_days = book.loans().days().clone();
     let (first, end) = period_timestamp_range(&request.period, book);
     let end = match end {
         Some(timestamp) => bound_at_timestamp(book, timestamp),
-        None => PeriodBound::Number(book.tail().next_number()),
+        None => PeriodBound::Record(book.tail().next_number()),
     };
-    let bounds = [bound_at_timestamp(book, first), end];
-    let bound_balances = bounds.map(|bound| match bound {
-        PeriodBound::Number(number) => book.tail_balances_before(slot, number),
+    let period_bounds = [bound_at_timestamp(book, first), end];
+    let balances_at_bounds = period_bounds.map(|bound| match bound {
+        PeriodBound::Record(number) => book.tail_balances_before(slot, number),
         PeriodBound::Timestamp(_) => None,
     });
-    let tail = match bounds {
+    let tail_entries = match period_bounds {
         [_, PeriodBound::Timestamp(_)] => Vec::new(),
-        [first, PeriodBound::Number(end)] => {
+        [first, PeriodBound::Record(end)] => {
             let first = match first {
-                PeriodBound::Number(number) => number,
+                PeriodBound::Record(number) => number,
                 PeriodBound::Timestamp(_) => RecordNumber::ZERO,
             };
             let numbers = request.records_after_cursor(first..end);
@@ -242,13 +242,13 @@ fn read_tail(book: &Book, request: &StatementQuery) -> LedgerResult<Option<Unsea
     Ok(Some(UnsealedStatementPart {
         account,
         slot,
-        newest_sealed: book.newest_sealed_chunk_of(slot).checked_sub(1),
+        newest_sealed_chunk: book.newest_sealed_chunk_of(slot).checked_sub(1),
         tail_start: book.tail_start(),
-        closing_sealed: book.tail_balances_before(slot, book.tail_start()),
-        bounds,
-        bound_balances,
-        tail,
-        days,
+        balances_after_sealed: book.tail_balances_before(slot, book.tail_start()),
+        period_bounds,
+        balances_at_bounds,
+        tail_entries,
+        business_days,
         value_dates: book.explicit_value_dates(Some(request.account_id)),
     }))
 }
@@ -277,63 +277,67 @@ fn finish(
     tail_part: UnsealedStatementPart,
     request: &StatementQuery,
 ) -> LedgerResult<Statement> {
-    let (days, value_dates) = (tail_part.days, tail_part.value_dates);
-    let mut page =
-        StatementPageBuilder { limit: request.limit.min(LINES_MAX), days, value_dates, lines: Vec::new() };
+    let (business_days, value_dates) = (tail_part.business_days, tail_part.value_dates);
+    let mut page = StatementPageBuilder {
+        limit: request.limit.min(LINES_MAX),
+        business_days,
+        value_dates,
+        lines: Vec::new(),
+    };
     let (account, mut errors) = (tail_part.account, Vec::new());
-    let mut bound_balances = tail_part.bound_balances;
+    let mut bound_balances = tail_part.balances_at_bounds;
     match journal.filter(|_| !tail_part.tail_start.is_zero()) {
-        None => page.extend(tail_part.tail),
+        None => page.extend(tail_part.tail_entries),
         Some(journal) => {
-            let sealed_cursor = request.after.filter(|cursor| cursor.number < tail_part.tail_start);
+            let sealed_cursor = request.after.filter(|cursor| cursor.record_number < tail_part.tail_start);
             if let Some(cursor) = sealed_cursor {
-                match journal.read_record(cursor.number) {
+                match journal.read_record(cursor.record_number) {
                     Ok(record) => cursor.check_record(Some(&record))?,
                     // Trust the cursor, and return the entries beyond the corruption.
                     Err(error) => errors.push(error_message(&error)),
                 }
             }
-            let numbers = tail_part.bounds.map(|bound| match bound {
-                PeriodBound::Number(number) => number..number,
+            let record_range = tail_part.period_bounds.map(|bound| match bound {
+                PeriodBound::Record(number) => number..number,
                 PeriodBound::Timestamp(timestamp) => journal.record_range_at_timestamp(timestamp),
             });
-            for (bound_balances, numbers) in bound_balances.iter_mut().zip(&numbers) {
+            for (bound_balances, record_range) in bound_balances.iter_mut().zip(&record_range) {
                 if bound_balances.is_none() {
                     let before = |number: RecordNumber| {
                         journal.balances_before(
                             tail_part.slot,
-                            tail_part.newest_sealed,
+                            tail_part.newest_sealed_chunk,
                             number.min(tail_part.tail_start),
                         )
                     };
                     // If corruption hides the bound, the balances are still known provided that the corrupt
                     // range has no entry of the account.
-                    let first = before(numbers.start);
-                    let last = if numbers.is_empty() { first.clone() } else { before(numbers.end) };
+                    let first = before(record_range.start);
+                    let last = if record_range.is_empty() { first.clone() } else { before(record_range.end) };
                     match (first, last) {
                         (Ok(first), Ok(last)) => *bound_balances = Some(first).filter(|_| first == last),
                         (Err(error), _) | (_, Err(error)) => errors.push(error_message(&error)),
                     }
                 }
             }
-            let numbers =
-                request.records_after_cursor(numbers[0].start..numbers[1].end.min(tail_part.tail_start));
+            let record_range = request
+                .records_after_cursor(record_range[0].start..record_range[1].end.min(tail_part.tail_start));
             let sealed = EntriesQuery {
-                slot: tail_part.slot,
-                newest_chunk: tail_part.newest_sealed,
+                account_slot: tail_part.slot,
+                newest_chunk: tail_part.newest_sealed_chunk,
                 filter: AccountFilter { limit: u32::MAX, ..request.account_filter() },
-                numbers,
-                closing: tail_part.closing_sealed,
-                expected_count: request.account_filter().limit,
+                record_range,
+                closing_balances: tail_part.balances_after_sealed,
+                read_ahead_count: request.account_filter().limit,
             };
             match request.direction {
                 Direction::NewestFirst => {
-                    page.extend(tail_part.tail);
+                    page.extend(tail_part.tail_entries);
                     page.extend_from_journal(journal, sealed, &mut errors);
                 }
                 Direction::OldestFirst => {
                     page.extend_from_journal(journal, sealed, &mut errors);
-                    page.extend(tail_part.tail);
+                    page.extend(tail_part.tail_entries);
                 }
             }
         }
@@ -346,7 +350,7 @@ fn finish(
 /// A page being filled.
 struct StatementPageBuilder {
     limit: u32,
-    days: BankDays,
+    business_days: BankDays,
     value_dates: BTreeMap<TransferId, BusinessDate>,
     lines: Vec<StatementLine>,
 }
@@ -361,12 +365,12 @@ impl StatementPageBuilder {
         self.lines.push(StatementLine {
             number: entry.number,
             transfer: entry.record,
-            booked_on: self.days.day_of(entry.record.timestamp),
+            booked_on: self.business_days.day_of(entry.record.timestamp),
             value_on: self
                 .value_dates
                 .get(&entry.record.id)
                 .copied()
-                .unwrap_or_else(|| self.days.value_date_of(&entry.record)),
+                .unwrap_or_else(|| self.business_days.value_date_of(&entry.record)),
             balances: entry.balances,
         });
     }

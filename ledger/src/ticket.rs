@@ -12,7 +12,7 @@ use std::time::Instant;
 #[must_use = "the reply reports the outcome of the command"]
 pub struct Ticket {
     pub(crate) receiver: oneshot::Receiver<LedgerResult<Reply>>,
-    pub(crate) stop: StopReason,
+    pub(crate) stop_reason: StopReason,
 }
 
 impl Ticket {
@@ -21,7 +21,7 @@ impl Ticket {
     /// # Errors
     /// May return any [`LedgerError`](crate::LedgerError).
     pub fn wait(self) -> LedgerResult<Reply> {
-        self.receiver.recv().map_err(|_| self.stop.wait_for_error())?
+        self.receiver.recv().map_err(|_| self.stop_reason.wait_for_error())?
     }
 
     /// Returns the reply if it arrives by `deadline`. The reply is delivered only once, so do not call this
@@ -33,7 +33,7 @@ impl Ticket {
         match self.receiver.recv_deadline(deadline) {
             Ok(result) => result.map(Some),
             Err(oneshot::RecvTimeoutError::Timeout) => Ok(None),
-            Err(oneshot::RecvTimeoutError::Disconnected) => Err(self.stop.wait_for_error()),
+            Err(oneshot::RecvTimeoutError::Disconnected) => Err(self.stop_reason.wait_for_error()),
         }
     }
 }
@@ -43,7 +43,7 @@ impl IntoFuture for Ticket {
     type IntoFuture = ReplyFuture<Reply>;
 
     fn into_future(self) -> ReplyFuture<Reply> {
-        ReplyFuture { receiver: self.receiver.into_future(), stop: self.stop }
+        ReplyFuture { receiver: self.receiver.into_future(), stop_reason: self.stop_reason }
     }
 }
 
@@ -51,7 +51,7 @@ impl IntoFuture for Ticket {
 #[must_use = "futures do nothing unless they are awaited"]
 pub struct ReplyFuture<T> {
     pub(crate) receiver: oneshot::AsyncReceiver<LedgerResult<T>>,
-    pub(crate) stop: StopReason,
+    pub(crate) stop_reason: StopReason,
 }
 
 impl<T> Future for ReplyFuture<T> {
@@ -59,6 +59,6 @@ impl<T> Future for ReplyFuture<T> {
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<LedgerResult<T>> {
         let result = Pin::new(&mut self.receiver).poll(context);
-        result.map(|result| result.unwrap_or_else(|_| Err(self.stop.wait_for_error())))
+        result.map(|result| result.unwrap_or_else(|_| Err(self.stop_reason.wait_for_error())))
     }
 }

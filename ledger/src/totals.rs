@@ -6,44 +6,49 @@ use std::fmt;
 /// A sum over all accounts of a ledger. It can exceed 2^128, unlike the balance of one account.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Debug)]
 pub struct Total {
-    high: u128,
-    low: u128,
+    high_bits: u128,
+    low_bits: u128,
 }
 
 impl Total {
     /// Adds an amount.
     pub fn add(&mut self, amount: Amount) {
-        let (low, carries) = self.low.overflowing_add(amount.get());
-        self.low = low;
-        self.high += u128::from(carries);
+        let (low, carries) = self.low_bits.overflowing_add(amount.get());
+        self.low_bits = low;
+        self.high_bits += u128::from(carries);
     }
 
     /// Adds another sum.
     pub fn include(&mut self, other: Self) {
-        self.high += other.high;
-        self.add(Amount::new(other.low));
+        self.high_bits += other.high_bits;
+        self.add(Amount::new(other.low_bits));
     }
 
     /// Subtracts a sum that is part of this one. Returns `false` and changes nothing if it is larger.
     pub fn exclude(&mut self, part: Self) -> bool {
-        let (low, borrows) = self.low.overflowing_sub(part.low);
-        let high = self.high.checked_sub(part.high).and_then(|high| high.checked_sub(u128::from(borrows)));
+        let (low_bits, borrows) = self.low_bits.overflowing_sub(part.low_bits);
+        let high =
+            self.high_bits.checked_sub(part.high_bits).and_then(|high| high.checked_sub(u128::from(borrows)));
         let Some(high) = high else { return false };
-        *self = Self { high, low };
+        *self = Self { high_bits: high, low_bits };
         true
     }
 
     /// Returns the sum, or `None` if it exceeds 128 bits.
     pub fn get(self) -> Option<u128> {
-        (self.high == 0).then_some(self.low)
+        (self.high_bits == 0).then_some(self.low_bits)
     }
 }
 
 impl fmt::Display for Total {
     /// Formats the sum as a decimal number of any length.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut limbs =
-            [self.high >> 64, self.high & LOW_64_BITS_MASK, self.low >> 64, self.low & LOW_64_BITS_MASK];
+        let mut limbs = [
+            self.high_bits >> 64,
+            self.high_bits & LOW_64_BITS_MASK,
+            self.low_bits >> 64,
+            self.low_bits & LOW_64_BITS_MASK,
+        ];
         let mut digits = Vec::new();
         while limbs.iter().any(|limb| *limb != 0) || digits.is_empty() {
             let mut remainder = 0u128;
@@ -73,10 +78,10 @@ impl std::str::FromStr for Total {
             // Multiply by ten and add the digit, on 64-bit limbs.
             let mut carry = u128::from(digit - b'0');
             let mut limbs = [
-                total.low & LOW_64_BITS_MASK,
-                total.low >> 64,
-                total.high & LOW_64_BITS_MASK,
-                total.high >> 64,
+                total.low_bits & LOW_64_BITS_MASK,
+                total.low_bits >> 64,
+                total.high_bits & LOW_64_BITS_MASK,
+                total.high_bits >> 64,
             ];
             for limb in &mut limbs {
                 let value = *limb * 10 + carry;
@@ -86,7 +91,7 @@ impl std::str::FromStr for Total {
             if carry > 0 {
                 return Err(TOTAL_OVERFLOW_MESSAGE);
             }
-            total = Self { high: limbs[3] << 64 | limbs[2], low: limbs[1] << 64 | limbs[0] };
+            total = Self { high_bits: limbs[3] << 64 | limbs[2], low_bits: limbs[1] << 64 | limbs[0] };
         }
         Ok(total)
     }

@@ -82,8 +82,8 @@ pub struct Turnovers {
 #[derive(Clone, Copy)]
 struct ReportingInterval {
     date: Option<BusinessDate>,
-    first: Timestamp,
-    end: Timestamp,
+    start_timestamp: Timestamp,
+    end_timestamp: Timestamp,
 }
 
 /// The accumulator of a turnover query.
@@ -94,24 +94,29 @@ struct TurnoverAccumulator {
 }
 
 fn reporting_intervals(book: &Book, query: &TurnoverQuery) -> Vec<ReportingInterval> {
-    let (first, end) = period_timestamp_range(&to_booking_date_period(&query.period), book);
-    let end = end.unwrap_or(Timestamp::MAX);
+    let (start_timestamp, end_timestamp) =
+        period_timestamp_range(&to_booking_date_period(&query.period), book);
+    let end_timestamp = end_timestamp.unwrap_or(Timestamp::MAX);
     if query.split == TurnoverGranularity::Whole {
-        return vec![ReportingInterval { date: None, first, end }];
+        return vec![ReportingInterval { date: None, start_timestamp, end_timestamp }];
     }
     let (days, clock) = (book.loans().days(), book.clock());
     let earliest = earliest_timestamp(book);
     let mut intervals: Vec<ReportingInterval> = Vec::new();
-    let last = Timestamp::new(clock.get().min(end.get().saturating_sub(1)));
+    let last = Timestamp::new(clock.get().min(end_timestamp.get().saturating_sub(1)));
     let mut day = Day::from_number(days.day_of(last).get());
-    let mut interval_end = end;
-    while let Some(today) = day.filter(|_| intervals.len() < DAYS_MAX && interval_end > first) {
+    let mut interval_end = end_timestamp;
+    while let Some(today) = day.filter(|_| intervals.len() < DAYS_MAX && interval_end > start_timestamp) {
         day = today.plus_days(-1);
         let close = day.and_then(|before| days.closing_timestamp(before, clock));
         let day_start = close.map_or(Timestamp::ZERO, |close| Timestamp::new(close.get().saturating_add(1)));
         if day_start < interval_end {
             let date = Some(BusinessDate::new(today.number()));
-            intervals.push(ReportingInterval { date, first: day_start.max(first), end: interval_end });
+            intervals.push(ReportingInterval {
+                date,
+                start_timestamp: day_start.max(start_timestamp),
+                end_timestamp: interval_end,
+            });
             interval_end = day_start;
         }
         if day_start <= earliest {
@@ -153,16 +158,17 @@ impl TurnoverAccumulator {
         (sum.date, sum.ledger, sum.code) = (date, flow.ledger, flow.code);
         sum.posted_count += u64::from(flow.posted.count);
         sum.posted.add(Amount::new(flow.posted.amount));
-        sum.reserved_count += u64::from(flow.reserved.count);
-        sum.reserved.add(Amount::new(flow.reserved.amount));
+        sum.reserved_count += u64::from(flow.pending.count);
+        sum.reserved.add(Amount::new(flow.pending.amount));
     }
 
     fn add_record(&mut self, record: &Transfer) {
         let flow =
             CodeTurnover::from_transfer(record.ledger.get(), record.code.get(), record.flags, record.amount);
         let timestamp = record.timestamp;
-        let index = self.intervals.partition_point(|interval| interval.end <= timestamp);
-        let is_in_interval = self.intervals.get(index).is_some_and(|interval| interval.first <= timestamp);
+        let index = self.intervals.partition_point(|interval| interval.end_timestamp <= timestamp);
+        let is_in_interval =
+            self.intervals.get(index).is_some_and(|interval| interval.start_timestamp <= timestamp);
         if let Some(flow) = flow.filter(|_| is_in_interval) {
             self.add_code_turnover(index, &flow);
         }
@@ -197,8 +203,8 @@ pub fn turnover(history: &impl HistorySource, query: &TurnoverQuery) -> LedgerRe
     let mut errors = Vec::new();
     for (index, interval) in tally.intervals.clone().into_iter().enumerate() {
         // Include a corrupt block at either end, so that it is reported.
-        let [first, end] =
-            [interval.first, interval.end].map(|timestamp| journal.record_range_at_timestamp(timestamp));
+        let [first, end] = [interval.start_timestamp, interval.end_timestamp]
+            .map(|timestamp| journal.record_range_at_timestamp(timestamp));
         let numbers = first.start.min(tail_start)..end.end.min(tail_start);
         let errors_found =
             journal.for_each_code_turnover(&numbers, |flow| tally.add_code_turnover(index, flow));

@@ -177,7 +177,10 @@ fn day_end_quarantines_only_the_failing_loan() {
     };
     assert_eq!((closed.outcome.status, closed.business_date), (LoanStatus::Created, date("2026-02-11")));
     let [listed] = &ledger.skipped_commands()[..] else { panic!("expected exactly one quarantined loan") };
-    assert_eq!((listed.op.as_str(), listed.quarantined.map(|(_, id)| id)), ("day_end", Some(FAILING_ID)));
+    assert_eq!(
+        (listed.op.as_str(), listed.quarantined_task.map(|(_, id)| id)),
+        ("day_end", Some(FAILING_ID))
+    );
     // The other loans were billed on 1 February.
     let digest = ledger.digest().unwrap();
     drop(ledger);

@@ -51,13 +51,13 @@ pub struct AgingPlan {
     /// Whether ids are random instead of ascending.
     pub has_random_ids: bool,
     /// The directory in which to keep the ledgers, instead of a temporary one.
-    pub data: Option<PathBuf>,
+    pub data_dir: Option<PathBuf>,
 }
 
 impl Default for AgingPlan {
     fn default() -> Self {
         let loans = if cfg!(debug_assertions) { 2_000 } else { 200_000 };
-        Self { years: 5, loans, has_random_ids: false, data: None }
+        Self { years: 5, loans, has_random_ids: false, data_dir: None }
     }
 }
 
@@ -77,9 +77,11 @@ impl AgingPlan {
 /// Returns an error if a parameter is out of range or a ledger fails. Wrong contents are reported in the result.
 pub fn run(plan: &AgingPlan, progress: &dyn ProgressWatch) -> LoadResult<AgingReport> {
     if !(1..=50).contains(&plan.years) || !(200..=100_000_000).contains(&plan.loans) {
-        return Err(LoadError::Parameter("--years must be 1 to 50, and --loans 200 to 100000000".to_owned()));
+        return Err(LoadError::InvalidParameter(
+            "--years must be 1 to 50, and --loans 200 to 100000000".to_owned(),
+        ));
     }
-    let directory = RunDir::open(plan.data.as_deref())?;
+    let directory = RunDir::open(plan.data_dir.as_deref())?;
     let mut report = AgingReport {
         commit: crate::commit().to_owned(),
         machine: Machine::detect(directory.path()),
@@ -198,7 +200,7 @@ fn measure_year(
     path: &Path,
     progress: &dyn ProgressWatch,
 ) -> LoadResult<AgingYear> {
-    let (started, cpu, disbursed) = (Instant::now(), process_cpu(), bank.disbursed);
+    let (started, cpu, disbursed) = (Instant::now(), process_cpu(), bank.disbursed_loans);
     let (mut operations, mut resident_sum) = (0, 0);
     for day in 0..DAYS_PER_YEAR {
         operations += bank.run_day(ledger)?;
@@ -208,11 +210,11 @@ fn measure_year(
         progress.done(1);
     }
     Ok(AgingYear {
-        disbursed_loans: bank.disbursed - disbursed,
+        disbursed_loans: bank.disbursed_loans - disbursed,
         resident_bytes: resident_sum / MEMORY_SAMPLE_DAYS,
-        per_second: ratio_or_zero(to_f64(operations), started.elapsed().as_secs_f64()),
+        loan_operations_per_second: ratio_or_zero(to_f64(operations), started.elapsed().as_secs_f64()),
         cpu_seconds: process_cpu().saturating_sub(cpu).as_secs_f64(),
-        retired_loans: ledger.retired_loan_count()?,
+        loans_evicted_from_memory: ledger.retired_loan_count()?,
         // The log is reused, so it does not grow with history.
         disk_bytes: disk_bytes(path).saturating_sub(disk_bytes(&path.join("log"))),
         ..AgingYear::default()

@@ -21,17 +21,20 @@ use serde::Serialize;
 #[derive(Clone, Copy, PartialEq, Default, Debug, Serialize)]
 pub struct LinearShardCost {
     /// The fixed cost, at zero shards.
-    pub base: f64,
+    #[serde(rename = "base")]
+    pub fixed_cost: f64,
     /// The additional cost per shard.
-    pub each_shard: f64,
+    #[serde(rename = "each_shard")]
+    pub cost_per_shard: f64,
     /// The largest deviation of a run from the line, as a fraction of the mean.
-    pub farthest: f64,
+    #[serde(rename = "farthest")]
+    pub fit_error_max: f64,
 }
 
 impl LinearShardCost {
     /// Returns the cost at the given number of shards.
     pub fn cost_at_shards(&self, shards: f64) -> f64 {
-        self.each_shard.mul_add(shards, self.base)
+        self.cost_per_shard.mul_add(shards, self.fixed_cost)
     }
 
     /// Fits a line to (shard count, measured value) points, constraining slope and intercept to be
@@ -44,17 +47,17 @@ impl LinearShardCost {
         let (shards, value) = (mean(|point| point.0), mean(|point| point.1));
         let variance_sum: f64 = points.iter().map(|point| (point.0 - shards).powi(2)).sum();
         let covariance_sum: f64 = points.iter().map(|point| (point.0 - shards) * (point.1 - value)).sum();
-        let each_shard = ratio_or_zero(covariance_sum, variance_sum).max(0.0);
-        let base = value - each_shard * shards;
-        let mut line = if base >= 0.0 {
-            Self { base, each_shard, farthest: 0.0 }
+        let cost_per_shard = ratio_or_zero(covariance_sum, variance_sum).max(0.0);
+        let fixed_cost = value - cost_per_shard * shards;
+        let mut line = if fixed_cost >= 0.0 {
+            Self { fixed_cost, cost_per_shard, fit_error_max: 0.0 }
         } else {
             let products = points.iter().map(|point| point.0 * point.1).sum();
             let squares = points.iter().map(|point| point.0 * point.0).sum();
-            Self { base: 0.0, each_shard: ratio_or_zero(products, squares), farthest: 0.0 }
+            Self { fixed_cost: 0.0, cost_per_shard: ratio_or_zero(products, squares), fit_error_max: 0.0 }
         };
         let residuals = points.iter().map(|point| (point.1 - line.cost_at_shards(point.0)).abs());
-        line.farthest = ratio_or_zero(residuals.fold(0.0, f64::max), value.abs());
+        line.fit_error_max = ratio_or_zero(residuals.fold(0.0, f64::max), value.abs());
         line
     }
 }
@@ -65,9 +68,11 @@ pub struct MeanMetric {
     /// The mean over all runs.
     pub mean: f64,
     /// The minimum.
-    pub least: f64,
+    #[serde(rename = "least")]
+    pub min: f64,
     /// The maximum.
-    pub most: f64,
+    #[serde(rename = "most")]
+    pub max: f64,
 }
 
 impl MeanMetric {
@@ -76,13 +81,13 @@ impl MeanMetric {
         let mean = ratio_or_zero(values.iter().sum(), to_f64(values.len() as u64));
         let min = values.iter().copied().fold(f64::INFINITY, f64::min);
         let max = values.iter().copied().fold(0.0, f64::max);
-        Self { mean, least: if min.is_finite() { min } else { 0.0 }, most: max }
+        Self { mean, min: if min.is_finite() { min } else { 0.0 }, max }
     }
 
     /// Returns the metric scaled by `factor`.
     #[must_use]
     pub fn scaled(self, factor: f64) -> Self {
-        Self { mean: self.mean * factor, least: self.least * factor, most: self.most * factor }
+        Self { mean: self.mean * factor, min: self.min * factor, max: self.max * factor }
     }
 }
 
@@ -95,26 +100,31 @@ pub struct Capacity {
     /// gateway.
     pub is_replicated: bool,
     /// The minimum and maximum shard count of the runs.
-    pub shards: (u32, u32),
+    #[serde(rename = "shards")]
+    pub shard_count_range: (u32, u32),
     /// The minimum and maximum account count of the runs.
-    pub accounts: (u64, u64),
+    #[serde(rename = "accounts")]
+    pub account_count_range: (u64, u64),
     /// The mean fraction of cross-shard transfers in the runs, whose cost the figures below include.
     pub cross_shard_share: f64,
     /// CPU time per transfer.
     pub cpu_per_transfer: LinearShardCost,
     /// A node's memory usage under load, excluding accounts: the program, queues, filters and in-flight
     /// batches.
-    pub memory_of_node: LinearShardCost,
+    #[serde(rename = "memory_of_node")]
+    pub base_memory_per_node: LinearShardCost,
     /// A node's disk usage that does not grow with history: the log, the cluster directory and the
     /// checkpoint.
-    pub disk_of_node: LinearShardCost,
+    #[serde(rename = "disk_of_node")]
+    pub base_disk_per_node: LinearShardCost,
     /// Memory per account.
     pub memory_per_account: MeanMetric,
     /// Disk usage per retained transfer: the journal, the id index and lookups.
     pub disk_per_transfer: MeanMetric,
     /// The fraction of that which is in the journal, and can move to object storage. The id index stays on the node but
     /// is included, because it is negligible for ascending ids.
-    pub journal_share: f64,
+    #[serde(rename = "journal_share")]
+    pub journal_disk_fraction: f64,
     /// Network traffic per transfer, from the client and between all replicas. Zero if it was not measured.
     pub network_per_transfer: MeanMetric,
 }
@@ -126,37 +136,46 @@ const BOUNDED_SIZE_SUBDIRS: [&str; 4] = ["log", "directory", "incoming", "checkp
 struct ReplicaSample {
     shards: f64,
     cpu_per_transfer: f64,
-    memory: f64,
-    recycled_disk: f64,
+    base_memory_bytes: f64,
+    base_disk_bytes: f64,
     disk_per_transfer: f64,
-    journal_share: f64,
+    journal_disk_fraction: f64,
 }
 
 impl ReplicaSample {
     fn from_report(report: &RunReport) -> LoadResult<Self> {
-        if !report.verified || report.per_second.is_none() || report.done == 0 || report.cpu_seconds <= 0.0 {
+        if !report.verified
+            || report.transfers_per_second.is_none()
+            || report.measured_transfers == 0
+            || report.cpu_seconds <= 0.0
+        {
             let message = "the report is not of a verified run of a release build with a rate; \
                          make one with `fen bench transfers --accounts 1000000 --json`";
-            return Err(LoadError::Parameter(message.to_owned()));
+            return Err(LoadError::InvalidParameter(message.to_owned()));
         }
         let replicas = f64::from(report.replicas.max(1));
         let has_servers = report.replicas > 1 || report.connections.is_some();
         let client_cpu = if has_servers { report.cpu_client_seconds } else { 0.0 };
         let accounts = report.rss_bytes_per_account * to_f64(report.accounts);
         let disk = |is_recycled: bool| {
-            let parts = report.disk_parts.iter();
+            let parts = report.disk_bytes_by_directory.iter();
             let parts =
                 parts.filter(|(name, _)| BOUNDED_SIZE_SUBDIRS.contains(&name.as_str()) == is_recycled);
             to_f64(parts.map(|(_, bytes)| bytes).sum()) / replicas
         };
-        let journal_bytes = report.disk_parts.get("journal").copied().unwrap_or(0);
+        let journal_bytes = report.disk_bytes_by_directory.get("journal").copied().unwrap_or(0);
         Ok(Self {
             shards: f64::from(report.shards.max(1)),
-            cpu_per_transfer: (report.cpu_seconds - client_cpu) / to_f64(report.done) / replicas,
-            memory: to_f64(report.rss_bytes) / replicas - accounts,
-            recycled_disk: disk(true),
-            disk_per_transfer: ratio_or_zero(disk(false), to_f64(report.done + report.warm_up)),
-            journal_share: ratio_or_zero(to_f64(journal_bytes) / replicas, disk(false)),
+            cpu_per_transfer: (report.cpu_seconds - client_cpu)
+                / to_f64(report.measured_transfers)
+                / replicas,
+            base_memory_bytes: to_f64(report.rss_bytes) / replicas - accounts,
+            base_disk_bytes: disk(true),
+            disk_per_transfer: ratio_or_zero(
+                disk(false),
+                to_f64(report.measured_transfers + report.warm_up_transfers),
+            ),
+            journal_disk_fraction: ratio_or_zero(to_f64(journal_bytes) / replicas, disk(false)),
         })
     }
 }
@@ -164,7 +183,7 @@ impl ReplicaSample {
 /// Returns a run's fraction of cross-shard transfers. Unless it was configured, both accounts were on random shards.
 fn cross_shard_share(report: &RunReport) -> f64 {
     let random = 1.0 - f64::from(report.shards.max(1)).recip();
-    report.crossing_percent.map_or(random, |percent| f64::from(percent) / 100.0)
+    report.cross_shard_percent.map_or(random, |percent| f64::from(percent) / 100.0)
 }
 
 impl Capacity {
@@ -175,11 +194,11 @@ impl Capacity {
     /// differ in scenario or replica count.
     pub fn fit_to_reports(reports: &[RunReport]) -> LoadResult<Self> {
         let [first, ..] = reports else {
-            return Err(LoadError::Parameter("no runs were specified".to_owned()));
+            return Err(LoadError::InvalidParameter("no runs were specified".to_owned()));
         };
         let kind = |report: &RunReport| (report.scenario.clone(), report.replicas);
         if let Some(other) = reports.iter().find(|report| kind(report) != kind(first)) {
-            return Err(LoadError::Parameter(format!(
+            return Err(LoadError::InvalidParameter(format!(
                 "cannot combine runs of {} with {} replicas and of {} with {}: all runs must have \
                  the same scenario and replica count",
                 first.scenario, first.replicas, other.scenario, other.replicas
@@ -197,18 +216,21 @@ impl Capacity {
         Ok(Self {
             runs: reports.len(),
             is_replicated: first.replicas > 1,
-            shards: (shards.clone().min().unwrap_or(1), shards.max().unwrap_or(1)),
-            accounts: (accounts.clone().min().unwrap_or(0), accounts.max().unwrap_or(0)),
+            shard_count_range: (shards.clone().min().unwrap_or(1), shards.max().unwrap_or(1)),
+            account_count_range: (accounts.clone().min().unwrap_or(0), accounts.max().unwrap_or(0)),
             cross_shard_share: reports.iter().map(cross_shard_share).sum::<f64>()
                 / to_f64(reports.len() as u64),
             cpu_per_transfer: line(|sample| sample.cpu_per_transfer),
-            memory_of_node: line(|sample| sample.memory),
-            disk_of_node: line(|sample| sample.recycled_disk),
+            base_memory_per_node: line(|sample| sample.base_memory_bytes),
+            base_disk_per_node: line(|sample| sample.base_disk_bytes),
             memory_per_account: MeanMetric::from_values(
                 reports.iter().map(|report| report.rss_bytes_per_account),
             ),
             disk_per_transfer: MeanMetric::from_values(samples.iter().map(|sample| sample.disk_per_transfer)),
-            journal_share: MeanMetric::from_values(samples.iter().map(|sample| sample.journal_share)).mean,
+            journal_disk_fraction: MeanMetric::from_values(
+                samples.iter().map(|sample| sample.journal_disk_fraction),
+            )
+            .mean,
             network_per_transfer: MeanMetric::from_values(
                 reports.iter().filter_map(|report| report.network_bytes_per_record),
             ),
@@ -226,19 +248,19 @@ pub(crate) mod tests {
         let decreasing = LinearShardCost::fit(&[(1.0, 3.0), (2.0, 1.0)]);
         let near = |one: f64, other: f64| (one - other).abs() < 1e-9;
         assert!(
-            near(decreasing.base, 2.0) && near(decreasing.each_shard, 0.0),
+            near(decreasing.fixed_cost, 2.0) && near(decreasing.cost_per_shard, 0.0),
             "the cost is the mean for any shard count"
         );
         // The line through 1 and 4 has intercept -2. The best fit through the origin has slope (1 x 1 + 2
         // x 4) / (1 + 4) = 1.8 per shard.
         let steep = LinearShardCost::fit(&[(1.0, 1.0), (2.0, 4.0)]);
-        assert!(near(steep.base, 0.0) && near(steep.each_shard, 1.8), "{steep:?}");
+        assert!(near(steep.fixed_cost, 0.0) && near(steep.cost_per_shard, 1.8), "{steep:?}");
     }
 
     /// Builds a three-replica run that costs 1 us plus 0.1 us per shard, 100 MB plus 10 MB per shard, 150
     /// bytes per account and 50 bytes per transfer.
     pub(crate) fn run(shards: u32, accounts: u64) -> RunReport {
-        let done = 1_000_000u64;
+        let measured_transfers = 1_000_000u64;
         let cpu = f64::from(shards).mul_add(0.1, 1.0);
         let memory = 100_000_000 + 10_000_000 * u64::from(shards) + 150 * accounts;
         RunReport {
@@ -246,17 +268,17 @@ pub(crate) mod tests {
             replicas: 3,
             shards,
             accounts,
-            done,
-            per_second: Some(1),
+            measured_transfers,
+            transfers_per_second: Some(1),
             verified: true,
             cpu_seconds: cpu.mul_add(3.0, 0.5),
             cpu_client_seconds: 0.5,
             rss_bytes: 3 * memory,
             rss_bytes_per_account: 150.0,
             network_bytes_per_record: Some(400.0),
-            disk_parts: BTreeMap::from([
+            disk_bytes_by_directory: BTreeMap::from([
                 ("log".to_owned(), 3 * 64_000_000),
-                ("journal".to_owned(), 3 * 50 * done),
+                ("journal".to_owned(), 3 * 50 * measured_transfers),
             ]),
             ..RunReport::default()
         }
@@ -267,20 +289,31 @@ pub(crate) mod tests {
         let runs = [run(1, 10_000), run(2, 20_000), run(4, 1_000_000), run(8, 10_000)];
         let model = Capacity::fit_to_reports(&runs).unwrap();
         let near = |actual: f64, true_value: f64| (actual / true_value - 1.0).abs() < 1e-6;
-        assert!(near(model.cpu_per_transfer.base, 1e-6) && near(model.cpu_per_transfer.each_shard, 1e-7));
-        assert!(near(model.memory_of_node.base, 1e8) && near(model.memory_of_node.each_shard, 1e7));
+        assert!(
+            near(model.cpu_per_transfer.fixed_cost, 1e-6)
+                && near(model.cpu_per_transfer.cost_per_shard, 1e-7)
+        );
+        assert!(
+            near(model.base_memory_per_node.fixed_cost, 1e8)
+                && near(model.base_memory_per_node.cost_per_shard, 1e7)
+        );
         assert!(near(model.memory_per_account.mean, 150.0) && near(model.disk_per_transfer.mean, 50.0));
         assert!(
-            near(model.disk_of_node.cost_at_shards(4.0), 6.4e7)
-                && near(model.network_per_transfer.most, 400.0)
+            near(model.base_disk_per_node.cost_at_shards(4.0), 6.4e7)
+                && near(model.network_per_transfer.max, 400.0)
         );
-        assert!(model.cpu_per_transfer.farthest < 1e-6 && model.shards == (1, 8), "{model:?}");
+        assert!(
+            model.cpu_per_transfer.fit_error_max < 1e-6 && model.shard_count_range == (1, 8),
+            "{model:?}"
+        );
     }
 
     #[test]
     fn single_run_yields_zero_slope() {
         let model = Capacity::fit_to_reports(&[run(4, 10_000)]).unwrap();
-        assert!(model.cpu_per_transfer.each_shard.abs() < 1e-12 && model.cpu_per_transfer.base > 1.3e-6);
+        assert!(
+            model.cpu_per_transfer.cost_per_shard.abs() < 1e-12 && model.cpu_per_transfer.fixed_cost > 1.3e-6
+        );
     }
 
     #[test]

@@ -58,7 +58,7 @@ pub struct ChaosConfig {
     /// The number of shards.
     pub shards: u32,
     /// The data directory, which is retained. Defaults to a temporary directory.
-    pub data: Option<PathBuf>,
+    pub data_dir: Option<PathBuf>,
     /// Whether this process runs [inside the sandbox](sandbox::reexec_in_namespaces).
     pub is_sandboxed: bool,
 }
@@ -78,18 +78,18 @@ pub struct ChaosOutcome {
     /// The number of rounds checked.
     pub rounds: u64,
     /// The number of acknowledged transfers, all of which were verified.
-    pub acknowledged: u64,
+    pub acknowledged_transfers: u64,
     /// Statistics by kind of fault.
     pub fault_stats: BTreeMap<ChaosFault, FaultStats>,
     /// The problems found after the last round. Empty on success.
-    pub faults: Vec<String>,
+    pub verification_errors: Vec<String>,
 }
 
 /// Counts responses and tracks the longest gap between them.
 struct OutageMonitor {
     start: Instant,
-    last_us: AtomicU64,
-    longest_us: AtomicU64,
+    last_response_us: AtomicU64,
+    longest_gap_us: AtomicU64,
     responses: AtomicU64,
 }
 
@@ -103,7 +103,7 @@ impl OutageMonitor {
             (self.responses.load(Ordering::Relaxed) + more, Instant::now() + RECOVERY_TIMEOUT);
         while self.responses.load(Ordering::Relaxed) < target {
             if Instant::now() > deadline {
-                return Err(LoadError::Process("the cluster has stopped responding".to_owned()));
+                return Err(LoadError::ChildProcess("the cluster has stopped responding".to_owned()));
             }
             std::thread::sleep(POLL_INTERVAL);
         }
@@ -116,8 +116,8 @@ impl ProgressWatch for OutageMonitor {
     fn done(&self, _count: u64) {}
     fn batch_completed(&self, _batch: u64) {
         let now = self.elapsed_us();
-        let gap = now.saturating_sub(self.last_us.swap(now, Ordering::Relaxed));
-        self.longest_us.fetch_max(gap, Ordering::Relaxed);
+        let gap = now.saturating_sub(self.last_response_us.swap(now, Ordering::Relaxed));
+        self.longest_gap_us.fetch_max(gap, Ordering::Relaxed);
         self.responses.fetch_add(1, Ordering::Relaxed);
     }
 }
@@ -128,9 +128,9 @@ impl ProgressWatch for OutageMonitor {
 /// # Errors
 /// Returns an error if the data directory or a process fails, or if the cluster stops responding permanently.
 pub fn run(config: &ChaosConfig, program: &Path, report: &mut dyn FnMut(&str)) -> LoadResult<ChaosOutcome> {
-    let mut run_dir = RunDir::open(config.data.as_deref())?;
+    let mut run_dir = RunDir::open(config.data_dir.as_deref())?;
     let result = run_rounds(config, program, run_dir.path(), report);
-    if !result.as_ref().is_ok_and(|outcome| outcome.faults.is_empty()) {
+    if !result.as_ref().is_ok_and(|outcome| outcome.verification_errors.is_empty()) {
         run_dir.keep();
         report(&format!("the nodes' data and logs are retained in {}", run_dir.path().display()));
     }
@@ -146,26 +146,31 @@ fn run_rounds(
     // The first node has the small disk.
     let small_disk_path = run_dir.join("node-1");
     let sandbox = config.is_sandboxed.then(|| Sandbox::new(NODE_COUNT, &small_disk_path)).transpose()?;
-    let port = LocalClusterLayout::reserve_base_port(NODE_COUNT)
-        .map_err(|error| LoadError::Process(format!("no free port: {error}")))?;
-    let hosts = sandbox
-        .as_ref()
-        .map_or(NodeIpAssignment::Loopback, |_| NodeIpAssignment::From(sandbox::FIRST_NODE_ADDRESS));
-    let layout = LocalClusterLayout { nodes: NODE_COUNT, port, is_plaintext: sandbox.is_none(), hosts };
+    let first_client_port = LocalClusterLayout::reserve_base_port(NODE_COUNT)
+        .map_err(|error| LoadError::ChildProcess(format!("no free port: {error}")))?;
+    let ip_assignment = sandbox.as_ref().map_or(NodeIpAssignment::Loopback, |_| {
+        NodeIpAssignment::SequentialFrom(sandbox::FIRST_NODE_ADDRESS)
+    });
+    let layout = LocalClusterLayout {
+        node_count: NODE_COUNT,
+        first_client_port,
+        is_plaintext: sandbox.is_none(),
+        ip_assignment,
+    };
     let launchers = sandbox.as_ref().map(Sandbox::command_prefixes).unwrap_or_default();
     let processes =
         LocalCluster::start_with_launchers(launchers, program, &layout.ensure_config_files(run_dir)?)?;
     let workload = Workload {
         seed: config.seed,
         accounts: 1_000,
-        batch: 20,
-        ids: IdScheme::Time,
-        hot: AccountDistribution::Uniform,
-        kinds: TransferMix::Plain,
-        base: 0,
-        crossing: None,
-        fields: RecordFields::Zero,
-        refused_percent: 0,
+        batch_size: 20,
+        id_scheme: IdScheme::Time,
+        account_distribution: AccountDistribution::Uniform,
+        transfer_mix: TransferMix::Plain,
+        account_offset: 0,
+        cross_shard_mix: None,
+        record_fields: RecordFields::Zero,
+        rejected_percent: 0,
     };
     let cluster = ClusterTarget::connect_local(&processes)?;
     cluster.block_on(processes.bootstrap(config.shards))?;
@@ -179,16 +184,16 @@ fn run_rounds(
     let mut remaining_faults: Vec<ChaosFault> = Vec::new();
     while started.elapsed() < config.duration
         && outcome.rounds < config.rounds_max
-        && outcome.faults.is_empty()
+        && outcome.verification_errors.is_empty()
     {
         if remaining_faults.is_empty() {
             remaining_faults.extend(ChaosFault::all_supported(config.is_sandboxed));
         }
         let fault_kind = remaining_faults.swap_remove(runner.rng.random_index(remaining_faults.len()));
         let outage = runner.run_round(fault_kind)?;
-        outcome.faults = runner.check_ledger(fault_kind)?;
+        outcome.verification_errors = runner.check_ledger(fault_kind)?;
         outcome.rounds += 1;
-        outcome.acknowledged = runner.expected.created();
+        outcome.acknowledged_transfers = runner.expected.created();
         let stats = outcome.fault_stats.entry(fault_kind).or_default();
         stats.count += 1;
         stats.longest_outage = stats.longest_outage.max(outage);
@@ -196,8 +201,8 @@ fn run_rounds(
         report(&format!(
             "round {rounds}: {description}; no response for {} ms; {} transfers acknowledged so far, {}",
             outage.as_millis(),
-            outcome.acknowledged,
-            if outcome.faults.is_empty() {
+            outcome.acknowledged_transfers,
+            if outcome.verification_errors.is_empty() {
                 "all present exactly once"
             } else {
                 "AND THE LEDGER IS INCORRECT"
@@ -226,21 +231,21 @@ impl ChaosRunner {
         let cluster = ClusterTarget::connect_local(&self.processes)?;
         let (workload, stop) = (self.expected.workload(), AtomicBool::new(false));
         let load = LoadConfig {
-            stream: &workload,
+            command_stream: &workload,
             clients: 8,
             in_flight: 1,
-            first: self.next_batch,
-            end: u64::MAX / 2,
+            first_command: self.next_batch,
+            end_command: u64::MAX / 2,
             stride: 1,
-            rate: None,
+            commands_per_second: None,
             duration_max: None,
-            stop: Some(&stop),
-            reads: false,
+            stop_flag: Some(&stop),
+            issues_reads: false,
         };
         let monitor = OutageMonitor {
             start: Instant::now(),
-            last_us: AtomicU64::new(0),
-            longest_us: AtomicU64::new(0),
+            last_response_us: AtomicU64::new(0),
+            longest_gap_us: AtomicU64::new(0),
             responses: AtomicU64::new(0),
         };
         let load_result = std::thread::scope(|scope| {
@@ -248,24 +253,26 @@ impl ChaosRunner {
             let injected = monitor
                 .wait_for_responses(RESPONSES_AROUND_EACH_FAULT)
                 .and_then(|()| {
-                    monitor.longest_us.store(0, Ordering::Relaxed);
+                    monitor.longest_gap_us.store(0, Ordering::Relaxed);
                     let shard = 1 + u32::try_from(self.rng.next_below(u64::from(self.shards))).unwrap_or(0);
-                    let (processes, rng) = (&mut self.processes, &mut self.rng);
-                    FaultInjector { processes, sandbox: self.sandbox.as_ref(), cluster: &cluster, rng }
+                    let (node_processes, rng) = (&mut self.processes, &mut self.rng);
+                    FaultInjector { node_processes, sandbox: self.sandbox.as_ref(), cluster: &cluster, rng }
                         .inject_and_heal(fault_kind, shard)
                 })
                 .and_then(|()| monitor.wait_for_responses(RESPONSES_AROUND_EACH_FAULT));
             stop.store(true, Ordering::Relaxed);
-            let load_result =
-                load_thread.join().map_err(|_| LoadError::Process("a client thread panicked".to_owned()))?;
+            let load_result = load_thread
+                .join()
+                .map_err(|_| LoadError::ChildProcess("a client thread panicked".to_owned()))?;
             injected?;
             load_result
         })?;
         for batch in load_result.sent_batch_numbers() {
-            self.expected.add_batch(batch, &load_result.outcomes);
+            self.expected.add_batch(batch, &load_result.rejections);
         }
-        self.next_batch = load_result.sent.iter().map(|sent| sent.end).max().unwrap_or(self.next_batch);
-        Ok(Duration::from_micros(monitor.longest_us.load(Ordering::Relaxed)))
+        self.next_batch =
+            load_result.sent_batches.iter().map(|sent| sent.end).max().unwrap_or(self.next_batch);
+        Ok(Duration::from_micros(monitor.longest_gap_us.load(Ordering::Relaxed)))
     }
     /// Checks the ledger after a round and returns the problems found. Retries after bit rot, which is
     /// detected and repaired asynchronously.

@@ -18,7 +18,7 @@ pub struct TimeSeriesChart<'a> {
     /// One value per step.
     pub values: &'a [f64],
     /// The length of a step, in seconds.
-    pub step: f64,
+    pub step_seconds: f64,
 }
 
 /// Rounds `largest` up to 1, 2 or 5 times a power of ten.
@@ -91,7 +91,7 @@ pub fn render_line_chart(chart: &TimeSeriesChart<'_>) -> String {
     for quarter in [0.0, 0.25, 0.5, 0.75, 1.0] {
         let x = MARGIN_LEFT + quarter * (CHART_WIDTH - MARGIN_LEFT);
         let anchor = if quarter < 1.0 { "start" } else { "end" };
-        let seconds = format_axis_label(count * chart.step * quarter);
+        let seconds = format_axis_label(count * chart.step_seconds * quarter);
         let y = CHART_HEIGHT - 8.0;
         let _infallible = writeln!(svg, "<text x=\"{x:.1}\" y=\"{y}\" class=\"{anchor}\">{seconds} s</text>");
     }
@@ -166,8 +166,13 @@ mod tests {
     #[test]
     fn empty_series_renders_an_empty_chart() {
         assert!(
-            render_line_chart(&TimeSeriesChart { title: "nothing", unit: "/s", values: &[], step: 0.1 })
-                .ends_with("</svg>\n")
+            render_line_chart(&TimeSeriesChart {
+                title: "nothing",
+                unit: "/s",
+                values: &[],
+                step_seconds: 0.1
+            })
+            .ends_with("</svg>\n")
         );
         assert!(bar_chart("nothing", "ms", &[]).contains("<title>nothing</title>"));
     }

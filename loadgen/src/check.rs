@@ -48,9 +48,9 @@ impl ExpectedBalances {
 #[derive(Clone, Debug)]
 pub struct ExpectedLedger {
     workload: Workload,
-    sums: Vec<ExpectedBalances>,
-    created: u64,
-    is_shared: bool,
+    balances: Vec<ExpectedBalances>,
+    created_transfer_count: u64,
+    allows_other_clients: bool,
 }
 
 fn account_index(number: u64) -> usize {
@@ -62,16 +62,16 @@ impl ExpectedLedger {
     pub fn new(workload: Workload) -> Self {
         Self {
             workload,
-            sums: vec![ExpectedBalances::default(); account_index(workload.account_count())],
-            created: 0,
-            is_shared: false,
+            balances: vec![ExpectedBalances::default(); account_index(workload.account_count())],
+            created_transfer_count: 0,
+            allows_other_clients: false,
         }
     }
 
     /// Allows the ledger to be shared with other clients, so that it may hold more transfers than expected.
     #[must_use]
     pub fn allow_other_clients_transfers(self) -> Self {
-        Self { is_shared: true, ..self }
+        Self { allows_other_clients: true, ..self }
     }
 
     /// Returns the workload being checked.
@@ -81,7 +81,7 @@ impl ExpectedLedger {
 
     /// Returns the number of transfers that the ledger must hold.
     pub fn created(&self) -> u64 {
-        self.created
+        self.created_transfer_count
     }
 
     /// Adds the acknowledged effects of a batch.
@@ -89,7 +89,7 @@ impl ExpectedLedger {
         let mut rejected = rejections.rejected_indices(batch).peekable();
         for (position, (_, transfer)) in (0u32..).zip(self.workload.generate_batch(batch)) {
             if rejected.next_if_eq(&position).is_none() {
-                self.created += 1;
+                self.created_transfer_count += 1;
                 self.add_transfer(&transfer);
             }
         }
@@ -102,10 +102,10 @@ impl ExpectedLedger {
             TransferKind::Post { reserved } => (transfer.amount, 0, reserved),
             TransferKind::Void { reserved } => (0, 0, reserved),
         };
-        let debit = &mut self.sums[account_index(transfer.debit)];
+        let debit = &mut self.balances[account_index(transfer.debit_account)];
         debit.debits_posted += posted;
         debit.debits_pending = debit.debits_pending + reserved - released;
-        let credit = &mut self.sums[account_index(transfer.credit)];
+        let credit = &mut self.balances[account_index(transfer.credit_account)];
         credit.credits_posted += posted;
         credit.credits_pending = credit.credits_pending + reserved - released;
     }
@@ -119,12 +119,16 @@ impl ExpectedLedger {
         let mut errors = self.check_accounts(target)?;
         let transfer_count = target.audit(&mut errors)?;
         let is_wrong = |transfer_count: &u64| {
-            if self.is_shared { *transfer_count < self.created } else { *transfer_count != self.created }
+            if self.allows_other_clients {
+                *transfer_count < self.created_transfer_count
+            } else {
+                *transfer_count != self.created_transfer_count
+            }
         };
         if let Some(transfer_count) = transfer_count.filter(is_wrong) {
             errors.push(format!(
                 "{} transfers were acknowledged, but the ledger holds {transfer_count}",
-                self.created
+                self.created_transfer_count
             ));
         }
         Ok(truncate_errors(errors))
@@ -147,7 +151,7 @@ impl ExpectedLedger {
     }
 
     fn check_account(&self, number: u64, found: Option<Account>) -> Option<String> {
-        let sums = &self.sums[account_index(number)];
+        let sums = &self.balances[account_index(number)];
         match found {
             Some(account) if sums.matches(&account) => None,
             Some(account) => Some(format!(
@@ -178,14 +182,14 @@ mod tests {
         let workload = Workload {
             seed: 3,
             accounts: 100,
-            batch: 1_000,
-            ids: IdScheme::Random,
-            hot: AccountDistribution::Zipf,
-            kinds: TransferMix::TwoPhase,
-            base: 0,
-            crossing: None,
-            refused_percent: 0,
-            fields: RecordFields::Filled,
+            batch_size: 1_000,
+            id_scheme: IdScheme::Random,
+            account_distribution: AccountDistribution::Zipf,
+            transfer_mix: TransferMix::TwoPhase,
+            account_offset: 0,
+            cross_shard_mix: None,
+            rejected_percent: 0,
+            record_fields: RecordFields::Filled,
         };
         let ledger = test_ledger_for(&workload);
         let (mut rejections, mut expected) = (RejectionCounts::default(), ExpectedLedger::new(workload));
@@ -215,17 +219,17 @@ mod tests {
 
     #[test]
     fn shared_ledger_may_hold_other_transfers() {
-        let workload = |seed, base| Workload {
+        let workload = |seed, account_offset| Workload {
             seed,
             accounts: 100,
-            batch: 1_000,
-            ids: IdScheme::Time,
-            hot: AccountDistribution::Uniform,
-            kinds: TransferMix::Plain,
-            base,
-            crossing: None,
-            refused_percent: 0,
-            fields: RecordFields::Filled,
+            batch_size: 1_000,
+            id_scheme: IdScheme::Time,
+            account_distribution: AccountDistribution::Uniform,
+            transfer_mix: TransferMix::Plain,
+            account_offset,
+            cross_shard_mix: None,
+            rejected_percent: 0,
+            record_fields: RecordFields::Filled,
         };
         let (ours, others) = (workload(3, 0), workload(4, 1 << 20));
         let ledger = test_ledger_for(&ours);

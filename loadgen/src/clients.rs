@@ -37,56 +37,67 @@ pub struct ClientTask {
     workload: Workload,
     clients: u32,
     reserved_connections: u32,
-    under_way: u32,
-    sent: SentBatches,
-    rate: Option<u64>,
+    #[serde(rename = "under_way")]
+    in_flight_per_client: u32,
+    #[serde(rename = "sent")]
+    batch_range: SentBatches,
+    #[serde(rename = "rate")]
+    commands_per_second: Option<u64>,
     seconds_max: Option<Duration>,
-    reads: bool,
+    #[serde(rename = "reads")]
+    issues_reads: bool,
 }
 
 /// The results of a client process.
 #[derive(Serialize, Deserialize)]
 struct ClientReport {
-    sent: Vec<SentBatches>,
-    created: u64,
-    taken: Duration,
+    #[serde(rename = "sent")]
+    sent_batches: Vec<SentBatches>,
+    #[serde(rename = "created")]
+    created_transfer_count: u64,
+    #[serde(rename = "taken")]
+    elapsed: Duration,
     client_cpu: Duration,
-    refused: Vec<(u64, Vec<(u32, String)>)>,
+    #[serde(rename = "refused")]
+    rejections_by_batch: Vec<(u64, Vec<(u32, String)>)>,
     timing: TimingSnapshot,
-    reads: TimingSnapshot,
+    #[serde(rename = "reads")]
+    read_timing: TimingSnapshot,
 }
 
 /// One line of a client process's output.
 #[derive(Serialize, Deserialize)]
 enum ClientMessage {
     /// This many more events have completed.
-    Done(u64),
+    #[serde(rename = "Done")]
+    Progress(u64),
     /// The final report.
-    All(Box<ClientReport>),
+    #[serde(rename = "All")]
+    FinalReport(Box<ClientReport>),
 }
 
 impl ClientReport {
     fn from_drive_result(driven: &DriveResult) -> Self {
         Self {
-            sent: driven.sent.clone(),
-            created: driven.created,
-            taken: driven.elapsed,
+            sent_batches: driven.sent_batches.clone(),
+            created_transfer_count: driven.created_transfer_count,
+            elapsed: driven.elapsed,
             client_cpu: crate::measure::process_cpu(),
-            refused: driven
-                .outcomes
+            rejections_by_batch: driven
+                .rejections
                 .rejections_by_batch()
                 .map(|(batch, rejected)| {
                     (batch, rejected.iter().map(|(index, status)| (*index, (*status).to_owned())).collect())
                 })
                 .collect(),
             timing: driven.timing.snapshot(),
-            reads: driven.reads.snapshot(),
+            read_timing: driven.read_timing.snapshot(),
         }
     }
 
     fn into_load_result(self) -> LoadResult<DriveResult> {
         let mut rejections = RejectionCounts::default();
-        for (batch, rejected) in self.refused {
+        for (batch, rejected) in self.rejections_by_batch {
             let parse_status = |(index, name): (u32, String)| {
                 let status = CreateTransferStatus::from_name(&name);
                 status.map(|status| (index, status.name()))
@@ -95,19 +106,19 @@ impl ClientReport {
             rejections.record_batch(batch, rejected.ok_or_else(|| client_error("unknown status"))?);
         }
         Ok(DriveResult {
-            outcomes: rejections,
+            rejections,
             timing: ResponseTimings::from_snapshot(&self.timing),
-            reads: ResponseTimings::from_snapshot(&self.reads),
-            elapsed: self.taken,
-            sent: self.sent,
-            created: self.created,
+            read_timing: ResponseTimings::from_snapshot(&self.read_timing),
+            elapsed: self.elapsed,
+            sent_batches: self.sent_batches,
+            created_transfer_count: self.created_transfer_count,
             client_cpu: self.client_cpu,
         })
     }
 }
 
 fn client_error(message: &str) -> LoadError {
-    LoadError::Process(format!("client process failed: {message}"))
+    LoadError::ChildProcess(format!("client process failed: {message}"))
 }
 
 /// Drives a load with the plan's number of processes of `program`, each running the load's number of threads.
@@ -122,20 +133,22 @@ pub fn drive_with_processes(
     watch: &dyn ProgressWatch,
 ) -> LoadResult<DriveResult> {
     let Some((addresses, certificates)) = site.connection_details() else {
-        return Err(LoadError::Parameter("client processes require a cluster: use --replicas 3".to_owned()));
+        return Err(LoadError::InvalidParameter(
+            "client processes require a cluster: use --replicas 3".to_owned(),
+        ));
     };
-    let count = u64::from(plan.processes);
+    let count = u64::from(plan.client_processes);
     let task = |index: u64| ClientTask {
         addresses: addresses.clone(),
         certificates: certificates.map(Path::to_path_buf),
         workload: plan.workload(),
         reserved_connections: plan.reserved_connections(),
         clients: load.clients,
-        under_way: load.in_flight,
-        sent: SentBatches { first: load.first + index, end: load.end, stride: count },
-        rate: load.rate.map(|rate| rate.div_ceil(count)),
+        in_flight_per_client: load.in_flight,
+        batch_range: SentBatches { first: load.first_command + index, end: load.end_command, stride: count },
+        commands_per_second: load.commands_per_second.map(|rate| rate.div_ceil(count)),
         seconds_max: load.duration_max,
-        reads: load.reads,
+        issues_reads: load.issues_reads,
     };
     let started = Instant::now();
     let mut merged = DriveResult::default();
@@ -164,8 +177,9 @@ struct ClientProcess {
 
 impl ClientProcess {
     fn start(program: &Path, task: &ClientTask) -> LoadResult<Self> {
-        let error =
-            |error: std::io::Error| LoadError::Process(format!("cannot start a client process: {error}"));
+        let error = |error: std::io::Error| {
+            LoadError::ChildProcess(format!("cannot start a client process: {error}"))
+        };
         let mut command = Command::new(program);
         command.args(["bench", "transfers", "--part", "client"]);
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().map_err(error)?;
@@ -182,8 +196,8 @@ impl ClientProcess {
         for line in BufReader::new(output).lines() {
             let line = line.map_err(|error| client_error(&error.to_string()))?;
             match serde_json::from_str(&line).map_err(|_| client_error(&line))? {
-                ClientMessage::Done(count) => watch.done(count),
-                ClientMessage::All(report) => return Ok(*report),
+                ClientMessage::Progress(count) => watch.done(count),
+                ClientMessage::FinalReport(report) => return Ok(*report),
             }
         }
         Err(client_error("exited without a final report"))
@@ -209,7 +223,7 @@ impl ProgressWatch for ProgressReporter {
         progress.0 += count;
         if progress.1.elapsed() > PROGRESS_INTERVAL {
             // If the reader is gone, this process is about to be killed.
-            let _ignored = write_message(&ClientMessage::Done(progress.0));
+            let _ignored = write_message(&ClientMessage::Progress(progress.0));
             *progress = (0, Instant::now());
         }
     }
@@ -231,21 +245,21 @@ pub fn run_client(client: &dyn Fn(&ClientTask) -> LoadResult<Client>) -> LoadRes
         serde_json::from_str(&line).map_err(|error| client_error(&format!("invalid task: {error}")))?;
     let cluster = ClusterTarget::connect_clients(task.reserved_connections, &|| client(&task))?;
     let load = LoadConfig {
-        stream: &task.workload,
+        command_stream: &task.workload,
         clients: task.clients,
-        in_flight: task.under_way,
-        first: task.sent.first,
-        end: task.sent.end,
-        stride: task.sent.stride,
-        rate: task.rate,
+        in_flight: task.in_flight_per_client,
+        first_command: task.batch_range.first,
+        end_command: task.batch_range.end,
+        stride: task.batch_range.stride,
+        commands_per_second: task.commands_per_second,
         duration_max: task.seconds_max,
-        stop: None,
-        reads: task.reads,
+        stop_flag: None,
+        issues_reads: task.issues_reads,
     };
-    let load_result = if task.sent.first < task.sent.end {
+    let load_result = if task.batch_range.first < task.batch_range.end {
         drive::drive_load(&cluster, &load, &ProgressReporter(Mutex::new((0, Instant::now()))))?
     } else {
-        drive::drive_load(&cluster, &LoadConfig { end: task.sent.first, ..load }, &NoProgress)?
+        drive::drive_load(&cluster, &LoadConfig { end_command: task.batch_range.first, ..load }, &NoProgress)?
     };
-    write_message(&ClientMessage::All(Box::new(ClientReport::from_drive_result(&load_result))))
+    write_message(&ClientMessage::FinalReport(Box::new(ClientReport::from_drive_result(&load_result))))
 }

@@ -25,15 +25,15 @@ pub struct ComparedMetric {
     /// The metric's name and unit.
     pub name: String,
     /// The value in the first run.
-    pub first: f64,
+    pub first_run_value: f64,
     /// The value in the second run.
-    pub second: f64,
+    pub second_run_value: f64,
 }
 
 impl ComparedMetric {
     /// Returns the second value divided by the first, or `None` if the first is zero.
     pub fn ratio(&self) -> Option<f64> {
-        (self.first > 0.0).then(|| self.second / self.first)
+        (self.first_run_value > 0.0).then(|| self.second_run_value / self.first_run_value)
     }
 }
 
@@ -43,7 +43,7 @@ type MetricFn = fn(&RunReport) -> Option<f64>;
 /// Returns the metrics to compare.
 fn metric_extractors() -> [(&'static str, MetricFn); 15] {
     [
-        ("per second", |report| report.per_second.map(crate::measure::to_f64)),
+        ("per second", |report| report.transfers_per_second.map(crate::measure::to_f64)),
         ("p50 ms", |report| report.latency_ms.map(|latency| latency.p50)),
         ("p90 ms", |report| report.latency_ms.map(|latency| latency.p90)),
         ("p99 ms", |report| report.latency_ms.map(|latency| latency.p99)),
@@ -55,8 +55,8 @@ fn metric_extractors() -> [(&'static str, MetricFn); 15] {
         ("network bytes per event", |report| report.network_bytes_per_record),
         ("memory MiB", |report| some_if_positive(crate::measure::to_f64(report.rss_bytes) / 1_048_576.0)),
         ("memory bytes per account", |report| some_if_positive(report.rss_bytes_per_account)),
-        ("gap ms", |report| report.gap_ms),
-        ("ready ms", |report| report.ready_ms),
+        ("gap ms", |report| report.failover_outage_ms),
+        ("ready ms", |report| report.startup_ms),
         ("day-end ms", |report| report.day_end.map(|days| days.median_ms)),
     ]
 }
@@ -68,21 +68,25 @@ fn some_if_positive(value: f64) -> Option<f64> {
 fn cpu_us_per_event(report: &RunReport) -> Option<f64> {
     some_if_positive(crate::measure::ratio_or_zero(
         report.cpu_seconds * 1e6,
-        crate::measure::to_f64(report.done),
+        crate::measure::to_f64(report.measured_transfers),
     ))
 }
 
 fn client_cpu_us_per_event(report: &RunReport) -> Option<f64> {
     some_if_positive(crate::measure::ratio_or_zero(
         report.cpu_client_seconds * 1e6,
-        crate::measure::to_f64(report.done),
+        crate::measure::to_f64(report.measured_transfers),
     ))
 }
 
 /// Returns every metric that both reports contain.
 pub fn compared_metrics(first: &RunReport, second: &RunReport) -> Vec<ComparedMetric> {
     let both = metric_extractors().into_iter().filter_map(|(name, metric)| {
-        Some(ComparedMetric { name: name.to_owned(), first: metric(first)?, second: metric(second)? })
+        Some(ComparedMetric {
+            name: name.to_owned(),
+            first_run_value: metric(first)?,
+            second_run_value: metric(second)?,
+        })
     });
     both.collect()
 }
@@ -90,28 +94,27 @@ pub fn compared_metrics(first: &RunReport, second: &RunReport) -> Vec<ComparedMe
 /// Returns the parameters that differ between the runs. A ratio may reflect these instead of a change in the
 /// program.
 pub fn differing_parameters(first: &RunReport, second: &RunReport) -> Vec<(&'static str, String, String)> {
-    let machine =
-        |report: &RunReport| format!("{} x {}", report.machine.processors, report.machine.processor);
+    let machine = |report: &RunReport| format!("{} x {}", report.machine.cpu_count, report.machine.cpu_model);
     let parameters: [(&'static str, String, String); 17] = [
         ("scenario", first.scenario.clone(), second.scenario.clone()),
         ("commit", first.commit.clone(), second.commit.clone()),
-        ("build", first.build.clone(), second.build.clone()),
-        ("setting", first.setting.clone(), second.setting.clone()),
+        ("build", first.build_profile.clone(), second.build_profile.clone()),
+        ("setting", first.setup_description.clone(), second.setup_description.clone()),
         ("seed", first.seed.to_string(), second.seed.to_string()),
         ("replicas", first.replicas.to_string(), second.replicas.to_string()),
         ("shards", first.shards.to_string(), second.shards.to_string()),
         ("accounts", format_thousands(first.accounts), format_thousands(second.accounts)),
         ("loans", format_thousands(first.loans), format_thousands(second.loans)),
-        ("batch", first.batch.to_string(), second.batch.to_string()),
+        ("batch", first.batch_size.to_string(), second.batch_size.to_string()),
         ("clients", first.clients.to_string(), second.clients.to_string()),
-        ("in flight", first.under_way.to_string(), second.under_way.to_string()),
+        ("in flight", first.in_flight_per_client.to_string(), second.in_flight_per_client.to_string()),
         (
             "ids, distribution",
-            format!("{}, {}", first.ids, first.hot),
-            format!("{}, {}", second.ids, second.hot),
+            format!("{}, {}", first.id_scheme, first.account_distribution),
+            format!("{}, {}", second.id_scheme, second.account_distribution),
         ),
-        ("filled fields", first.filled_fields.to_string(), second.filled_fields.to_string()),
-        ("all due", first.all_due.to_string(), second.all_due.to_string()),
+        ("filled fields", first.has_random_user_data.to_string(), second.has_random_user_data.to_string()),
+        ("all due", first.all_loans_due_same_day.to_string(), second.all_loans_due_same_day.to_string()),
         (
             "connections",
             first.connections.unwrap_or(0).to_string(),
@@ -125,33 +128,37 @@ pub fn differing_parameters(first: &RunReport, second: &RunReport) -> Vec<(&'sta
 /// Checks that two reports are comparable.
 ///
 /// # Errors
-/// Returns [`LoadError::Parameter`] with the reason if they are not.
+/// Returns [`LoadError::InvalidParameter`] with the reason if they are not.
 pub fn check_comparable(first: &RunReport, second: &RunReport) -> LoadResult<()> {
     for (ordinal, report) in [("first", first), ("second", second)] {
         if !report.verified {
             let message = format!("the {ordinal} report has no metrics, because its run failed verification");
-            return Err(LoadError::Parameter(message));
+            return Err(LoadError::InvalidParameter(message));
         }
     }
     if rate_unit(first) != rate_unit(second) {
         let message = format!("one report counts {}, the other {}", rate_unit(first), rate_unit(second));
-        return Err(LoadError::Parameter(message));
+        return Err(LoadError::InvalidParameter(message));
     }
     Ok(())
 }
 
 /// Formats the comparison for a terminal.
-pub fn format_comparison(first: &RunReport, second: &RunReport) -> String {
-    let mut out = format!("{} against {}\n", first.scenario, second.scenario);
-    for (name, first, second) in differing_parameters(first, second) {
-        let _infallible = writeln!(out, "  {name:<24}{first}  |  {second}");
+pub fn format_comparison(first_run_value: &RunReport, second_run_value: &RunReport) -> String {
+    let mut out = format!("{} against {}\n", first_run_value.scenario, second_run_value.scenario);
+    for (name, first_run_value, second_run_value) in differing_parameters(first_run_value, second_run_value) {
+        let _infallible = writeln!(out, "  {name:<24}{first_run_value}  |  {second_run_value}");
     }
     let _infallible = writeln!(out, "\n  {:<24}{:>14}{:>14}{:>9}", "", "first", "second", "ratio");
-    for row in compared_metrics(first, second) {
+    for row in compared_metrics(first_run_value, second_run_value) {
         let ratio = row.ratio().map_or(String::new(), |ratio| format!("{ratio:.2}"));
-        let ComparedMetric { name, first, second } = row;
-        let _infallible =
-            writeln!(out, "  {name:<24}{:>14}{:>14}{ratio:>9}", format_value(first), format_value(second));
+        let ComparedMetric { name, first_run_value, second_run_value } = row;
+        let _infallible = writeln!(
+            out,
+            "  {name:<24}{:>14}{:>14}{ratio:>9}",
+            format_value(first_run_value),
+            format_value(second_run_value)
+        );
     }
     out
 }
@@ -173,7 +180,7 @@ mod tests {
         RunReport {
             scenario: "transfers".to_owned(),
             verified: true,
-            per_second: Some(per_second),
+            transfers_per_second: Some(per_second),
             latency_ms: Some(Latency { p99, ..Latency::default() }),
             ..RunReport::default()
         }
@@ -210,7 +217,7 @@ mod tests {
         let path = directory.path().join("run.json");
         std::fs::write(&path, format!("a word before\n{}\n\n", sample_report(7, 1.0).to_json().unwrap()))
             .unwrap();
-        assert_eq!(read(&path).unwrap().per_second, Some(7));
+        assert_eq!(read(&path).unwrap().transfers_per_second, Some(7));
         std::fs::write(&path, "nothing").unwrap();
         assert!(read(&path).unwrap_err().to_string().contains("no report"));
     }

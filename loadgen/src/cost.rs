@@ -61,7 +61,8 @@ pub struct NodePriceAndSize {
     pub yuan_per_year: f64,
     /// The number of CPUs.
     #[serde(alias = "cpus")]
-    pub processors: f64,
+    #[serde(rename = "processors")]
+    pub cpu_count: f64,
     /// Memory, in gibibytes.
     pub memory_gibibytes: f64,
     /// Included disk space, in gigabytes.
@@ -86,15 +87,18 @@ pub struct Usage {
     pub local_history_years: Option<f64>,
     /// The target utilisation of a node's memory and CPUs, as a fraction.
     #[serde(alias = "utilisation")]
-    pub fill: f64,
+    #[serde(rename = "fill")]
+    pub target_utilisation: f64,
     /// Memory reserved for the operating system, in gibibytes. The program's own usage is measured.
-    pub reserved_gibibytes: f64,
+    #[serde(rename = "reserved_gibibytes")]
+    pub os_memory_gibibytes: f64,
     /// The number of shard replicas per node.
     pub shards_per_node: f64,
     /// The multiplier on single-node CPU time per transfer that covers the gateway, consensus and encryption.
     /// Runs with several replicas already include this overhead.
     #[serde(alias = "cpu_overhead")]
-    pub processor_overhead: f64,
+    #[serde(rename = "processor_overhead")]
+    pub cpu_overhead_factor: f64,
     /// The fraction of transfers between customers on different shards. Postings to and from the bank's own
     /// accounts never cross shards.
     pub cross_shard_share: f64,
@@ -117,7 +121,7 @@ impl Usage {
 
     /// Returns the CPU seconds of an average transfer, per replica.
     pub(crate) fn cpu_per_transfer(&self, capacity: &Capacity) -> f64 {
-        let overhead = if capacity.is_replicated { 1.0 } else { self.processor_overhead };
+        let overhead = if capacity.is_replicated { 1.0 } else { self.cpu_overhead_factor };
         let cross_shard = self.cross_shard_multiplier(capacity, self.cross_shard_cpu_factor);
         capacity.cpu_per_transfer.cost_at_shards(self.shards_per_node)
             * overhead
@@ -141,10 +145,10 @@ impl Default for Usage {
             replicas: 3.0,
             retention_years: 5.0,
             local_history_years: None,
-            fill: 0.6,
-            reserved_gibibytes: 2.0,
+            target_utilisation: 0.6,
+            os_memory_gibibytes: 2.0,
             shards_per_node: 8.0,
-            processor_overhead: 3.0,
+            cpu_overhead_factor: 3.0,
             cross_shard_share: 0.5,
             cross_shard_cpu_factor: 4.0,
             scale_out_cpu_factor: 1.0,
@@ -213,13 +217,14 @@ pub fn calculate_cost_with_load(capacity: &Capacity, prices: &Prices, load: &Ext
     let mean_per_second = usage.accounts * usage.transfers_per_account_day / SECONDS_PER_DAY;
     let peak_per_second = mean_per_second * usage.peak_over_mean;
     let memory = usage.accounts * usage.replicas * (capacity.memory_per_account.mean + load.memory_bytes);
-    let reserved_memory = usage.reserved_gibibytes * GIBIBYTE_BYTES
-        + capacity.memory_of_node.cost_at_shards(usage.shards_per_node);
-    let usable_memory = (node.memory_gibibytes * GIBIBYTE_BYTES - reserved_memory).max(0.0) * usage.fill;
+    let reserved_memory = usage.os_memory_gibibytes * GIBIBYTE_BYTES
+        + capacity.base_memory_per_node.cost_at_shards(usage.shards_per_node);
+    let usable_memory =
+        (node.memory_gibibytes * GIBIBYTE_BYTES - reserved_memory).max(0.0) * usage.target_utilisation;
     let nodes_for_memory = ratio_or_zero(memory, usable_memory);
     let load_cpus = usage.accounts * load.cpu_seconds_per_year / (DAYS_PER_YEAR * SECONDS_PER_DAY);
     let cpus = peak_per_second * usage.cpu_per_transfer(capacity) + load_cpus * usage.peak_over_mean;
-    let nodes_for_processor = ratio_or_zero(cpus * usage.replicas, node.processors * usage.fill);
+    let nodes_for_processor = ratio_or_zero(cpus * usage.replicas, node.cpu_count * usage.target_utilisation);
     // Each replica needs its own machine, and machines are indivisible.
     let nodes = nodes_for_memory.max(nodes_for_processor).ceil().max(usage.replicas);
     let transfers_per_year = usage.accounts * usage.transfers_per_account_day * DAYS_PER_YEAR;
@@ -227,13 +232,16 @@ pub fn calculate_cost_with_load(capacity: &Capacity, prices: &Prices, load: &Ext
     let load_bytes = usage.accounts * load.disk_bytes_per_year * usage.retention_years;
     let archived_years =
         usage.local_history_years.map_or(0.0, |local| (usage.retention_years - local).max(0.0));
-    let object_gigabytes =
-        transfers_per_year * archived_years * usage.disk_per_transfer(capacity) * capacity.journal_share
-            / 1e9;
+    let object_gigabytes = transfers_per_year
+        * archived_years
+        * usage.disk_per_transfer(capacity)
+        * capacity.journal_disk_fraction
+        / 1e9;
     let history_gigabytes = (retained_transfers * usage.disk_per_transfer(capacity) + load_bytes) / 1e9;
     let disk_gigabytes = (history_gigabytes - object_gigabytes) * usage.replicas;
-    let usable_disk =
-        (node.disk_gigabytes - capacity.disk_of_node.cost_at_shards(usage.shards_per_node) / 1e9).max(0.0);
+    let usable_disk = (node.disk_gigabytes
+        - capacity.base_disk_per_node.cost_at_shards(usage.shards_per_node) / 1e9)
+        .max(0.0);
     let nodes_for_disk = ratio_or_zero(disk_gigabytes, usable_disk);
     let extra_disk_gigabytes = (disk_gigabytes - nodes * usable_disk).max(0.0);
     let bytes_per_transfer = match capacity.network_per_transfer.mean {
@@ -278,9 +286,11 @@ pub struct CostAtBankSize {
     /// The number of shards if each node holds its maximum.
     pub shards: f64,
     /// The resource that is exhausted first.
-    pub first: &'static str,
+    #[serde(rename = "first")]
+    pub bottleneck_resource: &'static str,
     /// The number of nodes required for that resource.
-    pub nodes_for_first: f64,
+    #[serde(rename = "nodes_for_first")]
+    pub nodes_for_bottleneck: f64,
     /// Yuan per account and year.
     pub yuan_per_account_year: f64,
 }
@@ -304,8 +314,8 @@ pub fn costs_by_bank_size(capacity: &Capacity, prices: &Prices) -> Vec<CostAtBan
             nodes: cost.nodes,
             nodes_per_million: ratio_or_zero(cost.nodes, accounts / 1e6),
             shards: (cost.nodes * prices.usage.shards_per_node / prices.usage.replicas).floor(),
-            first: bottleneck,
-            nodes_for_first: nodes_for_bottleneck,
+            bottleneck_resource: bottleneck,
+            nodes_for_bottleneck,
             yuan_per_account_year: cost.yuan_per_account_year,
         }
     };
@@ -320,14 +330,15 @@ pub struct InputSensitivity {
     /// Its value.
     pub value: f64,
     /// Yuan per account and year if the input were doubled.
-    pub doubled: f64,
+    #[serde(rename = "doubled")]
+    pub cost_if_doubled: f64,
 }
 
 /// A function that doubles one input.
 type DoubleInputFn = fn(&mut Capacity, &mut Prices);
 
 fn double_linear_cost(line: LinearShardCost) -> LinearShardCost {
-    LinearShardCost { base: line.base * 2.0, each_shard: line.each_shard * 2.0, ..line }
+    LinearShardCost { fixed_cost: line.fixed_cost * 2.0, cost_per_shard: line.cost_per_shard * 2.0, ..line }
 }
 
 /// Returns every input with its effect on the result.
@@ -351,7 +362,7 @@ pub fn input_sensitivities(capacity: &Capacity, prices: &Prices) -> Vec<InputSen
         ("price: network, yuan per gigabyte", prices.network_yuan_per_gigabyte, |_, p| {
             p.network_yuan_per_gigabyte *= 2.0;
         }),
-        ("node: CPUs", prices.node.processors, |_, p| p.node.processors *= 2.0),
+        ("node: CPUs", prices.node.cpu_count, |_, p| p.node.cpu_count *= 2.0),
         ("node: memory, gibibytes", prices.node.memory_gibibytes, |_, p| p.node.memory_gibibytes *= 2.0),
         ("usage: accounts", usage.accounts, |_, p| p.usage.accounts *= 2.0),
         ("usage: transfers per account and day", usage.transfers_per_account_day, |_, p| {
@@ -386,8 +397,8 @@ pub fn input_sensitivities(capacity: &Capacity, prices: &Prices) -> Vec<InputSen
         }));
     }
     if !capacity.is_replicated {
-        all.push(("usage: CPU overhead relative to a single node", usage.processor_overhead, |_, p| {
-            p.usage.processor_overhead *= 2.0;
+        all.push(("usage: CPU overhead relative to a single node", usage.cpu_overhead_factor, |_, p| {
+            p.usage.cpu_overhead_factor *= 2.0;
         }));
     }
     all.into_iter()
@@ -397,7 +408,7 @@ pub fn input_sensitivities(capacity: &Capacity, prices: &Prices) -> Vec<InputSen
             InputSensitivity {
                 name,
                 value,
-                doubled: calculate_cost(&capacity, &prices).yuan_per_account_year,
+                cost_if_doubled: calculate_cost(&capacity, &prices).yuan_per_account_year,
             }
         })
         .collect()
@@ -414,16 +425,16 @@ fn read(path: &Path) -> LoadResult<String> {
 pub fn read_prices(path: &Path) -> LoadResult<Prices> {
     let text = fen_tabular::read_document_file(path)
         .map_err(|error| LoadError::File { path: path.to_owned(), error })?;
-    let invalid = |message: String| LoadError::Parameter(format!("{}: {message}", path.display()));
+    let invalid = |message: String| LoadError::InvalidParameter(format!("{}: {message}", path.display()));
     let prices: Prices = fen_tabular::from_toml(&text).map_err(|error| invalid(error.to_string()))?;
     let usage = &prices.usage;
     let positive = [
         ("node.yuan_per_year", prices.node.yuan_per_year),
-        ("node.processors", prices.node.processors),
-        ("node.memory_gibibytes", prices.node.memory_gibibytes - usage.reserved_gibibytes),
+        ("node.processors", prices.node.cpu_count),
+        ("node.memory_gibibytes", prices.node.memory_gibibytes - usage.os_memory_gibibytes),
         ("usage.accounts", usage.accounts),
         ("usage.replicas", usage.replicas),
-        ("usage.fill", usage.fill),
+        ("usage.fill", usage.target_utilisation),
         ("usage.local_history_years", usage.local_history_years.unwrap_or(1.0)),
         ("object_yuan_per_gigabyte_month", prices.object_yuan_per_gigabyte_month.unwrap_or(1.0)),
         ("usage.cross_shard_cpu_factor", usage.cross_shard_cpu_factor),
@@ -455,7 +466,7 @@ pub(crate) fn read_last_line<T: serde::de::DeserializeOwned>(path: &Path, comman
     let text = read(path)?;
     let last = text.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default();
     serde_json::from_str(last).map_err(|error| {
-        LoadError::Parameter(format!(
+        LoadError::InvalidParameter(format!(
             "{}: the last line is not a report of `{command}`: {error}",
             path.display()
         ))
@@ -471,7 +482,7 @@ mod tests {
         let node = NodePriceAndSize {
             name: "a node".to_owned(),
             yuan_per_year: 10_000.0,
-            processors: 16.0,
+            cpu_count: 16.0,
             memory_gibibytes: 66.0,
             disk_gigabytes: 0.0,
         };
@@ -484,7 +495,7 @@ mod tests {
             network_yuan_per_gigabyte: 0.0,
             usage: Usage {
                 accounts: 64.0 * GIBIBYTE_BYTES / 256.0,
-                fill: 0.5,
+                target_utilisation: 0.5,
                 cross_shard_share: 0.0,
                 ..Usage::default()
             },
@@ -496,15 +507,15 @@ mod tests {
         Capacity {
             runs: 1,
             is_replicated: false,
-            shards: (1, 1),
-            accounts: (1, 1),
+            shard_count_range: (1, 1),
+            account_count_range: (1, 1),
             cross_shard_share: 0.0,
-            cpu_per_transfer: LinearShardCost { base: 1e-6, ..LinearShardCost::default() },
-            memory_of_node: LinearShardCost::default(),
-            disk_of_node: LinearShardCost::default(),
+            cpu_per_transfer: LinearShardCost { fixed_cost: 1e-6, ..LinearShardCost::default() },
+            base_memory_per_node: LinearShardCost::default(),
+            base_disk_per_node: LinearShardCost::default(),
             memory_per_account: MeanMetric { mean: 128.0, ..MeanMetric::default() },
             disk_per_transfer: MeanMetric { mean: 100.0, ..MeanMetric::default() },
-            journal_share: 0.8,
+            journal_disk_fraction: 0.8,
             network_per_transfer: MeanMetric::default(),
         }
     }
@@ -549,7 +560,8 @@ mod tests {
     fn each_assumption_reports_its_sensitivity() {
         let all = input_sensitivities(&sample_capacity(), &sample_prices());
         let baseline = calculate_cost(&sample_capacity(), &sample_prices()).yuan_per_account_year;
-        let doubled_cost = |name: &str| all.iter().find(|one| one.name.contains(name)).unwrap().doubled;
+        let doubled_cost =
+            |name: &str| all.iter().find(|one| one.name.contains(name)).unwrap().cost_if_doubled;
         assert!(
             doubled_cost("disk bytes") > baseline
                 && doubled_cost("node, yuan") > baseline
@@ -560,9 +572,14 @@ mod tests {
     #[test]
     fn bottleneck_resource_is_reported() {
         let scales = costs_by_bank_size(&sample_capacity(), &sample_prices());
-        assert!(scales.iter().all(|scale| scale.first == "memory" && scale.nodes >= scale.nodes_for_first));
+        assert!(
+            scales
+                .iter()
+                .all(|scale| scale.bottleneck_resource == "memory"
+                    && scale.nodes >= scale.nodes_for_bottleneck)
+        );
         let disk = NodePriceAndSize { disk_gigabytes: 100.0, ..sample_prices().node };
         let scales = super::costs_by_bank_size(&sample_capacity(), &Prices { node: disk, ..sample_prices() });
-        assert!(scales.iter().all(|scale| scale.first == "disk"), "{scales:?}");
+        assert!(scales.iter().all(|scale| scale.bottleneck_resource == "disk"), "{scales:?}");
     }
 }

@@ -50,15 +50,15 @@ pub const PRODUCT_ID: ProductId = 103;
 /// Generator of loan applications.
 pub struct ApplicationGenerator {
     seed: u64,
-    base: u64,
+    account_offset: u64,
     accounts: u64,
     /// The features of each applicant profile, as JSON.
-    profiles: Vec<String>,
+    applicant_profiles: Vec<String>,
 }
 
 impl ApplicationGenerator {
-    /// Creates the applicants for a seed, using `accounts` accounts numbered from `base`.
-    pub fn new(seed: u64, base: u64, accounts: u64) -> Self {
+    /// Creates the applicants for a seed, using `accounts` accounts numbered from `account_offset`.
+    pub fn new(seed: u64, account_offset: u64, accounts: u64) -> Self {
         let mut numbers = SampleRng::new(seed);
         let profile = |_| {
             let mut json = String::new();
@@ -70,7 +70,12 @@ impl ApplicationGenerator {
             }
             json
         };
-        Self { seed, base, accounts, profiles: (0..APPLICANT_PROFILE_COUNT).map(profile).collect() }
+        Self {
+            seed,
+            account_offset,
+            accounts,
+            applicant_profiles: (0..APPLICANT_PROFILE_COUNT).map(profile).collect(),
+        }
     }
 
     /// Builds the decider from the policy and its model.
@@ -99,11 +104,11 @@ impl ApplicationGenerator {
     }
 
     fn id(&self, case: u64) -> String {
-        format!("{}-{case}", self.base >> 40)
+        format!("{}-{case}", self.account_offset >> 40)
     }
 
     fn applicant_account_id(&self, case: u64) -> AccountId {
-        account_id(self.base + case % self.accounts)
+        account_id(self.account_offset + case % self.accounts)
     }
 
     /// Returns the requested amount, in fen.
@@ -119,7 +124,7 @@ impl ApplicationGenerator {
             self.id(case),
             self.applicant_account_id(case),
             self.requested_amount(case),
-            self.profiles[profile]
+            self.applicant_profiles[profile]
         )
     }
 
@@ -160,7 +165,7 @@ impl ApplicationGenerator {
         }
         for (first, sums) in (0..self.accounts).step_by(EVENTS_MAX).zip(sums.chunks(EVENTS_MAX)) {
             let ids: Vec<AccountId> =
-                (first..).take(sums.len()).map(|number| account_id(self.base + number)).collect();
+                (first..).take(sums.len()).map(|number| account_id(self.account_offset + number)).collect();
             for ((id, sum), found) in ids.iter().zip(sums).zip(target.accounts(&ids)?) {
                 let actual = found.map(|account| (account.credits_posted.get(), account.debits_posted.get()));
                 if actual != Some((*sum, 0)) {

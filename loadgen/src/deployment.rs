@@ -24,9 +24,9 @@ pub type ClusterClients<'a> = &'a (dyn Fn() -> LoadResult<Client> + Sync);
 #[derive(Clone, Copy)]
 pub struct RunHost<'a> {
     /// The `fen` binary, used to start nodes and client processes.
-    pub program: &'a Path,
+    pub fen_binary: &'a Path,
     /// The cluster to drive, if the run does not start its own.
-    pub external: Option<ExternalCluster<'a>>,
+    pub external_cluster: Option<ExternalCluster<'a>>,
 }
 
 /// An existing cluster.
@@ -37,7 +37,7 @@ pub struct ExternalCluster<'a> {
     /// The directory with the client's certificates.
     pub certificates: Option<&'a Path>,
     /// Creates clients for the cluster.
-    pub client: ClusterClients<'a>,
+    pub client_factory: ClusterClients<'a>,
 }
 
 /// The deployment that a run targets. See the module documentation.
@@ -45,7 +45,7 @@ pub enum Deployment {
     /// A ledger in this process.
     InProcess(Ledger, RunDir),
     /// Node processes on this machine, and a client for them.
-    Nodes {
+    LocalNodes {
         /// The node processes, which end with the run.
         processes: Mutex<LocalCluster>,
         /// The client that drives them.
@@ -76,8 +76,9 @@ impl Deployment {
     /// # Errors
     /// Returns an error if the data directory, the ledger, a process or the cluster fails.
     pub fn open(plan: &BenchmarkPlan, host: RunHost<'_>) -> LoadResult<Self> {
-        if let Some(external) = host.external {
-            let cluster = ClusterTarget::connect_clients(plan.reserved_connections(), external.client)?;
+        if let Some(external) = host.external_cluster {
+            let cluster =
+                ClusterTarget::connect_clients(plan.reserved_connections(), external.client_factory)?;
             let (addresses, certificates) = (external.addresses.to_vec(), external.certificates);
             return Ok(Self::External {
                 cluster,
@@ -85,31 +86,31 @@ impl Deployment {
                 certificates: certificates.map(Path::to_path_buf),
             });
         }
-        let data_dir = RunDir::open(plan.data.as_deref())?;
+        let data_dir = RunDir::open(plan.data_dir.as_deref())?;
         if plan.is_embedded() {
             return Ok(Self::InProcess(Ledger::open(data_dir.path())?, data_dir));
         }
-        let port = LocalClusterLayout::reserve_base_port(plan.replicas)
-            .map_err(|error| LoadError::Process(format!("no free port: {error}")))?;
+        let first_client_port = LocalClusterLayout::reserve_base_port(plan.replicas)
+            .map_err(|error| LoadError::ChildProcess(format!("no free port: {error}")))?;
         let has_tls = plan.hosting == LedgerHosting::TlsServers;
         let layout = LocalClusterLayout {
-            nodes: plan.replicas,
-            port,
+            node_count: plan.replicas,
+            first_client_port,
             is_plaintext: !has_tls,
-            hosts: NodeIpAssignment::Loopback,
+            ip_assignment: NodeIpAssignment::Loopback,
         };
-        let processes = LocalCluster::start(host.program, &layout.ensure_config_files(data_dir.path())?)?;
+        let processes = LocalCluster::start(host.fen_binary, &layout.ensure_config_files(data_dir.path())?)?;
         let cluster =
             ClusterTarget::connect_clients(plan.reserved_connections(), &|| Ok(processes.client()?))?;
         cluster.block_on(processes.bootstrap(plan.shards))?;
-        Ok(Self::Nodes { processes: Mutex::new(processes), cluster, data_dir, has_tls })
+        Ok(Self::LocalNodes { processes: Mutex::new(processes), cluster, data_dir, has_tls })
     }
 
     /// Returns the target of the load.
     pub fn target(&self) -> &dyn Target {
         match self {
             Self::InProcess(ledger, _) => ledger,
-            Self::Nodes { cluster, .. } | Self::External { cluster, .. } => cluster,
+            Self::LocalNodes { cluster, .. } | Self::External { cluster, .. } => cluster,
         }
     }
 
@@ -118,7 +119,7 @@ impl Deployment {
     pub fn connection_details(&self) -> Option<(Vec<String>, Option<&Path>)> {
         match self {
             Self::InProcess(..) => None,
-            Self::Nodes { processes, data_dir, has_tls, .. } => {
+            Self::LocalNodes { processes, data_dir, has_tls, .. } => {
                 Some((lock_cluster(processes).endpoints(), has_tls.then(|| data_dir.path())))
             }
             Self::External { addresses, certificates, .. } => {
@@ -133,13 +134,14 @@ impl Deployment {
     /// Returns an error if the cluster does not respond.
     pub fn initial_report(&self, plan: &BenchmarkPlan) -> LoadResult<RunReport> {
         let mut report = plan.initial_report(self.data_dir().unwrap_or(Path::new(".")));
-        let connections = if plan.own_connections { plan.clients } else { SHARED_CONNECTION_COUNT };
-        report.connections = (!matches!(self, Self::InProcess(..))).then_some(connections * plan.processes);
-        report.setting = match self {
+        let connections = if plan.has_connection_per_client { plan.clients } else { SHARED_CONNECTION_COUNT };
+        report.connections =
+            (!matches!(self, Self::InProcess(..))).then_some(connections * plan.client_processes);
+        report.setup_description = match self {
             Self::InProcess(..) => {
                 "client and ledger in one process; one node, durable before the response".to_owned()
             }
-            Self::Nodes { has_tls, .. } => format!(
+            Self::LocalNodes { has_tls, .. } => format!(
                 "{} and the client on one machine, {} TLS; durable on a quorum before the response",
                 if plan.replicas == 1 {
                     "one server".to_owned()
@@ -162,7 +164,7 @@ impl Deployment {
     /// Returns the data directory, if the run created it.
     pub fn data_dir(&self) -> Option<&Path> {
         match self {
-            Self::InProcess(_, data_dir) | Self::Nodes { data_dir, .. } => Some(data_dir.path()),
+            Self::InProcess(_, data_dir) | Self::LocalNodes { data_dir, .. } => Some(data_dir.path()),
             Self::External { .. } => None,
         }
     }
@@ -174,7 +176,7 @@ impl Deployment {
             Self::InProcess(..) | Self::External { .. } => {
                 ProcessUsage { cpu: process_cpu(), ..ProcessUsage::read_for_processes(&[std::process::id()]) }
             }
-            Self::Nodes { processes, .. } => {
+            Self::LocalNodes { processes, .. } => {
                 ProcessUsage::read_for_processes(&lock_cluster(processes).process_ids())
             }
         }
@@ -182,18 +184,18 @@ impl Deployment {
 
     /// Returns whether the client's CPU and memory usage are separate from the ledger's.
     pub fn is_client_a_separate_process(&self) -> bool {
-        matches!(self, Self::Nodes { .. })
+        matches!(self, Self::LocalNodes { .. })
     }
 
     /// Rejects a run on a cluster that holds data from an earlier run with the same seed.
     ///
     /// # Errors
-    /// Returns [`LoadError::Parameter`], whose message gives the remedy.
+    /// Returns [`LoadError::InvalidParameter`], whose message gives the remedy.
     pub fn reject_if_seed_already_used(&self, plan: &BenchmarkPlan) -> LoadResult<()> {
         let Self::External { cluster, .. } = self else { return Ok(()) };
         let first = account_id(plan.account_number_offset());
         match cluster.accounts(&[first])?.first() {
-            Some(Some(_)) => Err(LoadError::Parameter(format!(
+            Some(Some(_)) => Err(LoadError::InvalidParameter(format!(
                 "--seed {}: the cluster already has accounts from a run with this seed; choose another",
                 plan.seed
             ))),
@@ -204,7 +206,7 @@ impl Deployment {
     /// Stops what the run started and returns the data directory.
     pub fn close(self) -> Option<RunDir> {
         match self {
-            Self::InProcess(_, data_dir) | Self::Nodes { data_dir, .. } => Some(data_dir),
+            Self::InProcess(_, data_dir) | Self::LocalNodes { data_dir, .. } => Some(data_dir),
             Self::External { .. } => None,
         }
     }

@@ -33,25 +33,25 @@ const CLIENT_THREADS_MAX: u32 = 4;
 #[derive(Clone, Copy)]
 pub struct LoadConfig<'a> {
     /// The source of commands.
-    pub stream: &'a dyn CommandStream,
+    pub command_stream: &'a dyn CommandStream,
     /// The number of clients.
     pub clients: u32,
     /// The number of commands that each client keeps in flight. Unlimited at a fixed rate.
     pub in_flight: u32,
     /// The number of the first command.
-    pub first: u64,
+    pub first_command: u64,
     /// The command number at which to stop (exclusive).
-    pub end: u64,
+    pub end_command: u64,
     /// The step between command numbers. Other processes send the numbers in between.
     pub stride: u64,
     /// Commands per second, or `None` for as many as possible.
-    pub rate: Option<u64>,
+    pub commands_per_second: Option<u64>,
     /// The time limit after which no more commands are submitted.
     pub duration_max: Option<Duration>,
     /// A flag that stops submission when set.
-    pub stop: Option<&'a AtomicBool>,
+    pub stop_flag: Option<&'a AtomicBool>,
     /// Whether each client looks up accounts and reads a statement after every command.
-    pub reads: bool,
+    pub issues_reads: bool,
 }
 
 /// A range of batches sent by one driver.
@@ -69,17 +69,17 @@ pub struct SentBatches {
 #[derive(Clone, Default, Debug)]
 pub struct DriveResult {
     /// The outcomes of all batches.
-    pub outcomes: RejectionCounts,
+    pub rejections: RejectionCounts,
     /// Timing of the batches.
     pub timing: ResponseTimings,
     /// Timing of the reads.
-    pub reads: ResponseTimings,
+    pub read_timing: ResponseTimings,
     /// The time from the first batch to the last response.
     pub elapsed: Duration,
     /// The batches that were sent.
-    pub sent: Vec<SentBatches>,
+    pub sent_batches: Vec<SentBatches>,
     /// The number of transfers created.
-    pub created: u64,
+    pub created_transfer_count: u64,
     /// CPU time used by the client threads.
     pub client_cpu: Duration,
 }
@@ -87,19 +87,19 @@ pub struct DriveResult {
 impl DriveResult {
     /// Merges the result of another driver that ran concurrently.
     pub fn merge(&mut self, other: Self) {
-        self.outcomes.merge(other.outcomes);
+        self.rejections.merge(other.rejections);
         self.timing.merge(&other.timing);
-        self.reads.merge(&other.reads);
-        self.created += other.created;
+        self.read_timing.merge(&other.read_timing);
+        self.created_transfer_count += other.created_transfer_count;
         self.client_cpu += other.client_cpu;
-        self.sent.extend(other.sent);
+        self.sent_batches.extend(other.sent_batches);
         self.elapsed = self.elapsed.max(other.elapsed);
     }
 
     /// Returns the numbers of all batches sent.
     pub fn sent_batch_numbers(&self) -> impl Iterator<Item = u64> + '_ {
         let step = |stride: u64| usize::try_from(stride).unwrap_or(usize::MAX);
-        self.sent.iter().flat_map(move |sent| (sent.first..sent.end).step_by(step(sent.stride)))
+        self.sent_batches.iter().flat_map(move |sent| (sent.first..sent.end).step_by(step(sent.stride)))
     }
 }
 
@@ -146,11 +146,11 @@ fn await_account_creation(
 ) -> LoadResult<()> {
     let Some(pending) = pending else { return Ok(()) };
     let Reply::Accounts(outcomes) = pending.wait()? else {
-        return Err(LoadError::Accounts("unexpected response type for an account batch".to_owned()));
+        return Err(LoadError::AccountCreation("unexpected response type for an account batch".to_owned()));
     };
     let rejected = outcomes.iter().find(|outcome| outcome.status != CreateAccountStatus::Created);
     if let Some(outcome) = rejected {
-        return Err(LoadError::Accounts(format!(
+        return Err(LoadError::AccountCreation(format!(
             "an account was rejected with status {}",
             outcome.status.name()
         )));
@@ -165,32 +165,39 @@ fn await_account_creation(
 /// Returns an error if the ledger fails.
 pub fn drive_load(
     target: &dyn Target,
-    load: &LoadConfig<'_>,
+    config: &LoadConfig<'_>,
     progress: &dyn ProgressWatch,
 ) -> LoadResult<DriveResult> {
     assert!(
-        load.clients > 0 && load.in_flight > 0 && load.stride > 0,
+        config.clients > 0 && config.in_flight > 0 && config.stride > 0,
         "clients, in-flight limit and stride must be positive"
     );
-    let drive =
-        &LoadDriver { target, load, progress, next: AtomicU64::new(load.first), start: Instant::now() };
+    let drive = &LoadDriver {
+        target,
+        config,
+        progress,
+        next_command: AtomicU64::new(config.first_command),
+        start: Instant::now(),
+    };
     let mut total = DriveResult::default();
     std::thread::scope(|scope| {
-        let count = load.clients.min(CLIENT_THREADS_MAX);
+        let count = config.clients.min(CLIENT_THREADS_MAX);
         let threads: Vec<_> = (0..count)
-            .map(|thread| (0..load.clients).filter(|client| client % count == thread).collect::<Vec<_>>())
+            .map(|thread| (0..config.clients).filter(|client| client % count == thread).collect::<Vec<_>>())
             .map(|clients| scope.spawn(move || drive.run_clients(&clients)))
             .collect();
         for thread in threads {
             total.merge(
-                thread.join().map_err(|_| LoadError::Process("a client thread panicked".to_owned()))??,
+                thread
+                    .join()
+                    .map_err(|_| LoadError::ChildProcess("a client thread panicked".to_owned()))??,
             );
         }
         Ok::<(), LoadError>(())
     })?;
     total.elapsed = drive.start.elapsed();
-    let end = drive.next.load(Ordering::Relaxed).min(load.end).max(load.first);
-    total.sent = vec![SentBatches { first: load.first, end, stride: load.stride }];
+    let end = drive.next_command.load(Ordering::Relaxed).min(config.end_command).max(config.first_command);
+    total.sent_batches = vec![SentBatches { first: config.first_command, end, stride: config.stride }];
     Ok(total)
 }
 
@@ -204,37 +211,37 @@ pub fn drive_without_progress(target: &dyn Target, load: &LoadConfig<'_>) -> Loa
 
 struct LoadDriver<'a> {
     target: &'a dyn Target,
-    load: &'a LoadConfig<'a>,
+    config: &'a LoadConfig<'a>,
     progress: &'a dyn ProgressWatch,
-    next: AtomicU64,
+    next_command: AtomicU64,
     start: Instant,
 }
 
 struct PendingBatch {
     /// The number of the client that sent the batch.
     client: u32,
-    batch: u64,
+    batch_number: u64,
     /// The submission time or, at a fixed rate, the scheduled time.
     started: Instant,
-    pending: PendingTargetReply,
+    pending_reply: PendingTargetReply,
 }
 
 impl LoadDriver<'_> {
     /// Claims the next command number. The thread that claims a number must send it, so that there are no
     /// gaps.
     fn claim_next_batch_number(&self) -> Option<u64> {
-        let is_past_deadline = self.load.duration_max.is_some_and(|max| self.start.elapsed() >= max);
-        if is_past_deadline || self.load.stop.is_some_and(|stop| stop.load(Ordering::Relaxed)) {
+        let is_past_deadline = self.config.duration_max.is_some_and(|max| self.start.elapsed() >= max);
+        if is_past_deadline || self.config.stop_flag.is_some_and(|stop| stop.load(Ordering::Relaxed)) {
             return None;
         }
-        let batch = self.next.fetch_add(self.load.stride, Ordering::Relaxed);
-        (batch < self.load.end).then_some(batch)
+        let batch = self.next_command.fetch_add(self.config.stride, Ordering::Relaxed);
+        (batch < self.config.end_command).then_some(batch)
     }
 
     /// Runs the clients with these numbers on the current thread.
     fn run_clients(&self, clients: &[u32]) -> LoadResult<DriveResult> {
         let mut result = DriveResult::default();
-        match self.load.rate {
+        match self.config.commands_per_second {
             None => self.run_closed_loop(clients, &mut result)?,
             Some(rate) => self.open_loop_at_rate(clients, rate.max(1), &mut result)?,
         }
@@ -245,42 +252,47 @@ impl LoadDriver<'_> {
     fn run_closed_loop(&self, clients: &[u32], result: &mut DriveResult) -> LoadResult<()> {
         let mut in_flight: VecDeque<PendingBatch> = VecDeque::new();
         // One entry for each command that a client may still send.
-        let mut ready: VecDeque<u32> = (0..self.load.in_flight).flat_map(|_| clients).copied().collect();
+        let mut ready: VecDeque<u32> = (0..self.config.in_flight).flat_map(|_| clients).copied().collect();
         loop {
             while let Some(client) = ready.pop_front()
-                && let Some(batch) = self.claim_next_batch_number()
+                && let Some(batch_number) = self.claim_next_batch_number()
             {
-                let body = self.load.stream.body(batch);
+                let body = self.config.command_stream.body(batch_number);
                 let started = Instant::now();
-                let pending = self.target.submit_for_client(client, body)?;
-                in_flight.push_back(PendingBatch { client, batch, started, pending });
+                let pending_reply = self.target.submit_for_client(client, body)?;
+                in_flight.push_back(PendingBatch { client, batch_number, started, pending_reply });
             }
-            let Some(PendingBatch { client, batch, started, pending }) = in_flight.pop_front() else {
+            let Some(PendingBatch { client, batch_number, started, pending_reply }) = in_flight.pop_front()
+            else {
                 return Ok(());
             };
             ready.push_back(client);
-            self.record_reply(result, batch, started, &pending.wait()?)?;
+            self.record_reply(result, batch_number, started, &pending_reply.wait()?)?;
         }
     }
 
     fn open_loop_at_rate(&self, clients: &[u32], rate: u64, result: &mut DriveResult) -> LoadResult<()> {
         let mut in_flight: VecDeque<PendingBatch> = VecDeque::new();
         for &client in clients.iter().cycle() {
-            let Some(batch) = self.claim_next_batch_number() else { break };
-            let started =
-                self.start + scheduled_send_offset((batch - self.load.first) / self.load.stride, rate);
+            let Some(batch_number) = self.claim_next_batch_number() else { break };
+            let started = self.start
+                + scheduled_send_offset(
+                    (batch_number - self.config.first_command) / self.config.stride,
+                    rate,
+                );
             while let Some(first) = in_flight.front()
-                && let Some(reply) = first.pending.wait_until(started)?
+                && let Some(reply) = first.pending_reply.wait_until(started)?
             {
-                self.record_reply(result, first.batch, first.started, &reply)?;
+                self.record_reply(result, first.batch_number, first.started, &reply)?;
                 in_flight.pop_front();
             }
             std::thread::sleep(started.saturating_duration_since(Instant::now()));
-            let pending = self.target.submit_for_client(client, self.load.stream.body(batch))?;
-            in_flight.push_back(PendingBatch { client, batch, started, pending });
+            let pending_reply =
+                self.target.submit_for_client(client, self.config.command_stream.body(batch_number))?;
+            in_flight.push_back(PendingBatch { client, batch_number, started, pending_reply });
         }
-        for PendingBatch { batch, started, pending, .. } in in_flight {
-            self.record_reply(result, batch, started, &pending.wait()?)?;
+        for PendingBatch { batch_number, started, pending_reply, .. } in in_flight {
+            self.record_reply(result, batch_number, started, &pending_reply.wait()?)?;
         }
         Ok(())
     }
@@ -294,22 +306,22 @@ impl LoadDriver<'_> {
     ) -> LoadResult<()> {
         let (at, latency) = (self.start.elapsed(), started.elapsed());
         let mut rejected = Vec::new();
-        let events = self.load.stream.check_reply(reply, &mut rejected)?;
+        let events = self.config.command_stream.check_reply(reply, &mut rejected)?;
         let created = events - u64::try_from(rejected.len()).unwrap_or(events);
-        result.outcomes.record_batch(batch, rejected);
+        result.rejections.record_batch(batch, rejected);
         result.timing.record_response(at, latency, created);
-        result.created += created;
+        result.created_transfer_count += created;
         self.progress.done(created);
         self.progress.batch_completed(batch);
-        if self.load.reads {
-            self.read(batch, &mut result.reads)?;
+        if self.config.issues_reads {
+            self.read(batch, &mut result.read_timing)?;
         }
         Ok(())
     }
 
     /// Looks up the command's accounts and reads the last 100 entries of one of them.
     fn read(&self, batch: u64, timing: &mut ResponseTimings) -> LoadResult<()> {
-        let ids = self.load.stream.accounts_to_look_up(batch);
+        let ids = self.config.command_stream.accounts_to_look_up(batch);
         let Some(first) = ids.first() else { return Ok(()) };
         let started = Instant::now();
         self.target.accounts(&ids)?;

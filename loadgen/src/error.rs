@@ -17,7 +17,7 @@ pub enum LoadError {
     Connection(#[from] fen_connection::ConnectionError),
     /// The cluster could not be started.
     #[error(transparent)]
-    Cluster(#[from] fen_cluster::local::LocalError),
+    ClusterStartup(#[from] fen_cluster::local::LocalError),
     /// The data directory is unusable.
     #[error("{path}: {message}")]
     DataDir {
@@ -28,13 +28,13 @@ pub enum LoadError {
     },
     /// A parameter is out of range.
     #[error("{0}")]
-    Parameter(String),
+    InvalidParameter(String),
     /// A child process of the run failed.
     #[error("benchmark process failed: {0}")]
-    Process(String),
+    ChildProcess(String),
     /// The accounts of the workload could not be opened.
     #[error("the accounts could not be opened: {0}")]
-    Accounts(String),
+    AccountCreation(String),
     /// A file could not be read or written.
     #[error("{path}: {error}")]
     File {

@@ -31,7 +31,7 @@ pub fn render_report_page(report: &RunReport) -> String {
     let name = escape_html(&report.scenario);
     let mut page = render_page_head(&name);
     page += &render_summary(report);
-    if !report.slices.is_empty() {
+    if !report.time_series.is_empty() {
         page += &time_series_charts(report);
     }
     if !report.phases.is_empty() {
@@ -43,9 +43,9 @@ pub fn render_report_page(report: &RunReport) -> String {
     if let Some(latency) = &report.read_latency_ms {
         page += &latency_chart("Read latency", latency);
     }
-    if !report.disk_parts.is_empty() {
+    if !report.disk_bytes_by_directory.is_empty() {
         let parts: Vec<(&str, f64)> = report
-            .disk_parts
+            .disk_bytes_by_directory
             .iter()
             .map(|(name, bytes)| (name.as_str(), to_f64(*bytes) / 1_048_576.0))
             .collect();
@@ -75,8 +75,11 @@ pub fn comparison_page(first: &RunReport, second: &RunReport) -> String {
     page += "<h2>Figures</h2>\n<table><tr><th></th><th>first</th><th>second</th><th>ratio</th></tr>\n";
     for row in compare::compared_metrics(first, second) {
         let ratio = row.ratio().map_or(String::new(), |ratio| format!("{ratio:.2}"));
-        let (name, first, second) =
-            (&row.name, compare::format_value(row.first), compare::format_value(row.second));
+        let (name, first, second) = (
+            &row.name,
+            compare::format_value(row.first_run_value),
+            compare::format_value(row.second_run_value),
+        );
         let _infallible = writeln!(
             page,
             "<tr><td>{name}</td><td class=\"figure\">{first}</td><td class=\"figure\">{second}</td>\
@@ -87,8 +90,12 @@ pub fn comparison_page(first: &RunReport, second: &RunReport) -> String {
     for (label, report) in [("first", first), ("second", second)] {
         let series: Vec<f64> = report.per_second_series.iter().map(|done| to_f64(*done)).collect();
         let title = format!("Throughput per second, {label}");
-        let chart =
-            render_line_chart(&TimeSeriesChart { title: &title, unit: "/s", values: &series, step: 1.0 });
+        let chart = render_line_chart(&TimeSeriesChart {
+            title: &title,
+            unit: "/s",
+            values: &series,
+            step_seconds: 1.0,
+        });
         let _infallible = writeln!(page, "<h2>{title}</h2>\n{chart}");
     }
     page + "</body></html>\n"
@@ -104,13 +111,13 @@ pub(crate) fn render_page_head(name: &str) -> String {
 
 fn render_summary(report: &RunReport) -> String {
     if !report.verified {
-        let errors: Vec<String> = report.faults.iter().map(|error| escape_html(error)).collect();
+        let errors: Vec<String> = report.verification_errors.iter().map(|error| escape_html(error)).collect();
         let items = errors.join("</li><li>");
         return format!(
             "<p class=\"bad\">The check failed, so there is no rate.</p><ul><li>{items}</li></ul>\n"
         );
     }
-    let rate = match (report.per_second, report.ready_ms) {
+    let rate = match (report.transfers_per_second, report.startup_ms) {
         (_, Some(ready)) => format!("ready after {ready:.0} ms"),
         (Some(rate), None) => format!("{} {}/s", format_thousands(rate), rate_unit(report)),
         (None, None) => "no rate: debug builds are not measured".to_owned(),
@@ -119,23 +126,24 @@ fn render_summary(report: &RunReport) -> String {
 }
 
 fn time_series_charts(report: &RunReport) -> String {
-    let step = TIME_SERIES_INTERVAL.as_secs_f64();
+    let step_seconds = TIME_SERIES_INTERVAL.as_secs_f64();
     // Drop the last slice: it is usually partial, so its rate would be misleading.
-    let complete_slices = &report.slices[..report.slices.len().saturating_sub(1).max(1)];
-    let rates: Vec<f64> = complete_slices.iter().map(|slice| to_f64(slice.done) / step).collect();
+    let complete_slices = &report.time_series[..report.time_series.len().saturating_sub(1).max(1)];
+    let rates: Vec<f64> =
+        complete_slices.iter().map(|slice| to_f64(slice.completed_transfers) / step_seconds).collect();
     let max_latencies: Vec<f64> =
-        complete_slices.iter().map(|slice| micros_to_millis(slice.latency_max)).collect();
+        complete_slices.iter().map(|slice| micros_to_millis(slice.latency_us_max)).collect();
     let rate = render_line_chart(&TimeSeriesChart {
         title: "Transfers per second over time",
         unit: "/s",
         values: &rates,
-        step,
+        step_seconds,
     });
     let tail = render_line_chart(&TimeSeriesChart {
         title: "Maximum latency over time",
         unit: "ms",
         values: &max_latencies,
-        step,
+        step_seconds,
     });
     format!(
         "<h2>Transfers per second, in tenths of a second</h2>\n{rate}\
@@ -162,7 +170,7 @@ fn render_phases(report: &RunReport) -> String {
             "<tr><td>{}</td><td class=\"figure\">{}</td><td class=\"figure\">{:.2}</td>\
              <td class=\"figure\">{}</td><td class=\"figure\">{}</td><td class=\"figure\">{}</td></tr>",
             escape_html(&phase.name),
-            format_thousands(phase.done),
+            format_thousands(phase.completed_operations),
             phase.seconds,
             phase.per_second.map_or(String::new(), format_thousands),
             latency(|latency| latency.p50),
@@ -188,9 +196,9 @@ mod tests {
         let report = RunReport {
             scenario: "a<b".to_owned(),
             verified: true,
-            per_second: Some(1_000_000),
+            transfers_per_second: Some(1_000_000),
             latency_ms: Some(Latency::default()),
-            slices: vec![TimeSeriesPoint { done: 100, latency_max: 5 }; 20],
+            time_series: vec![TimeSeriesPoint { completed_transfers: 100, latency_us_max: 5 }; 20],
             ..RunReport::default()
         };
         let page = render_report_page(&report);
@@ -204,16 +212,20 @@ mod tests {
 
     #[test]
     fn comparison_page_shows_both_reports() {
-        let first =
-            RunReport { scenario: "transfers".to_owned(), per_second: Some(100), ..RunReport::default() };
-        let second = RunReport { per_second: Some(150), accounts: 7, ..first.clone() };
+        let first = RunReport {
+            scenario: "transfers".to_owned(),
+            transfers_per_second: Some(100),
+            ..RunReport::default()
+        };
+        let second = RunReport { transfers_per_second: Some(150), accounts: 7, ..first.clone() };
         let page = comparison_page(&first, &second);
         assert!(page.contains("1.50") && page.contains("<td>accounts</td>") && !page.contains("http"));
     }
 
     #[test]
     fn failed_verification_hides_the_throughput() {
-        let report = RunReport { faults: vec!["account 7 is short".to_owned()], ..RunReport::default() };
+        let report =
+            RunReport { verification_errors: vec!["account 7 is short".to_owned()], ..RunReport::default() };
         let page = render_report_page(&report);
         assert!(page.contains("account 7 is short") && !page.contains("transfers/s"));
     }

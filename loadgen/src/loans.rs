@@ -40,7 +40,7 @@ pub struct Borrowers {
     /// The workload seed. Must not be zero.
     pub seed: u64,
     /// The offset of the borrower numbers, so that different runs use different borrowers.
-    pub base: u64,
+    pub number_offset: u64,
     /// The number of borrowers.
     pub count: u64,
     /// Whether end-of-day processing collects instalments from the accounts. Otherwise the borrowers repay
@@ -56,7 +56,7 @@ pub struct BorrowerLoanTerms {
     /// The number of equal-principal instalments.
     pub periods: u16,
     /// The daily rate in basis points: 2 to 5, which is 0.02 to 0.05 %.
-    pub daily_rate: u64,
+    pub daily_rate_bps: u64,
 }
 
 /// The first instalment, in fen.
@@ -84,7 +84,7 @@ impl BorrowerLoanTerms {
     /// Returns the amount owed on the first due date.
     pub fn first_instalment(self) -> FirstInstalment {
         let principal = div_round_half_up(self.principal, u64::from(self.periods));
-        let interest = div_round_half_up(self.principal * self.daily_rate * FIRST_PERIOD_DAYS, 10_000);
+        let interest = div_round_half_up(self.principal * self.daily_rate_bps * FIRST_PERIOD_DAYS, 10_000);
         FirstInstalment { principal, interest }
     }
 }
@@ -100,7 +100,7 @@ impl Borrowers {
         let mut random = WorkloadRng::for_batch(self.seed ^ (round << 32), number);
         let principal = 100_000 + random.next_below(2_900_001);
         let periods = [5, 10, 20][usize::try_from(random.next_below(3)).unwrap_or(0)];
-        BorrowerLoanTerms { principal, periods, daily_rate: 2 + random.next_below(4) }
+        BorrowerLoanTerms { principal, periods, daily_rate_bps: 2 + random.next_below(4) }
     }
 
     /// Returns whether the borrower has spent the entire loan by the first due date.
@@ -140,17 +140,17 @@ impl Borrowers {
 
     /// Returns the id of a borrower's deposit account.
     pub fn account_id(&self, number: u64) -> AccountId {
-        AccountId::new(customer_id_prefix(self.base + number) | 1)
+        AccountId::new(customer_id_prefix(self.number_offset + number) | 1)
     }
 
     /// Returns the id of the loan that a borrower takes after `round` earlier loans.
     pub fn loan_id(&self, number: u64, round: u64) -> LoanId {
-        customer_id_prefix(self.base + number) | u128::from(2 + round)
+        customer_id_prefix(self.number_offset + number) | u128::from(2 + round)
     }
 
     /// Returns the deposit accounts in chunks that each fit into one command.
     pub fn account_batches(&self) -> impl Iterator<Item = Vec<Account>> + use<> {
-        let (base, count, step) = (self.base, self.count, fen_ledger::EVENTS_MAX);
+        let (base, count, step) = (self.number_offset, self.count, fen_ledger::EVENTS_MAX);
         (0..count).step_by(step).map(move |from| {
             let numbers = from..(from + step as u64).min(count);
             numbers.map(|number| borrower_account(base + number)).collect()
@@ -186,7 +186,7 @@ pub fn day_from_march_offset(march_offset: u64) -> Day {
 
 /// Returns the interest rate of a loan.
 pub(crate) fn interest_rate(terms: BorrowerLoanTerms) -> Rate {
-    Rate::daily(Percent::new(terms.daily_rate, 100).expect("a rate in basis points is valid"))
+    Rate::daily(Percent::new(terms.daily_rate_bps, 100).expect("a rate in basis points is valid"))
 }
 
 #[cfg(test)]
@@ -196,13 +196,13 @@ mod tests {
     #[test]
     fn first_interest_matches_published_example() {
         // 2,500 yuan over 31 days at 0.05 % a day: 38.75.
-        let terms = BorrowerLoanTerms { principal: 250_000, periods: 5, daily_rate: 5 };
+        let terms = BorrowerLoanTerms { principal: 250_000, periods: 5, daily_rate_bps: 5 };
         assert_eq!(terms.first_instalment(), FirstInstalment { principal: 50_000, interest: 3_875 });
     }
 
     #[test]
     fn loans_are_spread_evenly_over_the_disbursement_days() {
-        let borrowers = Borrowers { seed: 7, base: 0, count: 1_000, auto_debit: true };
+        let borrowers = Borrowers { seed: 7, number_offset: 0, count: 1_000, auto_debit: true };
         assert_eq!(
             (0..DISBURSEMENT_SPREAD_DAYS).map(|day| borrowers.loans_disbursed_on_day(day)).sum::<u64>(),
             1_000

@@ -8,9 +8,11 @@ use std::path::Path;
 #[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
 pub struct Machine {
     /// The CPU model name.
-    pub processor: String,
+    #[serde(rename = "processor")]
+    pub cpu_model: String,
     /// The number of CPUs available to this process.
-    pub processors: u64,
+    #[serde(rename = "processors")]
+    pub cpu_count: u64,
     /// Total memory, in bytes.
     pub memory_bytes: u64,
     /// The kernel release.
@@ -33,8 +35,8 @@ impl Machine {
             .map_or_else(|| std::env::consts::ARCH.to_owned(), |(_, name)| name.trim().to_owned());
         let cpu_count = std::thread::available_parallelism().map_or(1, usize::from);
         Self {
-            processor: cpu_model,
-            processors: u64::try_from(cpu_count).unwrap_or(1),
+            cpu_model,
+            cpu_count: u64::try_from(cpu_count).unwrap_or(1),
             memory_bytes: parse_kb_field_as_bytes(&read("/proc/meminfo"), "MemTotal:"),
             kernel: read("/proc/sys/kernel/osrelease").trim().to_owned(),
             file_system: file_system(data_dir).to_owned(),

@@ -85,13 +85,13 @@ pub fn written_bytes() -> Option<u64> {
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct ProcessUsage {
     /// Resident memory, in bytes.
-    pub resident: u64,
+    pub resident_bytes: u64,
     /// The sum of the processes' peak resident memory.
-    pub resident_peak: u64,
+    pub resident_peak_bytes: u64,
     /// CPU time since each process started.
     pub cpu: Duration,
     /// Bytes written to storage since each process started.
-    pub written: u64,
+    pub bytes_written: u64,
     /// The part of the CPU time that sealed journal segments.
     pub sealing_cpu: Duration,
 }
@@ -104,10 +104,10 @@ impl ProcessUsage {
 
     fn plus(self, other: Self) -> Self {
         Self {
-            resident: self.resident + other.resident,
-            resident_peak: self.resident_peak + other.resident_peak,
+            resident_bytes: self.resident_bytes + other.resident_bytes,
+            resident_peak_bytes: self.resident_peak_bytes + other.resident_peak_bytes,
             cpu: self.cpu + other.cpu,
-            written: self.written + other.written,
+            bytes_written: self.bytes_written + other.bytes_written,
             sealing_cpu: self.sealing_cpu + other.sealing_cpu,
         }
     }
@@ -118,10 +118,10 @@ impl ProcessUsage {
         let (status, io) = (text("status"), text("io"));
         let written = io.lines().find_map(|line| line.strip_prefix("write_bytes:"));
         Self {
-            resident: parse_kb_field_as_bytes(&status, "VmRSS:"),
-            resident_peak: parse_kb_field_as_bytes(&status, "VmHWM:"),
+            resident_bytes: parse_kb_field_as_bytes(&status, "VmRSS:"),
+            resident_peak_bytes: parse_kb_field_as_bytes(&status, "VmHWM:"),
             cpu: parse_cpu_time(&text("stat")),
-            written: written.and_then(|field| field.trim().parse().ok()).unwrap_or(0),
+            bytes_written: written.and_then(|field| field.trim().parse().ok()).unwrap_or(0),
             sealing_cpu: sealing_cpu(&cpu_by_thread(process)),
         }
     }
@@ -169,7 +169,7 @@ pub fn wait_for_background_work(
         std::thread::sleep(IDLE_POLL_INTERVAL);
         let now = usage();
         let is_busy = now.cpu.saturating_sub(previous.cpu) > IDLE_CPU_MAX * processes
-            || now.written.saturating_sub(previous.written) > IDLE_WRITTEN_BYTES_MAX
+            || now.bytes_written.saturating_sub(previous.bytes_written) > IDLE_WRITTEN_BYTES_MAX
             || now.sealing_cpu > previous.sealing_cpu;
         if is_busy {
             (busy_until, settled) = (Instant::now(), now);
@@ -218,7 +218,7 @@ mod tests {
     fn usage_is_read_by_process_id() {
         let stat = "7 (a) b) R 1 1 1 0 -1 0 1 0 0 0 150 50 0 0 20 0 1";
         assert_eq!(parse_cpu_time(stat), Duration::from_secs(2));
-        assert!(ProcessUsage::read_for_processes(&[std::process::id(), u32::MAX]).resident > 100_000);
+        assert!(ProcessUsage::read_for_processes(&[std::process::id(), u32::MAX]).resident_bytes > 100_000);
     }
 
     #[test]

@@ -27,13 +27,15 @@ pub(crate) fn open_accounts_with_limits(
         // An opening is twice as large as an account.
         for openings in openings.chunks(EVENTS_MAX / 2) {
             let Reply::Openings(results) = target.submit(Body::Openings(openings.to_vec()))?.wait()? else {
-                return Err(LoadError::Accounts("unexpected response type for an account batch".to_owned()));
+                return Err(LoadError::AccountCreation(
+                    "unexpected response type for an account batch".to_owned(),
+                ));
             };
             let mut statuses = results.iter().map(|result| result.status.account);
             // An account exists already if the client retried the command.
             let is_open = |status: &Status| matches!(status, Status::Created | Status::Exists);
             if let Some(status) = statuses.find(|status| !is_open(status)) {
-                return Err(LoadError::Accounts(format!(
+                return Err(LoadError::AccountCreation(format!(
                     "an account was rejected with status {}",
                     status.name()
                 )));

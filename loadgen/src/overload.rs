@@ -52,11 +52,11 @@ const BACKLOG_COMMANDS_MAX: u32 = 65_536;
 #[derive(Clone, Copy, Debug)]
 pub struct OverloadPlan<'a> {
     /// Transfers per command.
-    pub batch: u32,
+    pub batch_size: u32,
     /// The length of each loop in each round.
     pub duration: Duration,
     /// The data directory, or `None` for a temporary one.
-    pub data: Option<&'a Path>,
+    pub data_dir: Option<&'a Path>,
 }
 
 /// The results of a run. Rates are transfers per second.
@@ -65,7 +65,8 @@ pub struct OverloadReport {
     /// Whether the ledger matches the responses. If not, all figures are zero.
     pub verified: bool,
     /// The differences found.
-    pub faults: Vec<String>,
+    #[serde(rename = "faults")]
+    pub verification_errors: Vec<String>,
     /// Whether the generator had its own CPUs. If not, its load lowers the goodput.
     pub has_separate_cpus: bool,
     /// The throughput of the closed loop.
@@ -89,7 +90,7 @@ pub struct OverloadReport {
 impl fmt::Display for OverloadReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if !self.verified {
-            return writeln!(f, "VERIFICATION FAILED\n{}", self.faults.join("\n"));
+            return writeln!(f, "VERIFICATION FAILED\n{}", self.verification_errors.join("\n"));
         }
         for (name, rate) in [
             ("capacity", self.capacity_per_second),
@@ -158,7 +159,7 @@ async fn connect(address: &str, batch: u32) -> LoadResult<SendCommand> {
     let mut clients = Vec::new();
     for _ in 0..CONNECTION_COUNT {
         let client = LedgerClient::connect(format!("http://{address}")).await;
-        clients.push(client.map_err(|error| LoadError::Process(format!("{address}: {error}")))?);
+        clients.push(client.map_err(|error| LoadError::ChildProcess(format!("{address}: {error}")))?);
     }
     let transfer = |number: u32| Transfer {
         debit_account_id: account_id(u64::from(number) % ACCOUNT_COUNT),
@@ -207,8 +208,8 @@ async fn offer_load(
     interval: Option<Duration>,
 ) -> OutcomeCounts {
     let window = match interval {
-        Some(_) => (BACKLOG_TRANSFERS_MAX / plan.batch).min(BACKLOG_COMMANDS_MAX),
-        None => (CLOSED_LOOP_TRANSFERS_IN_FLIGHT / plan.batch).min(CLOSED_LOOP_COMMANDS_MAX),
+        Some(_) => (BACKLOG_TRANSFERS_MAX / plan.batch_size).min(BACKLOG_COMMANDS_MAX),
+        None => (CLOSED_LOOP_TRANSFERS_IN_FLIGHT / plan.batch_size).min(CLOSED_LOOP_COMMANDS_MAX),
     } as usize;
     let (start, mut in_flight, mut counts) = (Instant::now(), JoinSet::new(), OutcomeCounts::default());
     let mut due = start;
@@ -271,13 +272,18 @@ pub fn run(
     program: &Path,
     progress: &dyn ProgressWatch,
 ) -> LoadResult<OverloadReport> {
-    if !(1..=EVENTS_MAX).contains(&(plan.batch as usize)) {
-        return Err(LoadError::Parameter(format!("--batch must be 1 to {EVENTS_MAX}")));
+    if !(1..=EVENTS_MAX).contains(&(plan.batch_size as usize)) {
+        return Err(LoadError::InvalidParameter(format!("--batch must be 1 to {EVENTS_MAX}")));
     }
-    let data_dir = RunDir::open(plan.data)?;
-    let port = LocalClusterLayout::reserve_base_port(3)
-        .map_err(|error| LoadError::Process(format!("no free port: {error}")))?;
-    let layout = LocalClusterLayout { nodes: 3, port, is_plaintext: true, hosts: NodeIpAssignment::Loopback };
+    let data_dir = RunDir::open(plan.data_dir)?;
+    let first_client_port = LocalClusterLayout::reserve_base_port(3)
+        .map_err(|error| LoadError::ChildProcess(format!("no free port: {error}")))?;
+    let layout = LocalClusterLayout {
+        node_count: 3,
+        first_client_port,
+        is_plaintext: true,
+        ip_assignment: NodeIpAssignment::Loopback,
+    };
     let processes =
         LocalCluster::start_with_log_files(program, &layout.ensure_config_files(data_dir.path())?)?;
     let admin = ClusterTarget::connect_local(&processes)?;
@@ -289,13 +295,14 @@ pub fn run(
     let leader = admin.wait_for_leader(1)?;
     let node =
         (0..processes.node_count()).map(|index| processes.node_details(index)).find(|node| node.0 == leader);
-    let (_, process, _, address) = node.ok_or_else(|| LoadError::Process("no leader".to_owned()))?;
-    let mut send = admin.block_on(connect(&address.to_string(), plan.batch))?;
-    let peak_memory = || ProcessUsage::read_for_processes(process.as_slice()).resident_peak;
+    let (_, process, _, address) = node.ok_or_else(|| LoadError::ChildProcess("no leader".to_owned()))?;
+    let mut send = admin.block_on(connect(&address.to_string(), plan.batch_size))?;
+    let peak_memory = || ProcessUsage::read_for_processes(process.as_slice()).resident_peak_bytes;
     let terms = || -> LoadResult<u64> {
         Ok(admin.block_on(admin.next_client().status())?.groups.iter().map(|group| group.term).sum())
     };
-    let rate = |commands: u64, time: Duration| to_f64(commands) * f64::from(plan.batch) / time.as_secs_f64();
+    let rate =
+        |commands: u64, time: Duration| to_f64(commands) * f64::from(plan.batch_size) / time.as_secs_f64();
 
     let nodes: Vec<u32> =
         (0..processes.node_count()).filter_map(|index| processes.node_details(index).1).collect();
@@ -312,20 +319,20 @@ pub fn run(
         let capacity = rate(counts.within_deadline + counts.late, counts.elapsed);
         if capacity > 0.0 {
             progress.step("overload", 1);
-            let interval = Duration::from_secs_f64(f64::from(plan.batch) / (OVERLOAD_FACTOR * capacity));
+            let interval = Duration::from_secs_f64(f64::from(plan.batch_size) / (OVERLOAD_FACTOR * capacity));
             open.add_counts(&admin.block_on(offer_load(&mut send, plan, Some(interval))));
         }
     }
     let capacity = rate(closed.within_deadline + closed.late, closed.elapsed);
     if capacity <= 0.0 {
-        return Err(LoadError::Process("no command was acknowledged".to_owned()));
+        return Err(LoadError::ChildProcess("no command was acknowledged".to_owned()));
     }
     let (memory, elections) = (peak_memory(), terms()?.saturating_sub(terms_before));
 
     progress.step("verify", 1);
-    let faults = verify(&admin, &ids, [&closed, &open], plan.batch)?;
-    if !faults.is_empty() {
-        return Ok(OverloadReport { faults, ..OverloadReport::default() });
+    let verification_errors = verify(&admin, &ids, [&closed, &open], plan.batch_size)?;
+    if !verification_errors.is_empty() {
+        return Ok(OverloadReport { verification_errors, ..OverloadReport::default() });
     }
     let offered = rate(
         open.within_deadline + open.late + open.shed + open.unknown,
@@ -335,7 +342,7 @@ pub fn run(
     let is_fully_offered = offered >= 0.95 * OVERLOAD_FACTOR * capacity;
     Ok(OverloadReport {
         verified: true,
-        faults,
+        verification_errors,
         has_separate_cpus: separate_cpus.is_some(),
         capacity_per_second: capacity,
         offered_per_second: offered,

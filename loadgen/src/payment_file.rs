@@ -13,24 +13,24 @@ use std::time::{Duration, Instant};
 pub(crate) struct FileSubmission<'a> {
     pub(crate) path: &'a Path,
     /// The message id, which must be unique.
-    pub(crate) name: &'a str,
+    pub(crate) message_id: &'a str,
     /// The rules, as TOML.
-    pub(crate) rules: &'a str,
+    pub(crate) rules_toml: &'a str,
     pub(crate) today: Day,
     /// The directory for the file's copy and its outcomes.
-    pub(crate) store: &'a Path,
+    pub(crate) store_dir: &'a Path,
 }
 
 /// The timings and outcome of processing a file.
 pub(crate) struct FileResult {
     /// The time spent on copying and validation.
-    pub(crate) check: Duration,
-    pub(crate) total: Duration,
+    pub(crate) validation_time: Duration,
+    pub(crate) total_time: Duration,
     pub(crate) progress: BatchProgress,
 }
 
 pub(crate) fn payment_file_run_error(error: &dyn std::fmt::Display) -> LoadError {
-    LoadError::Process(error.to_string())
+    LoadError::ChildProcess(error.to_string())
 }
 
 impl FileSubmission<'_> {
@@ -42,27 +42,28 @@ impl FileSubmission<'_> {
     ) -> LoadResult<FileResult> {
         let started = Instant::now();
         let file = self.validate(books)?;
-        let check = started.elapsed();
+        let validation_time = started.elapsed();
         let progress = self.execute(books, file, on_progress)?;
-        Ok(FileResult { check, total: started.elapsed(), progress })
+        Ok(FileResult { validation_time, total_time: started.elapsed(), progress })
     }
 
     /// Copies and validates the file, and returns its description for the registry.
     pub(crate) fn validate(&self, books: &(dyn PaymentLedger + Sync)) -> LoadResult<BatchFile> {
-        let Self { path, name, today, .. } = *self;
-        let rules = PaymentFileRules::parse(self.rules).map_err(|reason| payment_file_run_error(&reason))?;
+        let Self { path, message_id: name, today, .. } = *self;
+        let rules =
+            PaymentFileRules::parse(self.rules_toml).map_err(|reason| payment_file_run_error(&reason))?;
         let submission = Submission {
-            by: "bench",
-            message_id: Some(name),
+            submitted_by: "bench",
+            default_message_id: Some(name),
             today,
-            now: (today, 0),
-            only_new: false,
-            chain_max: books.batch_limits().chain,
+            local_time: (today, 0),
+            skips_duplicates: false,
+            linked_transfers_max: books.batch_limits().linked_transfers_max,
         };
-        let file_store = FileStore::new(self.store.to_owned());
+        let file_store = FileStore::new(self.store_dir.to_owned());
         let validated =
-            file_store.validate_and_store(books, path, (&rules, self.rules), &submission, &mut |_| {});
-        Ok(validated.map_err(|error| payment_file_run_error(&error))?.file)
+            file_store.validate_and_store(books, path, (&rules, self.rules_toml), &submission, &mut |_| {});
+        Ok(validated.map_err(|error| payment_file_run_error(&error))?.registry_record)
     }
 
     /// Registers the validated file and executes its items.
@@ -74,9 +75,9 @@ impl FileSubmission<'_> {
     ) -> LoadResult<BatchProgress> {
         let reply = books.registry(&BatchOrder::Enter(Box::new(file)));
         let entry = reply.map_err(|error| payment_file_run_error(&error))?.entry;
-        let entry =
-            entry.ok_or_else(|| LoadError::Process("the registry did not accept the file".to_owned()))?;
-        let file_store = FileStore::new(self.store.to_owned());
+        let entry = entry
+            .ok_or_else(|| LoadError::ChildProcess("the registry did not accept the file".to_owned()))?;
+        let file_store = FileStore::new(self.store_dir.to_owned());
         let stored = file_store.open_entry(&entry).map_err(|error| payment_file_run_error(&error))?;
         let mut seen = 0;
         let finished = stored.execute(books, &entry, self.today, &mut |progress| {

@@ -20,23 +20,23 @@ const TRANSFERS_MAX: u64 = 100_000_000_000;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FileKind {
     /// Loan disbursements, as CSV.
-    Csv,
+    DisbursementCsv,
     /// Loan disbursements, as pain.001.001.09.
-    CreditTransfer,
+    DisbursementPain001,
     /// Instalment collections, as CSV.
-    Collection,
+    CollectionCsv,
     /// Instalment collections, as pain.008.001.08.
-    DirectDebit,
+    CollectionPain008,
 }
 
 impl FileKind {
     /// Returns the name of the file type.
     pub const fn name(self) -> &'static str {
         match self {
-            Self::Csv => "csv",
-            Self::CreditTransfer => "pain.001",
-            Self::Collection => "collection",
-            Self::DirectDebit => "pain.008",
+            Self::DisbursementCsv => "csv",
+            Self::DisbursementPain001 => "pain.001",
+            Self::CollectionCsv => "collection",
+            Self::CollectionPain008 => "pain.008",
         }
     }
 }
@@ -47,7 +47,7 @@ pub enum Scenario {
     /// Large batches at maximum throughput.
     Transfers,
     /// Many clients, each sending one transfer at a time.
-    Singles,
+    SingleTransfers,
     /// Concurrent transfers, two-phase transfers, lookups and statements.
     Mixed,
     /// Kills a process under load and reopens its ledger in another.
@@ -59,17 +59,17 @@ pub enum Scenario {
     /// Closes business days while transfers run.
     DayEnd,
     /// Processes one payment file, then another concurrently with single transfers.
-    Batch,
+    PaymentFile,
     /// Posts a quarter's interest to every account while transfers run.
-    Interest,
+    InterestPosting,
     /// Kills a cluster's leader under load.
     Failover,
     /// Simulates one month of a city's activity.
-    Shenzhen,
+    CityMonth,
     /// Assigns parts of receivables between holders.
     Receivables,
     /// Decides and disburses loans, one per call.
-    Decisions,
+    LoanDecisions,
 }
 
 impl Scenario {
@@ -77,29 +77,29 @@ impl Scenario {
     pub const fn name(self) -> &'static str {
         match self {
             Self::Transfers => "transfers",
-            Self::Singles => "singles",
+            Self::SingleTransfers => "singles",
             Self::Mixed => "mixed",
             Self::Restart => "restart",
             Self::Disburse => "disburse",
             Self::Repay => "repay",
             Self::DayEnd => "day-end",
-            Self::Batch => "batch",
-            Self::Interest => "interest",
+            Self::PaymentFile => "batch",
+            Self::InterestPosting => "interest",
             Self::Failover => "failover",
-            Self::Shenzhen => "shenzhen",
+            Self::CityMonth => "shenzhen",
             Self::Receivables => "receivables",
-            Self::Decisions => "decisions",
+            Self::LoanDecisions => "decisions",
         }
     }
 
     /// Returns whether the scenario measures the transfers of a [`Workload`].
     pub const fn posts_transfers(self) -> bool {
-        matches!(self, Self::Transfers | Self::Singles | Self::Mixed | Self::Restart | Self::Failover)
+        matches!(self, Self::Transfers | Self::SingleTransfers | Self::Mixed | Self::Restart | Self::Failover)
     }
 
     /// Returns whether the scenario involves loans.
     pub const fn has_loans(self) -> bool {
-        matches!(self, Self::Disburse | Self::Repay | Self::DayEnd | Self::Batch | Self::Shenzhen)
+        matches!(self, Self::Disburse | Self::Repay | Self::DayEnd | Self::PaymentFile | Self::CityMonth)
     }
 }
 
@@ -133,13 +133,13 @@ pub struct BenchmarkPlan {
     /// The processes that hold the ledger.
     pub hosting: LedgerHosting,
     /// Whether each client has its own connection. Otherwise they share four, and small requests are merged.
-    pub own_connections: bool,
+    pub has_connection_per_client: bool,
     /// The contents of the user-data fields and the code.
-    pub fields: RecordFields,
+    pub record_fields: RecordFields,
     /// In the day-end scenario, whether all loans fall due on one day instead of a thirtieth on each.
-    pub all_due: bool,
+    pub all_loans_due_same_day: bool,
     /// The constraint on the accounts' balances.
-    pub balances: BalanceRule,
+    pub balance_rule: BalanceRule,
     /// The number of shards.
     pub shards: u32,
     /// The number of accounts.
@@ -149,51 +149,51 @@ pub struct BenchmarkPlan {
     /// The number of transfers in the measured phase.
     pub transfers: u64,
     /// The number of transfers per command.
-    pub batch: u32,
+    pub batch_size: u32,
     /// The number of clients per client process.
     pub clients: u32,
     /// The number of client processes. With one, the client threads run in the supervising process.
-    pub processes: u32,
+    pub client_processes: u32,
     /// The number of commands that each client keeps in flight.
     pub in_flight: u32,
     /// The id generation scheme.
-    pub ids: IdScheme,
+    pub id_scheme: IdScheme,
     /// The distribution from which accounts are selected.
-    pub hot: AccountDistribution,
+    pub account_distribution: AccountDistribution,
     /// The percentage of cross-shard transfers. If `None`, it follows from the account selection.
     pub cross_shard_percent: Option<u8>,
     /// The percentage of transfers that are rejected for insufficient funds.
     pub rejected_percent: u8,
     /// Commands per second, with latency measured from each command's scheduled time. `None` for as many as
     /// possible.
-    pub rate: Option<u64>,
+    pub commands_per_second: Option<u64>,
     /// The time limit after which sending stops, even if commands remain.
     pub duration_max: Option<Duration>,
     /// The type of payment file, in the file scenario.
-    pub file: FileKind,
+    pub payment_file_kind: FileKind,
     /// The workload seed.
     pub seed: u64,
     /// The data directory, which is retained after the run. `None` uses a temporary directory.
-    pub data: Option<PathBuf>,
+    pub data_dir: Option<PathBuf>,
 }
 
 impl BenchmarkPlan {
     /// Returns the default plan for a scenario.
     pub fn for_scenario(scenario: Scenario) -> Self {
-        let (transfers, batch, clients, in_flight) = match scenario {
+        let (transfers, batch_size, clients, in_flight) = match scenario {
             Scenario::Transfers | Scenario::Restart => (10_000_000, events_per_batch_max(), 4, 4),
-            Scenario::Singles => (200_000, 1, 32, 1),
+            Scenario::SingleTransfers => (200_000, 1, 32, 1),
             Scenario::Failover => (100_000, 1, 32, 1),
             Scenario::Mixed => (2_000_000, events_per_batch_max(), 2, 2),
-            Scenario::Disburse | Scenario::Repay | Scenario::DayEnd | Scenario::Shenzhen => {
+            Scenario::Disburse | Scenario::Repay | Scenario::DayEnd | Scenario::CityMonth => {
                 (0, loan_operations_max(), 2, 4)
             }
-            Scenario::Batch => (0, loan_operations_max(), 1, 1),
+            Scenario::PaymentFile => (0, loan_operations_max(), 1, 1),
             Scenario::Receivables => (1_000_000, agreement_operations_max(), 4, 4),
-            Scenario::Interest => (0, events_per_batch_max(), 2, 4),
-            Scenario::Decisions => (20_000, 1, 8, 1),
+            Scenario::InterestPosting => (0, events_per_batch_max(), 2, 4),
+            Scenario::LoanDecisions => (20_000, 1, 8, 1),
         };
-        let loans = if scenario == Scenario::Shenzhen {
+        let loans = if scenario == Scenario::CityMonth {
             SHENZHEN_MIGRANT_POPULATION / 100
         } else if scenario.has_loans() {
             1_000_000
@@ -204,27 +204,27 @@ impl BenchmarkPlan {
             scenario,
             replicas: if scenario == Scenario::Failover { 3 } else { 1 },
             hosting: LedgerHosting::Embedded,
-            own_connections: scenario.posts_transfers(),
-            fields: if scenario.posts_transfers() { RecordFields::Filled } else { RecordFields::Zero },
-            all_due: false,
-            balances: BalanceRule::Unlimited,
+            has_connection_per_client: scenario.posts_transfers(),
+            record_fields: if scenario.posts_transfers() { RecordFields::Filled } else { RecordFields::Zero },
+            all_loans_due_same_day: false,
+            balance_rule: BalanceRule::Unlimited,
             shards: 1,
-            accounts: if scenario == Scenario::Interest { 1_000_000 } else { 10_000 },
+            accounts: if scenario == Scenario::InterestPosting { 1_000_000 } else { 10_000 },
             loans,
             transfers,
-            batch,
+            batch_size,
             clients,
-            processes: 1,
+            client_processes: 1,
             in_flight,
-            ids: IdScheme::Time,
-            hot: AccountDistribution::Uniform,
+            id_scheme: IdScheme::Time,
+            account_distribution: AccountDistribution::Uniform,
             cross_shard_percent: None,
             rejected_percent: 0,
-            rate: None,
+            commands_per_second: None,
             duration_max: None,
-            file: FileKind::Csv,
+            payment_file_kind: FileKind::DisbursementCsv,
             seed: 42,
-            data: None,
+            data_dir: None,
         }
     }
 
@@ -245,26 +245,36 @@ impl BenchmarkPlan {
 
     /// Returns the number of connections that are each reserved for one client of a client process.
     pub(crate) fn reserved_connections(&self) -> u32 {
-        if self.own_connections { self.clients } else { 0 }
+        if self.has_connection_per_client { self.clients } else { 0 }
     }
 
     /// Returns the workload to send.
     pub fn workload(&self) -> Workload {
-        let kinds = if self.scenario == Scenario::Mixed { TransferMix::TwoPhase } else { TransferMix::Plain };
-        let Self { seed, accounts, batch, ids, hot, rejected_percent, shards, .. } = *self;
+        let transfer_mix =
+            if self.scenario == Scenario::Mixed { TransferMix::TwoPhase } else { TransferMix::Plain };
+        let Self {
+            seed,
+            accounts,
+            batch_size,
+            id_scheme,
+            account_distribution,
+            rejected_percent,
+            shards,
+            ..
+        } = *self;
         let cross_shard =
             self.cross_shard_percent.filter(|_| shards > 1).map(|percent| CrossShardMix { shards, percent });
         Workload {
             seed,
             accounts,
-            batch,
-            ids,
-            hot,
-            kinds,
-            base: self.account_number_offset(),
-            crossing: cross_shard,
-            refused_percent: rejected_percent,
-            fields: self.fields,
+            batch_size,
+            id_scheme,
+            account_distribution,
+            transfer_mix,
+            account_offset: self.account_number_offset(),
+            cross_shard_mix: cross_shard,
+            rejected_percent,
+            record_fields: self.record_fields,
         }
     }
 
@@ -276,22 +286,22 @@ impl BenchmarkPlan {
 
     /// Returns the number of batches in the measured phase.
     pub fn batch_count(&self) -> u64 {
-        self.transfers.div_ceil(u64::from(self.batch))
+        self.transfers.div_ceil(u64::from(self.batch_size))
     }
 
     /// Returns the number of warm-up batches: a tenth of the measured ones, capped at 500,000 transfers.
     pub(crate) fn warm_up_batches(&self) -> u64 {
-        (self.batch_count() / 10).min(500_000 / u64::from(self.batch))
+        (self.batch_count() / 10).min(500_000 / u64::from(self.batch_size))
     }
 
     /// Validates that every parameter is in range.
     ///
     /// # Errors
-    /// Returns [`LoadError::Parameter`] naming the parameter that is out of range.
+    /// Returns [`LoadError::InvalidParameter`] naming the parameter that is out of range.
     pub fn validate(&self) -> LoadResult<()> {
-        let invalid = |message: String| Err(LoadError::Parameter(message));
+        let invalid = |message: String| Err(LoadError::InvalidParameter(message));
         let has_loans = self.scenario.has_loans();
-        let (batch, item_name) = if self.scenario == Scenario::Decisions {
+        let (batch, item_name) = if self.scenario == Scenario::LoanDecisions {
             (1, "decision")
         } else if self.scenario == Scenario::Receivables {
             (agreement_operations_max(), "receivable operations")
@@ -300,8 +310,11 @@ impl BenchmarkPlan {
         } else {
             (events_per_batch_max(), "transfers")
         };
-        if self.batch == 0 || self.batch > batch {
-            return invalid(format!("--batch {}: must be 1 to {batch} {item_name} per command", self.batch));
+        if self.batch_size == 0 || self.batch_size > batch {
+            return invalid(format!(
+                "--batch {}: must be 1 to {batch} {item_name} per command",
+                self.batch_size
+            ));
         }
         if has_loans && self.loans < 30 {
             return invalid(format!(
@@ -315,7 +328,7 @@ impl BenchmarkPlan {
         if !(2..=100_000_000).contains(&self.accounts) {
             return invalid(format!("--accounts {}: must be 2 to 100,000,000", self.accounts));
         }
-        let generates_own_load = has_loans || self.scenario == Scenario::Interest;
+        let generates_own_load = has_loans || self.scenario == Scenario::InterestPosting;
         if (self.transfers == 0 && !generates_own_load) || self.transfers > TRANSFERS_MAX {
             return invalid(format!("--transfers {}: must be 1 to 100,000,000,000", self.transfers));
         }
@@ -325,22 +338,24 @@ impl BenchmarkPlan {
         if !(1..=1_024).contains(&self.clients) || !(1..=64).contains(&self.in_flight) {
             return invalid("--clients must be 1 to 1,024, and --in-flight 1 to 64".to_owned());
         }
-        if self.scenario == Scenario::Receivables && (!self.batch.is_multiple_of(2) || self.accounts < 30) {
+        if self.scenario == Scenario::Receivables
+            && (!self.batch_size.is_multiple_of(2) || self.accounts < 30)
+        {
             return invalid(
                 "receivables are assigned in pairs: --batch must be even, and --accounts at least 30"
                     .to_owned(),
             );
         }
-        if self.scenario == Scenario::Decisions && self.in_flight != 1 {
+        if self.scenario == Scenario::LoanDecisions && self.in_flight != 1 {
             return invalid(
                 "in the decisions scenario each client waits for every response: omit --in-flight".to_owned(),
             );
         }
-        if self.all_due && self.scenario != Scenario::DayEnd {
+        if self.all_loans_due_same_day && self.scenario != Scenario::DayEnd {
             return invalid("--all-due applies only to day-end".to_owned());
         }
         self.validate_cluster_parameters()?;
-        if self.rate.is_some_and(|rate| !(1..=10_000_000).contains(&rate)) {
+        if self.commands_per_second.is_some_and(|rate| !(1..=10_000_000).contains(&rate)) {
             return invalid("--rate must be 1 to 10,000,000 commands per second".to_owned());
         }
         if self.seed == 0 {
@@ -350,7 +365,7 @@ impl BenchmarkPlan {
     }
 
     fn validate_cluster_parameters(&self) -> LoadResult<()> {
-        let invalid = |message: &str| Err(LoadError::Parameter(message.to_owned()));
+        let invalid = |message: &str| Err(LoadError::InvalidParameter(message.to_owned()));
         if ![1, 3, 5].contains(&self.replicas) {
             return invalid("--replicas must be 1, 3 or 5");
         }
@@ -365,18 +380,18 @@ impl BenchmarkPlan {
         if self.cross_shard_percent.is_some_and(|percent| percent > 0) && self.shards < 2 {
             return invalid("--cross-shard requires at least two shards: pass --replicas 3 --shards 2");
         }
-        if !(1..=64).contains(&self.processes) {
+        if !(1..=64).contains(&self.client_processes) {
             return invalid("--processes must be 1 to 64");
         }
         let is_transfer_scenario =
-            matches!(self.scenario, Scenario::Transfers | Scenario::Singles | Scenario::Mixed);
+            matches!(self.scenario, Scenario::Transfers | Scenario::SingleTransfers | Scenario::Mixed);
         if self.fixed_duration().is_some() && !is_transfer_scenario {
             return invalid("--duration applies only to transfers, singles, mixed and scale");
         }
-        if self.balances == BalanceRule::OverdraftLimit && !is_transfer_scenario {
+        if self.balance_rule == BalanceRule::OverdraftLimit && !is_transfer_scenario {
             return invalid("--balance-limits applies only to transfers, singles and mixed");
         }
-        if self.processes > 1 && !is_transfer_scenario {
+        if self.client_processes > 1 && !is_transfer_scenario {
             return invalid(
                 "multiple client processes are supported only for transfers, singles and mixed: omit \
                  --processes",
@@ -391,24 +406,24 @@ impl BenchmarkPlan {
         RunReport {
             scenario: self.scenario.name().to_owned(),
             commit: crate::commit().to_owned(),
-            build: crate::build_profile().to_owned(),
-            began: started.as_secs(),
+            build_profile: crate::build_profile().to_owned(),
+            started_at_unix_seconds: started.as_secs(),
             seed: self.seed,
             replicas: u32::from(self.replicas),
             shards: self.shards,
             accounts: self.accounts,
             loans: self.loans,
             clients: self.clients,
-            processes: self.processes,
-            crossing_percent: self.cross_shard_percent,
-            refused_percent: self.rejected_percent,
-            batch: self.batch,
-            under_way: self.in_flight,
-            rate: self.rate,
-            ids: self.ids.name().to_owned(),
-            hot: self.hot.name().to_owned(),
-            filled_fields: self.fields == RecordFields::Filled,
-            all_due: self.all_due,
+            client_processes: self.client_processes,
+            cross_shard_percent: self.cross_shard_percent,
+            rejected_percent: self.rejected_percent,
+            batch_size: self.batch_size,
+            in_flight_per_client: self.in_flight,
+            commands_per_second: self.commands_per_second,
+            id_scheme: self.id_scheme.name().to_owned(),
+            account_distribution: self.account_distribution.name().to_owned(),
+            has_random_user_data: self.record_fields == RecordFields::Filled,
+            all_loans_due_same_day: self.all_loans_due_same_day,
             machine: Machine::detect(data_dir),
             ..RunReport::default()
         }

@@ -37,18 +37,18 @@ pub struct AssignmentStream {
     /// The workload seed. Must not be zero.
     pub seed: u64,
     /// The offset of the account and operation numbers.
-    pub base: u64,
+    pub number_offset: u64,
     /// The number of debtors and suppliers.
     pub accounts: u64,
     /// The number of operations per command. Must be even.
-    pub batch: u32,
+    pub batch_size: u32,
 }
 
 /// An assignment of part of a receivable. The receivable and both accounts are identified by number.
 struct GeneratedAssignment {
     receivable: u64,
-    from: u64,
-    to: u64,
+    from_account: u64,
+    to_account: u64,
     amount: u64,
 }
 
@@ -63,11 +63,11 @@ impl AssignmentStream {
     }
 
     fn account_id_for(&self, number: u64) -> AccountId {
-        account_id(self.base + number)
+        account_id(self.number_offset + number)
     }
 
     fn receivable_id_from_index(&self, receivable: u64) -> u128 {
-        1 << 127 | u128::from(self.base + receivable)
+        1 << 127 | u128::from(self.number_offset + receivable)
     }
 
     /// Returns the original supplier of a receivable.
@@ -97,7 +97,7 @@ impl AssignmentStream {
             };
             self.build_operation(receivable, act)
         };
-        let step = u64::from(self.batch);
+        let step = u64::from(self.batch_size);
         (0..self.receivable_count().div_ceil(step)).map(move |chunk_index| {
             let receivables = (chunk_index * step)..((chunk_index + 1) * step).min(self.receivable_count());
             Body::Agreements(AgreementCommand::Orders(receivables.map(confirm).collect()).encode())
@@ -119,14 +119,14 @@ impl AssignmentStream {
         let third = next(second, random.next_below(other_suppliers));
         let amount = 1 + random.next_below(ASSIGNMENT_HALF_AMOUNT_MAX);
         if number.is_multiple_of(2) {
-            GeneratedAssignment { receivable, from: first, to: second, amount: 2 * amount }
+            GeneratedAssignment { receivable, from_account: first, to_account: second, amount: 2 * amount }
         } else {
-            GeneratedAssignment { receivable, from: second, to: third, amount }
+            GeneratedAssignment { receivable, from_account: second, to_account: third, amount }
         }
     }
 
     fn assignment_numbers(&self, batch: u64) -> std::ops::Range<u64> {
-        let size = u64::from(self.batch);
+        let size = u64::from(self.batch_size);
         (batch * size)..((batch + 1) * size)
     }
 }
@@ -134,11 +134,12 @@ impl AssignmentStream {
 impl CommandStream for AssignmentStream {
     fn body(&self, batch: u64) -> Body {
         let order = |number| {
-            let GeneratedAssignment { receivable, from, to, amount } = self.generate_assignment(number);
+            let GeneratedAssignment { receivable, from_account: from, to_account, amount } =
+                self.generate_assignment(number);
             let assignment = ReceivableAssignment {
-                id: 1 << 126 | u128::from(self.base) << 64 | u128::from(number),
+                id: 1 << 126 | u128::from(self.number_offset) << 64 | u128::from(number),
                 from: self.account_id_for(from),
-                to: self.account_id_for(to),
+                to: self.account_id_for(to_account),
                 amount: Amount::new(u128::from(amount)),
                 with_recourse: false,
                 is_elsewhere: false,
@@ -152,7 +153,9 @@ impl CommandStream for AssignmentStream {
 
     fn check_reply(&self, reply: &Reply, rejected: &mut Vec<RejectedEvent>) -> LoadResult<u64> {
         let Reply::Agreements(outcomes) = reply else {
-            return Err(LoadError::Process("unexpected response type for receivable operations".to_owned()));
+            return Err(LoadError::ChildProcess(
+                "unexpected response type for receivable operations".to_owned(),
+            ));
         };
         Ok(collect_rejections(outcomes.iter(), rejected, |outcome| {
             (outcome.status != AgreementStatus::Receivable(ReceivableStatus::Created))
@@ -165,7 +168,7 @@ impl CommandStream for AssignmentStream {
 pub struct ExpectedHoldings {
     assignments: AssignmentStream,
     /// The holdings of each receivable, by holder id.
-    held: Vec<BTreeMap<u128, u64>>,
+    holdings_by_receivable: Vec<BTreeMap<u128, u64>>,
 }
 
 impl ExpectedHoldings {
@@ -177,7 +180,7 @@ impl ExpectedHoldings {
                 RECEIVABLE_AMOUNT,
             )])
         };
-        Self { assignments, held: (0..assignments.receivable_count()).map(first).collect() }
+        Self { assignments, holdings_by_receivable: (0..assignments.receivable_count()).map(first).collect() }
     }
 
     /// Applies a command, skipping the operations that were rejected.
@@ -187,22 +190,25 @@ impl ExpectedHoldings {
             if rejected.binary_search(&index).is_ok() {
                 continue;
             }
-            let GeneratedAssignment { receivable, from, to, amount } =
+            let GeneratedAssignment { receivable, from_account, to_account, amount } =
                 self.assignments.generate_assignment(number);
-            let (from, to) =
-                (self.assignments.account_id_for(from).get(), self.assignments.account_id_for(to).get());
-            let Some(held) =
-                usize::try_from(receivable).ok().and_then(|receivable| self.held.get_mut(receivable))
+            let (from_account, to_account) = (
+                self.assignments.account_id_for(from_account).get(),
+                self.assignments.account_id_for(to_account).get(),
+            );
+            let Some(held) = usize::try_from(receivable)
+                .ok()
+                .and_then(|receivable| self.holdings_by_receivable.get_mut(receivable))
             else {
                 continue;
             };
-            if let Some(remaining) = held.get_mut(&from) {
+            if let Some(remaining) = held.get_mut(&from_account) {
                 *remaining -= amount;
                 if *remaining == 0 {
-                    held.remove(&from);
+                    held.remove(&from_account);
                 }
             }
-            *held.entry(to).or_default() += amount;
+            *held.entry(to_account).or_default() += amount;
         }
     }
 
@@ -212,14 +218,16 @@ impl ExpectedHoldings {
     /// Returns an error if the ledger or the cluster fails.
     pub fn find_mismatches(&self, target: &dyn Target) -> LoadResult<Vec<String>> {
         let mut mismatches = Vec::new();
-        for (receivable, expected) in (0_u64..).zip(&self.held) {
+        for (receivable, expected) in (0_u64..).zip(&self.holdings_by_receivable) {
             let id = self.assignments.receivable_id_from_index(receivable);
             let found = target.connection().run_report(report_query::Receivables(vec![id]))?;
             let mut held: BTreeMap<u128, u64> = BTreeMap::new();
             for holding in found.into_iter().flatten().flat_map(|receivable| receivable.holdings) {
                 let (account, amount) = (holding.account_id.parse(), u64::try_from(holding.amount.0));
                 let (Ok(account), Ok(amount)) = (account, amount) else {
-                    return Err(LoadError::Process(format!("cannot parse a holding of receivable {id}")));
+                    return Err(LoadError::ChildProcess(format!(
+                        "cannot parse a holding of receivable {id}"
+                    )));
                 };
                 *held.entry(account).or_default() += amount;
             }
@@ -238,11 +246,11 @@ mod tests {
 
     #[test]
     fn holdings_sum_to_the_confirmed_amount() {
-        let assignments = AssignmentStream { seed: 7, base: 0, accounts: 100, batch: 64 };
+        let assignments = AssignmentStream { seed: 7, number_offset: 0, accounts: 100, batch_size: 64 };
         let mut expected = ExpectedHoldings::new(assignments);
         (0..50).for_each(|batch| expected.add_batch(batch, &RejectionCounts::default()));
-        assert_eq!(expected.held.len(), 10);
-        for held in &expected.held {
+        assert_eq!(expected.holdings_by_receivable.len(), 10);
+        for held in &expected.holdings_by_receivable {
             assert_eq!(held.values().sum::<u64>(), RECEIVABLE_AMOUNT);
             assert!(held.len() > 10, "parts were assigned to many holders");
         }

@@ -13,13 +13,16 @@ pub struct RunReport {
     /// The scenario name.
     pub scenario: String,
     /// The setup: where the client ran and which durability applied.
-    pub setting: String,
+    #[serde(rename = "setting")]
+    pub setup_description: String,
     /// The commit that the program was built from.
     pub commit: String,
     /// `release` or `debug`.
-    pub build: String,
+    #[serde(rename = "build")]
+    pub build_profile: String,
     /// The start time of the run, in seconds since 1970-01-01T00:00Z.
-    pub began: u64,
+    #[serde(rename = "began")]
+    pub started_at_unix_seconds: u64,
     /// The workload's seed.
     pub seed: u64,
     /// The number of replicas.
@@ -33,38 +36,52 @@ pub struct RunReport {
     /// The number of clients per client process.
     pub clients: u32,
     /// The number of client processes.
-    pub processes: u32,
+    #[serde(rename = "processes")]
+    pub client_processes: u32,
     /// The percentage of cross-shard transfers, if configured.
-    pub crossing_percent: Option<u8>,
+    #[serde(rename = "crossing_percent")]
+    pub cross_shard_percent: Option<u8>,
     /// The percentage of transfers that are meant to be rejected.
-    pub refused_percent: u8,
+    #[serde(rename = "refused_percent")]
+    pub rejected_percent: u8,
     /// The number of transfers per command.
-    pub batch: u32,
+    #[serde(rename = "batch")]
+    pub batch_size: u32,
     /// The number of commands that each client keeps in flight.
-    pub under_way: u32,
+    #[serde(rename = "under_way")]
+    pub in_flight_per_client: u32,
     /// The scheduled commands per second, or `None` in a closed loop.
-    pub rate: Option<u64>,
+    #[serde(rename = "rate")]
+    pub commands_per_second: Option<u64>,
     /// The scheme used to generate transfer ids.
-    pub ids: String,
+    #[serde(rename = "ids")]
+    pub id_scheme: String,
     /// The distribution from which accounts were selected.
-    pub hot: String,
+    #[serde(rename = "hot")]
+    pub account_distribution: String,
     /// Whether the user-data fields and the code were filled with random values.
     #[serde(default)]
-    pub filled_fields: bool,
+    #[serde(rename = "filled_fields")]
+    pub has_random_user_data: bool,
     /// Whether all loans fell due on one day.
     #[serde(default)]
-    pub all_due: bool,
+    #[serde(rename = "all_due")]
+    pub all_loans_due_same_day: bool,
     /// The number of connections from all clients, or `None` if the ledger was embedded.
     #[serde(default)]
     pub connections: Option<u32>,
     /// Transfers created during the warm-up.
-    pub warm_up: u64,
+    #[serde(rename = "warm_up")]
+    pub warm_up_transfers: u64,
     /// Transfers created during the measured phase.
-    pub done: u64,
+    #[serde(rename = "done")]
+    pub measured_transfers: u64,
     /// Transfers created per second during the measured phase.
-    pub per_second: Option<u64>,
+    #[serde(rename = "per_second")]
+    pub transfers_per_second: Option<u64>,
     /// The time from the first command to the last response.
-    pub seconds: f64,
+    #[serde(rename = "seconds")]
+    pub elapsed_seconds: f64,
     /// The latency from command submission to response.
     pub latency_ms: Option<Latency>,
     /// The number of reads issued alongside the commands.
@@ -76,7 +93,8 @@ pub struct RunReport {
     /// That size divided by the number of transfers in the ledger.
     pub disk_bytes_per_record: f64,
     /// That size broken down by subdirectory.
-    pub disk_parts: BTreeMap<String, u64>,
+    #[serde(rename = "disk_parts")]
+    pub disk_bytes_by_directory: BTreeMap<String, u64>,
     /// Bytes written to storage per transfer over the entire run, including warm-up and account creation.
     pub written_bytes_per_record: Option<f64>,
     /// Loopback bytes per transfer during the measured phase, in both directions, between client and nodes
@@ -104,30 +122,35 @@ pub struct RunReport {
     /// The clients' share of that CPU time.
     pub cpu_client_seconds: f64,
     /// The time without any response after a leader was lost.
-    pub gap_ms: Option<f64>,
+    #[serde(rename = "gap_ms")]
+    pub failover_outage_ms: Option<f64>,
     /// The time from process start to its first response.
-    pub ready_ms: Option<f64>,
+    #[serde(rename = "ready_ms")]
+    pub startup_ms: Option<f64>,
     /// The number of log entries replayed on restart.
     pub replayed_entries: Option<u64>,
     /// End-of-day results.
     pub day_end: Option<DayEnd>,
     /// Payment file results.
-    pub file: Option<FileRun>,
+    #[serde(rename = "file")]
+    pub payment_file: Option<FileRun>,
     /// The phases of a multi-phase scenario.
     pub phases: Vec<Phase>,
     /// Whether the ledger contains exactly what was acknowledged and its audit is clean.
     pub verified: bool,
     /// The errors that verification found.
-    pub faults: Vec<String>,
+    #[serde(rename = "faults")]
+    pub verification_errors: Vec<String>,
     /// Transfers that were not created, by status.
-    pub refused: BTreeMap<String, u64>,
+    #[serde(rename = "refused")]
+    pub rejections_by_status: BTreeMap<String, u64>,
     /// Transfers created in each second.
     pub per_second_series: Vec<u64>,
     /// The machine on which the run took place.
     pub machine: Machine,
     /// The throughput series at 100 ms resolution, for charts.
     #[serde(skip)]
-    pub slices: Vec<TimeSeriesPoint>,
+    pub time_series: Vec<TimeSeriesPoint>,
 }
 
 /// One phase of a multi-phase scenario.
@@ -136,7 +159,8 @@ pub struct Phase {
     /// The phase name.
     pub name: String,
     /// The number of operations completed.
-    pub done: u64,
+    #[serde(rename = "done")]
+    pub completed_operations: u64,
     /// The total duration.
     pub seconds: f64,
     /// Operations per second.
@@ -151,9 +175,11 @@ pub struct DayEnd {
     /// The number of days closed.
     pub days: u64,
     /// The number of loans that changed.
-    pub loans: u64,
+    #[serde(rename = "loans")]
+    pub loans_changed: u64,
     /// The number of commands needed.
-    pub chunks: u64,
+    #[serde(rename = "chunks")]
+    pub command_count: u64,
     /// The median duration of a day's close.
     pub median_ms: f64,
     /// The maximum duration of a day's close.
@@ -170,16 +196,20 @@ pub struct FileRun {
     pub bytes: u64,
     /// The time from reading the first byte until the file was copied, validated and durable in its
     /// directory.
-    pub check_seconds: f64,
+    #[serde(rename = "check_seconds")]
+    pub validation_seconds: f64,
     /// The peak memory increase of the process that executed the file. With several replicas this covers only
     /// the file; in a single process it includes the ledger's state for the file's items.
     pub memory_bytes: u64,
     /// The number of items rejected, over all files of the run.
-    pub refused: u64,
+    #[serde(rename = "refused")]
+    pub rejected_items: u64,
     /// The latency of single transfers while no file was being processed.
-    pub alone_ms: Latency,
+    #[serde(rename = "alone_ms")]
+    pub idle_transfer_latency_ms: Latency,
     /// Items per second while single transfers ran concurrently.
-    pub beside_per_second: Option<u64>,
+    #[serde(rename = "beside_per_second")]
+    pub contended_items_per_second: Option<u64>,
 }
 
 /// Returns the rate per second, or `None` in a debug build, whose timings are meaningless.
@@ -258,38 +288,38 @@ pub(crate) fn summary_rows(report: &RunReport) -> Vec<(&'static str, String)> {
             format!(
                 "{}, batch {}, {}{} clients with {} in flight{}, ids by {}, {} fields, seed {}",
                 describe_accounts(report),
-                format_thousands(u64::from(report.batch)),
-                if report.processes > 1 {
-                    format!("{} processes of ", report.processes)
+                format_thousands(u64::from(report.batch_size)),
+                if report.client_processes > 1 {
+                    format!("{} processes of ", report.client_processes)
                 } else {
                     String::new()
                 },
                 report.clients,
-                report.under_way,
+                report.in_flight_per_client,
                 report
-                    .rate
+                    .commands_per_second
                     .map_or(String::new(), |rate| format!(" at {} commands/s", format_thousands(rate))),
-                report.ids,
-                if report.filled_fields { "filled" } else { "zero" },
+                report.id_scheme,
+                if report.has_random_user_data { "filled" } else { "zero" },
                 report.seed
             ),
         ),
-        ("setting", report.setting.clone()),
+        ("setting", report.setup_description.clone()),
     ];
     lines.extend(report.connections.map(|connections| ("connections", connections.to_string())));
-    if let Some(rate) = report.per_second {
-        let done = format_thousands(report.done);
+    if let Some(rate) = report.transfers_per_second {
+        let done = format_thousands(report.measured_transfers);
         let unit = rate_unit(report);
         lines.push((
             "rate",
-            format!("{} {unit}/s: {done} in {:.2} s", format_thousands(rate), report.seconds),
+            format!("{} {unit}/s: {done} in {:.2} s", format_thousands(rate), report.elapsed_seconds),
         ));
     }
-    if let Some(DayEnd { days, median_ms, max_ms, chunks, .. }) = report.day_end {
+    if let Some(DayEnd { days, median_ms, max_ms, command_count, .. }) = report.day_end {
         let durations = format!("{days} days, median {median_ms:.0} ms, max {max_ms:.0} ms");
-        lines.push(("day-end", format!("{durations}; {} chunks", format_thousands(chunks))));
+        lines.push(("day-end", format!("{durations}; {} chunks", format_thousands(command_count))));
     }
-    if let Some(file) = &report.file {
+    if let Some(file) = &report.payment_file {
         lines.extend(payment_file_summary_rows(file, report));
     }
     for phase in &report.phases {
@@ -299,14 +329,14 @@ pub(crate) fn summary_rows(report: &RunReport) -> Vec<(&'static str, String)> {
     if let Some(latency) = report.read_latency_ms {
         lines.push(("reads", format!("{}: {}", format_thousands(report.reads), format_latency(&latency))));
     }
-    if let Some(ready) = report.ready_ms {
+    if let Some(ready) = report.startup_ms {
         let replayed =
             report.replayed_entries.map(|entries| format!("{} entries replayed", format_thousands(entries)));
         let replayed =
             replayed.unwrap_or_else(|| "measured from the last response before the kill".to_owned());
         lines.push(("ready", format!("{ready:.0} ms from start to first response; {replayed}")));
     }
-    if let Some(gap) = report.gap_ms {
+    if let Some(gap) = report.failover_outage_ms {
         lines.push(("gap", format!("{gap:.0} ms without a response after the leader was killed")));
     }
     lines.push(("disk", format_disk(report)));
@@ -322,23 +352,23 @@ pub(crate) fn summary_rows(report: &RunReport) -> Vec<(&'static str, String)> {
             format!("{cpu:.2} s of that in the {seconds:.2} s after the last response"),
         ));
     }
-    for (status, count) in &report.refused {
+    for (status, count) in &report.rejections_by_status {
         lines.push(("refused", format!("{} {status}", format_thousands(*count))));
     }
     lines.push(("machine", format_machine(&report.machine)));
-    lines.push(("commit", format!("{} ({} build)", report.commit, report.build)));
+    lines.push(("commit", format!("{} ({} build)", report.commit, report.build_profile)));
     lines
 }
 
 fn payment_file_summary_rows(file: &FileRun, report: &RunReport) -> Vec<(&'static str, String)> {
     let concurrent = report.latency_ms.unwrap_or_default();
-    let baseline = file.alone_ms;
+    let baseline = file.idle_transfer_latency_ms;
     let slowdown = crate::measure::ratio_or_zero(concurrent.p99, baseline.p99);
-    let check_seconds = file.check_seconds;
+    let check_seconds = file.validation_seconds;
     let scope =
         if report.replicas > 1 { "for the file alone" } else { "for the file and its loans in the ledger" };
     let rate = file
-        .beside_per_second
+        .contended_items_per_second
         .map_or(String::new(), |rate| format!(" at {} items/s", format_thousands(rate)));
     vec![
         (
@@ -363,16 +393,20 @@ fn payment_file_summary_rows(file: &FileRun, report: &RunReport) -> Vec<(&'stati
 
 fn describe_accounts(report: &RunReport) -> String {
     if report.loans > 0 {
-        let due = if report.all_due { ", all due on one day" } else { "" };
+        let due = if report.all_loans_due_same_day { ", all due on one day" } else { "" };
         return format!("{} borrowers with an account and a loan each{due}", format_thousands(report.loans));
     }
     let cross_shard =
-        report.crossing_percent.map_or(String::new(), |percent| format!(", {percent} % cross-shard"));
-    let rejected = match report.refused_percent {
+        report.cross_shard_percent.map_or(String::new(), |percent| format!(", {percent} % cross-shard"));
+    let rejected = match report.rejected_percent {
         0 => String::new(),
         percent => format!(", {percent} % to be rejected"),
     };
-    format!("{} accounts ({}){cross_shard}{rejected}", format_thousands(report.accounts), report.hot)
+    format!(
+        "{} accounts ({}){cross_shard}{rejected}",
+        format_thousands(report.accounts),
+        report.account_distribution
+    )
 }
 
 fn format_phase(phase: &Phase) -> String {
@@ -380,7 +414,12 @@ fn format_phase(phase: &Phase) -> String {
     let tail = phase
         .latency_ms
         .map_or(String::new(), |latency| format!("; p50 {:.2}, p99 {:.2} ms", latency.p50, latency.p99));
-    format!("{}: {} in {:.2} s{rate}{tail}", phase.name, format_thousands(phase.done), phase.seconds)
+    format!(
+        "{}: {} in {:.2} s{rate}{tail}",
+        phase.name,
+        format_thousands(phase.completed_operations),
+        phase.seconds
+    )
 }
 
 fn format_latency(latency: &Latency) -> String {
@@ -389,8 +428,11 @@ fn format_latency(latency: &Latency) -> String {
 }
 
 fn format_disk(report: &RunReport) -> String {
-    let parts: Vec<String> =
-        report.disk_parts.iter().map(|(name, bytes)| format!("{name} {}", format_size(*bytes))).collect();
+    let parts: Vec<String> = report
+        .disk_bytes_by_directory
+        .iter()
+        .map(|(name, bytes)| format!("{name} {}", format_size(*bytes)))
+        .collect();
     let bytes_per_item = report.disk_bytes_per_record;
     let record = if report.loans > 0 { "a borrower" } else { "a transfer" };
     let text =
@@ -412,8 +454,8 @@ fn format_memory(report: &RunReport) -> String {
 }
 
 pub(crate) fn format_machine(machine: &Machine) -> String {
-    let Machine { processor, processors, memory_bytes, kernel, file_system } = machine;
-    format!("{processors} x {processor}, {}, Linux {kernel}, {file_system}", format_size(*memory_bytes))
+    let Machine { cpu_model, cpu_count, memory_bytes, kernel, file_system } = machine;
+    format!("{cpu_count} x {cpu_model}, {}, Linux {kernel}, {file_system}", format_size(*memory_bytes))
 }
 
 impl fmt::Display for RunReport {
@@ -424,15 +466,15 @@ impl fmt::Display for RunReport {
         }
         if self.verified {
             writeln!(f, "  verified    {}", verification_summary(self))?;
-            if self.build == "debug" {
+            if self.build_profile == "debug" {
                 writeln!(f, "  no rate     debug builds are not measured; build with --release")?;
-            } else if self.build == "quick" {
+            } else if self.build_profile == "quick" {
                 writeln!(f, "  slower      than an installed binary: built with the quick profile")?;
             }
             return Ok(());
         }
         writeln!(f, "  NOT VERIFIED, so there is no rate:")?;
-        self.faults.iter().try_for_each(|error| writeln!(f, "    {error}"))
+        self.verification_errors.iter().try_for_each(|error| writeln!(f, "    {error}"))
     }
 }
 
@@ -442,7 +484,8 @@ mod tests {
 
     #[test]
     fn report_round_trips_through_json() {
-        let report = RunReport { scenario: "transfers".to_owned(), done: 7, ..RunReport::default() };
+        let report =
+            RunReport { scenario: "transfers".to_owned(), measured_transfers: 7, ..RunReport::default() };
         let decoded: RunReport = serde_json::from_str(&report.to_json().unwrap()).unwrap();
         assert_eq!(decoded, report);
         assert!(report.to_string().contains("NOT VERIFIED"));

@@ -24,7 +24,7 @@ const INTERRUPTED_EXIT_CODE: i32 = 130;
 pub struct RunDir {
     path: PathBuf,
     /// Removes the directory when the run ends.
-    temporary: Option<TempDir>,
+    temp_dir_guard: Option<TempDir>,
 }
 
 impl RunDir {
@@ -56,7 +56,7 @@ impl RunDir {
                 "is on an in-memory file system; specify a directory on a disk".to_owned(),
             ));
         }
-        Ok(Self { path: path.to_owned(), temporary: None })
+        Ok(Self { path: path.to_owned(), temp_dir_guard: None })
     }
 
     fn create_temporary() -> LoadResult<Self> {
@@ -72,7 +72,7 @@ impl RunDir {
             message: format!("is not writable: {error}; specify a directory with --data"),
         })?;
         TEMP_DIRS.lock().unwrap_or_else(PoisonError::into_inner).push(temp_dir.path().to_owned());
-        Ok(Self { path: temp_dir.path().to_owned(), temporary: Some(temp_dir) })
+        Ok(Self { path: temp_dir.path().to_owned(), temp_dir_guard: Some(temp_dir) })
     }
 
     /// Returns the directory's path.
@@ -82,7 +82,7 @@ impl RunDir {
 
     /// Preserves the directory after the run, so that the outcome can be investigated.
     pub fn keep(&mut self) {
-        if let Some(temporary) = &mut self.temporary {
+        if let Some(temporary) = &mut self.temp_dir_guard {
             temporary.disable_cleanup(true);
             TEMP_DIRS.lock().unwrap_or_else(PoisonError::into_inner).retain(|path| *path != self.path);
         }

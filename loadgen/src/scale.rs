@@ -45,18 +45,18 @@ use std::path::Path;
 pub fn run(plan: &ScalePlan, program: &Path, progress: &dyn ProgressWatch) -> LoadResult<ScaleReport> {
     plan.validate()?;
     let mut report = ScaleReport::from_plan(plan);
-    for &nodes in &plan.nodes {
+    for &nodes in &plan.cluster_sizes {
         progress.step("start", 1);
         let cluster = ScaleCluster::start(program, nodes, plan)?;
         report.machine = Machine::detect(cluster.data_directory());
         let (run, faults) = measure_cluster(plan, &cluster, progress)?;
         report.runs.push(run);
-        report.faults.extend(faults.iter().map(|fault| format!("{nodes} nodes: {fault}")));
+        report.verification_errors.extend(faults.iter().map(|fault| format!("{nodes} nodes: {fault}")));
         if !faults.is_empty() {
             break;
         }
     }
-    report.verified = report.faults.is_empty();
+    report.verified = report.verification_errors.is_empty();
     goals::finalize_scale_report(plan, &mut report);
     Ok(report)
 }
@@ -79,23 +79,28 @@ fn measure_cluster(
         loans::prepare_loan_workload(&mut load)?;
     }
     let mut send = |workload, schedule: pace::SendSchedule| match workload {
-        ScaleWorkload::CrossShard if plan.is_bulk => load.send_transfers(workload, schedule.with_bulk_wait()),
+        ScaleWorkload::CrossShard if plan.uses_bulk_priority => {
+            load.send_transfers(workload, schedule.with_bulk_wait())
+        }
         ScaleWorkload::Loans => loans::send(&mut load, schedule),
         ScaleWorkload::Transfers | ScaleWorkload::CrossShard | ScaleWorkload::HotMerchant => {
             load.send_transfers(workload, schedule)
         }
     };
     progress.step("warm-up", 1);
-    send(plan.workload, pace::SendSchedule::at_rate(plan.rate, plan.duration / 8, plan.p99_max))?;
+    send(
+        plan.workload,
+        pace::SendSchedule::at_rate(plan.shard_commands_per_second, plan.duration / 8, plan.p99_max),
+    )?;
     counters::wait_until_sealed(cluster)?;
-    if plan.method != ScaleMethod::Capped {
+    if plan.method != ScaleMethod::RateUnderCpuQuota {
         progress.step("accounting", 1);
         let (cost, local_cost) = accounting::measure_node_costs(plan, cluster, &mut send)?;
-        (run.accounting, run.local_accounting) = (Some(cost), local_cost);
+        (run.cost_per_operation, run.cost_per_local_transfer) = (Some(cost), local_cost);
     }
-    if plan.method != ScaleMethod::Accounting {
+    if plan.method != ScaleMethod::UsagePerOperation {
         progress.step("capped", 1);
-        run.capped =
+        run.rate_under_cpu_quota =
             Some(capped::measure_capped_rate(plan, cluster, &mut |schedule| send(plan.workload, schedule))?);
     }
     let terms_after = cluster.raft_terms()?;

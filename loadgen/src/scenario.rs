@@ -29,46 +29,46 @@ pub fn run(
     host: RunHost<'_>,
     progress: &dyn crate::ProgressWatch,
 ) -> LoadResult<RunReport> {
-    let is_external = host.external.is_some();
+    let is_external = host.external_cluster.is_some();
     let kills = matches!(plan.scenario, Scenario::Restart | Scenario::Failover);
     if kills && is_external {
         let message = "this scenario kills processes, so it must start its own: omit --endpoint";
-        return Err(LoadError::Parameter(message.to_owned()));
+        return Err(LoadError::InvalidParameter(message.to_owned()));
     }
-    if plan.scenario == Scenario::Batch {
+    if plan.scenario == Scenario::PaymentFile {
         return files::run(plan, host, progress);
     }
     if plan.scenario == Scenario::Receivables {
         return receivables::run(plan, host, progress);
     }
-    if plan.scenario == Scenario::Decisions {
+    if plan.scenario == Scenario::LoanDecisions {
         return decisions::run(plan, host, progress);
     }
-    if plan.scenario == Scenario::Interest {
+    if plan.scenario == Scenario::InterestPosting {
         return saving::run(plan, host, progress);
     }
     if plan.scenario.has_loans() {
         return lending::runner::run(plan, host, progress);
     }
     if plan.scenario == Scenario::Restart && plan.is_embedded() {
-        return restart::run(plan, host.program, progress);
+        return restart::run(plan, host.fen_binary, progress);
     }
     posting::run(plan, host, progress)
 }
 
 /// Sets the report's verification result. A run that fails verification reports no throughput.
 fn finalize_report(report: &mut RunReport) {
-    report.verified = report.faults.is_empty();
+    report.verified = report.verification_errors.is_empty();
     if !report.verified {
-        report.per_second = None;
+        report.transfers_per_second = None;
         report.per_second_series.clear();
-        report.slices.clear();
+        report.time_series.clear();
     }
 }
 
 /// Stops what the run started and measures its data directory, which holds `records` transfers or loans.
 fn measure_disk(report: &mut RunReport, site: Deployment, records: u64) {
-    let written = site.resource_usage().written;
+    let written = site.resource_usage().bytes_written;
     if let Some(data_dir) = site.close() {
         report.written_bytes_per_record =
             Some(round_to_tenth(ratio_or_zero(to_f64(written), to_f64(records))));
@@ -81,7 +81,7 @@ fn measure_disk(report: &mut RunReport, site: Deployment, records: u64) {
 fn measure_directory(report: &mut RunReport, data_dir: &Path, records: u64) {
     report.disk_bytes = disk_bytes(data_dir);
     report.disk_bytes_per_record = round_to_tenth(ratio_or_zero(to_f64(report.disk_bytes), to_f64(records)));
-    measure_subdirectory_sizes(&mut report.disk_parts, data_dir);
+    measure_subdirectory_sizes(&mut report.disk_bytes_by_directory, data_dir);
 }
 
 fn measure_subdirectory_sizes(parts: &mut BTreeMap<String, u64>, directory: &Path) {

@@ -14,7 +14,8 @@ pub struct Sizing {
     /// Transfers on an average day.
     pub payments_per_day: f64,
     /// CPUs used during the peak hour.
-    pub processors: f64,
+    #[serde(rename = "processors")]
+    pub peak_cpus: f64,
     /// Memory for all accounts, in gibibytes.
     pub memory_gibibytes: f64,
     /// Daily growth of the history, in gigabytes.
@@ -22,7 +23,8 @@ pub struct Sizing {
     /// The number of nodes required.
     pub nodes: f64,
     /// Days until the nodes' local disks are full.
-    pub disk_days: f64,
+    #[serde(rename = "disk_days")]
+    pub days_until_disk_full: f64,
 }
 
 /// Calculates the resources needed for a daily payment volume.
@@ -34,14 +36,14 @@ pub fn calculate_sizing(capacity: &Capacity, prices: &Prices, payments_per_day: 
     let seconds = usage.cpu_per_transfer(capacity) * usage.replicas;
     let memory = usage.accounts * usage.replicas * capacity.memory_per_account.mean;
     let disk_gigabytes_per_day = payments_per_day * usage.replicas * usage.disk_per_transfer(capacity) / 1e9;
-    let free = node.disk_gigabytes - capacity.disk_of_node.cost_at_shards(usage.shards_per_node) / 1e9;
+    let free = node.disk_gigabytes - capacity.base_disk_per_node.cost_at_shards(usage.shards_per_node) / 1e9;
     Sizing {
         payments_per_day,
-        processors: payments_per_day / SECONDS_PER_DAY * usage.peak_over_mean * seconds,
+        peak_cpus: payments_per_day / SECONDS_PER_DAY * usage.peak_over_mean * seconds,
         memory_gibibytes: memory / GIBIBYTE_BYTES,
         disk_gigabytes_per_day,
         nodes,
-        disk_days: ratio_or_zero(nodes * free.max(0.0), disk_gigabytes_per_day),
+        days_until_disk_full: ratio_or_zero(nodes * free.max(0.0), disk_gigabytes_per_day),
     }
 }
 
@@ -58,21 +60,21 @@ mod tests {
         let capacity = Capacity {
             runs: 1,
             is_replicated: true,
-            shards: (1, 1),
-            accounts: (1, 1),
+            shard_count_range: (1, 1),
+            account_count_range: (1, 1),
             cross_shard_share: 0.0,
-            cpu_per_transfer: LinearShardCost { base: 1e-6, ..LinearShardCost::default() },
-            memory_of_node: LinearShardCost::default(),
-            disk_of_node: LinearShardCost::default(),
+            cpu_per_transfer: LinearShardCost { fixed_cost: 1e-6, ..LinearShardCost::default() },
+            base_memory_per_node: LinearShardCost::default(),
+            base_disk_per_node: LinearShardCost::default(),
             memory_per_account: MeanMetric { mean: GIBIBYTE_BYTES / 1e6, ..MeanMetric::default() },
             disk_per_transfer: MeanMetric { mean: 100.0, ..MeanMetric::default() },
-            journal_share: 0.8,
+            journal_disk_fraction: 0.8,
             network_per_transfer: MeanMetric::default(),
         };
         let node = NodePriceAndSize {
             name: "a node".to_owned(),
             yuan_per_year: 1.0,
-            processors: 8.0,
+            cpu_count: 8.0,
             memory_gibibytes: 64.0,
             disk_gigabytes: 300.0,
         };
@@ -93,9 +95,12 @@ mod tests {
         let sizing = calculate_sizing(&capacity, &prices, 100e6);
         // 100 million a day is 1,157 per second, or 10,000 at peak; each takes a microsecond on each of three
         // replicas.
-        assert!((sizing.processors - 0.03).abs() < 1e-9, "{sizing:?}");
+        assert!((sizing.peak_cpus - 0.03).abs() < 1e-9, "{sizing:?}");
         assert!((sizing.memory_gibibytes - 30.0).abs() < 1e-9, "{sizing:?}");
         assert!((sizing.disk_gigabytes_per_day - 30.0).abs() < 1e-9, "{sizing:?}");
-        assert!((sizing.nodes - 3.0).abs() < 1e-9 && (sizing.disk_days - 30.0).abs() < 1e-9, "{sizing:?}");
+        assert!(
+            (sizing.nodes - 3.0).abs() < 1e-9 && (sizing.days_until_disk_full - 30.0).abs() < 1e-9,
+            "{sizing:?}"
+        );
     }
 }

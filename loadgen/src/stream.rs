@@ -42,7 +42,7 @@ impl CommandStream for Workload {
 
     fn check_reply(&self, reply: &Reply, rejected: &mut Vec<RejectedEvent>) -> LoadResult<u64> {
         let Reply::Transfers(outcomes) = reply else {
-            return Err(LoadError::Process("unexpected response to a transfer batch".to_owned()));
+            return Err(LoadError::ChildProcess("unexpected response to a transfer batch".to_owned()));
         };
         let created = CreateTransferStatus::Created;
         Ok(collect_rejections(outcomes.iter(), rejected, |outcome| {
@@ -51,6 +51,6 @@ impl CommandStream for Workload {
     }
 
     fn accounts_to_look_up(&self, batch: u64) -> Vec<AccountId> {
-        self.generate_batch(batch).take(100).map(|(_, order)| self.account_id(order.debit)).collect()
+        self.generate_batch(batch).take(100).map(|(_, order)| self.account_id(order.debit_account)).collect()
     }
 }

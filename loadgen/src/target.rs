@@ -137,7 +137,9 @@ pub trait Target: Sync {
             | Reply::ChainEnds(_)
             | Reply::Agreements(_)
             | Reply::Batch(_)
-            | Reply::Done => Err(LoadError::Process("unexpected reply type for a loan command".to_owned())),
+            | Reply::Done => {
+                Err(LoadError::ChildProcess("unexpected reply type for a loan command".to_owned()))
+            }
         }
     }
 
@@ -187,8 +189,8 @@ impl Target for Ledger {
 /// A cluster, accessed through the client protocol.
 pub struct ClusterTarget {
     /// The connections that are each reserved for one client.
-    reserved: Vec<Network>,
-    shared: Network,
+    per_client_connections: Vec<Network>,
+    shared_connections: Network,
 }
 
 impl ClusterTarget {
@@ -206,11 +208,11 @@ impl ClusterTarget {
     /// # Errors
     /// Same as [`ClusterTarget::connect`].
     pub fn connect_clients(clients: u32, client: &dyn Fn() -> LoadResult<Client>) -> LoadResult<Self> {
-        let shared = Network::reach(SHARED_CONNECTION_COUNT as usize, client)?;
-        let reserved = shared.block_on(async {
+        let shared_connections = Network::reach(SHARED_CONNECTION_COUNT as usize, client)?;
+        let per_client_connections = shared_connections.block_on(async {
             (0..clients).map(|_| Ok(Network::on(Handle::current(), client()?))).collect::<LoadResult<_>>()
         })?;
-        Ok(Self { reserved, shared })
+        Ok(Self { per_client_connections, shared_connections })
     }
 
     /// Returns the runtime of the connections.
@@ -228,12 +230,12 @@ impl ClusterTarget {
 
     /// Runs a future to completion.
     pub(crate) fn block_on<T>(&self, future: impl Future<Output = T>) -> T {
-        self.shared.block_on(future)
+        self.shared_connections.block_on(future)
     }
 
     /// Returns the next connection, round-robin.
     pub(crate) fn next_client(&self) -> &Client {
-        self.shared.client()
+        self.shared_connections.client()
     }
 
     /// Returns the node that leads a group.
@@ -249,7 +251,7 @@ impl ClusterTarget {
                 return Ok(leader);
             }
             if Instant::now() > deadline {
-                return Err(LoadError::Process(format!("group {group} has no leader")));
+                return Err(LoadError::ChildProcess(format!("group {group} has no leader")));
             }
             std::thread::sleep(POLL_INTERVAL / 20);
         }
@@ -265,7 +267,7 @@ impl ClusterTarget {
         let replicas = shards.clone().map(|group| group.voters.len()).max().unwrap_or(0);
         let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
         match shards.count() {
-            0 => Err(LoadError::Parameter(
+            0 => Err(LoadError::InvalidParameter(
                 "the cluster has no shards: initialise it with fen cluster init".to_owned(),
             )),
             shards => Ok((count(shards), count(replicas))),
@@ -294,11 +296,16 @@ impl ClusterTarget {
 
 impl Target for ClusterTarget {
     fn connection(&self) -> &dyn Connection {
-        &self.shared
+        &self.shared_connections
     }
 
     fn submit_for_client(&self, client: u32, body: Body) -> LoadResult<PendingTargetReply> {
-        Ok(PendingTargetReply(self.reserved.get(client as usize).unwrap_or(&self.shared).submit(body)?))
+        Ok(PendingTargetReply(
+            self.per_client_connections
+                .get(client as usize)
+                .unwrap_or(&self.shared_connections)
+                .submit(body)?,
+        ))
     }
 
     /// With several shards, a cross-shard transfer is stored in parts, so the number of transfers is not

@@ -14,30 +14,34 @@ const LATENCY_US_MAX: u64 = 3_600_000_000;
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
 pub struct TimeSeriesPoint {
     /// The number of completed transfers.
-    pub done: u64,
+    #[serde(rename = "done")]
+    pub completed_transfers: u64,
     /// The maximum latency in the interval, in microseconds.
-    pub latency_max: u64,
+    #[serde(rename = "latency_max")]
+    pub latency_us_max: u64,
 }
 
 /// The latencies and throughput of many responses.
 #[derive(Clone, Debug)]
 pub struct ResponseTimings {
     histogram: Histogram<u64>,
-    slices: Vec<TimeSeriesPoint>,
+    time_series: Vec<TimeSeriesPoint>,
 }
 
 /// The serialised form of the timing data, exchanged between processes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct TimingSnapshot {
     /// Pairs of a latency in microseconds and the number of responses with it.
-    values: Vec<(u64, u64)>,
-    slices: Vec<TimeSeriesPoint>,
+    #[serde(rename = "values")]
+    counts_by_latency_us: Vec<(u64, u64)>,
+    #[serde(rename = "slices")]
+    time_series: Vec<TimeSeriesPoint>,
 }
 
 impl Default for ResponseTimings {
     fn default() -> Self {
         let histogram = Histogram::new_with_bounds(1, LATENCY_US_MAX, 3);
-        Self { histogram: histogram.expect("the bounds are in range"), slices: Vec::new() }
+        Self { histogram: histogram.expect("the bounds are in range"), time_series: Vec::new() }
     }
 }
 
@@ -49,37 +53,38 @@ impl ResponseTimings {
         self.histogram.saturating_record(microseconds);
         let slice =
             usize::try_from(elapsed.as_millis() / TIME_SERIES_INTERVAL.as_millis()).unwrap_or(usize::MAX);
-        if self.slices.len() <= slice {
-            self.slices.resize(slice + 1, TimeSeriesPoint::default());
+        if self.time_series.len() <= slice {
+            self.time_series.resize(slice + 1, TimeSeriesPoint::default());
         }
-        let slice = &mut self.slices[slice];
-        slice.done += completed;
-        slice.latency_max = slice.latency_max.max(microseconds);
+        let slice = &mut self.time_series[slice];
+        slice.completed_transfers += completed;
+        slice.latency_us_max = slice.latency_us_max.max(microseconds);
     }
 
     /// Merges another thread's measurements.
     pub fn merge(&mut self, other: &Self) {
         self.histogram.add(&other.histogram).expect("the histograms have the same bounds");
-        if self.slices.len() < other.slices.len() {
-            self.slices.resize(other.slices.len(), TimeSeriesPoint::default());
+        if self.time_series.len() < other.time_series.len() {
+            self.time_series.resize(other.time_series.len(), TimeSeriesPoint::default());
         }
-        for (mine, theirs) in self.slices.iter_mut().zip(&other.slices) {
-            mine.done += theirs.done;
-            mine.latency_max = mine.latency_max.max(theirs.latency_max);
+        for (mine, theirs) in self.time_series.iter_mut().zip(&other.time_series) {
+            mine.completed_transfers += theirs.completed_transfers;
+            mine.latency_us_max = mine.latency_us_max.max(theirs.latency_us_max);
         }
     }
 
     /// Returns the serialisable form, to send to another process.
     pub fn snapshot(&self) -> TimingSnapshot {
-        let values = self.histogram.iter_recorded();
-        let values = values.map(|value| (value.value_iterated_to(), value.count_at_value())).collect();
-        TimingSnapshot { values, slices: self.slices.clone() }
+        let counts_by_latency_us = self.histogram.iter_recorded();
+        let counts_by_latency_us =
+            counts_by_latency_us.map(|value| (value.value_iterated_to(), value.count_at_value())).collect();
+        TimingSnapshot { counts_by_latency_us, time_series: self.time_series.clone() }
     }
 
     /// Rebuilds the timing data from the form that another process sent.
     pub fn from_snapshot(snapshot: &TimingSnapshot) -> Self {
-        let mut timing = Self { slices: snapshot.slices.clone(), ..Self::default() };
-        for (value, count) in &snapshot.values {
+        let mut timing = Self { time_series: snapshot.time_series.clone(), ..Self::default() };
+        for (value, count) in &snapshot.counts_by_latency_us {
             timing.histogram.saturating_record_n(*value, *count);
         }
         timing
@@ -88,9 +93,9 @@ impl ResponseTimings {
     /// Appends later measurements that started `after` the start of these.
     pub fn append(&mut self, later: &Self, after: Duration) {
         let shift = usize::try_from(after.as_millis() / TIME_SERIES_INTERVAL.as_millis()).unwrap_or(0);
-        let mut slices = vec![TimeSeriesPoint::default(); shift];
-        slices.extend_from_slice(&later.slices);
-        self.merge(&Self { histogram: later.histogram.clone(), slices });
+        let mut time_series = vec![TimeSeriesPoint::default(); shift];
+        time_series.extend_from_slice(&later.time_series);
+        self.merge(&Self { histogram: later.histogram.clone(), time_series });
     }
 
     /// Returns the number of responses.
@@ -112,12 +117,15 @@ impl ResponseTimings {
 
     /// Returns the intervals in order.
     pub fn slices(&self) -> &[TimeSeriesPoint] {
-        &self.slices
+        &self.time_series
     }
 
     /// Returns the number of transfers completed in each second.
     pub fn per_second(&self) -> Vec<u64> {
-        self.slices.chunks(10).map(|second| second.iter().map(|slice| slice.done).sum()).collect()
+        self.time_series
+            .chunks(10)
+            .map(|second| second.iter().map(|slice| slice.completed_transfers).sum())
+            .collect()
     }
 }
 
@@ -155,7 +163,7 @@ mod tests {
         one.merge(&other);
         let one = ResponseTimings::from_snapshot(&one.snapshot());
         assert_eq!((one.per_second(), one.response_count()), (vec![11, 5], 3));
-        assert_eq!(one.slices()[0], TimeSeriesPoint { done: 11, latency_max: 2_000 });
+        assert_eq!(one.slices()[0], TimeSeriesPoint { completed_transfers: 11, latency_us_max: 2_000 });
         assert!((one.latency_percentiles().max - 8.0).abs() < 0.01);
     }
 }

@@ -183,9 +183,9 @@ pub enum TransferKind {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct GeneratedTransfer {
     /// The number of the debit account.
-    pub debit: u64,
+    pub debit_account: u64,
     /// The number of the credit account.
-    pub credit: u64,
+    pub credit_account: u64,
     /// The amount in minor units.
     pub amount: u64,
     /// The kind of transfer.
@@ -195,18 +195,24 @@ pub struct GeneratedTransfer {
 impl GeneratedTransfer {
     /// Generates a plain transfer of 1 to [`AMOUNT_MAX`] between two different accounts.
     pub fn generate(random: &mut WorkloadRng, hot: AccountDistribution, accounts: u64) -> Self {
-        let debit = hot.sample_account_number(random, accounts);
+        let debit_account = hot.sample_account_number(random, accounts);
         let candidate = hot.sample_account_number(random, accounts);
-        let credit = if candidate == debit { (debit + 1) % accounts } else { candidate };
-        Self { debit, credit, amount: 1 + random.next_below(AMOUNT_MAX), kind: TransferKind::Plain }
+        let credit_account =
+            if candidate == debit_account { (debit_account + 1) % accounts } else { candidate };
+        Self {
+            debit_account,
+            credit_account,
+            amount: 1 + random.next_below(AMOUNT_MAX),
+            kind: TransferKind::Plain,
+        }
     }
 
     /// Builds the record. `pending` is the pending transfer that a post or void refers to.
     pub fn build_transfer(&self, id: TransferId, pending: TransferId) -> Transfer {
         let plain = Transfer {
             id,
-            debit_account_id: account_id(self.debit),
-            credit_account_id: account_id(self.credit),
+            debit_account_id: account_id(self.debit_account),
+            credit_account_id: account_id(self.credit_account),
             amount: Amount::new(u128::from(self.amount)),
             ledger: CNY_LEDGER,
             code: DEFAULT_CODE,
@@ -284,35 +290,43 @@ pub struct Workload {
     /// The number of accounts, at least two.
     pub accounts: u64,
     /// The number of transfers per batch.
-    pub batch: u32,
+    #[serde(rename = "batch")]
+    pub batch_size: u32,
     /// The id scheme.
-    pub ids: IdScheme,
+    #[serde(rename = "ids")]
+    pub id_scheme: IdScheme,
     /// The account distribution.
-    pub hot: AccountDistribution,
+    #[serde(rename = "hot")]
+    pub account_distribution: AccountDistribution,
     /// The mix of transfer kinds.
-    pub kinds: TransferMix,
+    #[serde(rename = "kinds")]
+    pub transfer_mix: TransferMix,
     /// The offset of account numbers, so that two runs on one cluster use separate accounts.
-    pub base: u64,
+    #[serde(rename = "base")]
+    pub account_offset: u64,
     /// The share of cross-shard transfers. If unset, it follows from where the accounts are.
-    pub crossing: Option<CrossShardMix>,
+    #[serde(rename = "crossing")]
+    pub cross_shard_mix: Option<CrossShardMix>,
     /// The percentage of plain transfers that are rejected for insufficient funds.
-    pub refused_percent: u8,
+    #[serde(rename = "refused_percent")]
+    pub rejected_percent: u8,
     /// The contents of the user-data fields and the code. All other fields are the same for both choices.
-    pub fields: RecordFields,
+    #[serde(rename = "fields")]
+    pub record_fields: RecordFields,
 }
 
 impl Workload {
     /// Returns account `number` of this workload. In a two-phase workload, the debits of one account in eight
     /// must not exceed its credits, so that some transfers are rejected.
     pub fn account(&self, number: u64) -> Account {
-        let is_bounded = self.kinds == TransferMix::TwoPhase && number.is_multiple_of(8);
+        let is_bounded = self.transfer_mix == TransferMix::TwoPhase && number.is_multiple_of(8);
         let flags = if is_bounded || self.is_unfunded(number) {
             AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS
         } else {
             AccountFlags::NONE
         };
-        let plain = Account { flags, ..build_account(self.base + number) };
-        match self.fields {
+        let plain = Account { flags, ..build_account(self.account_offset + number) };
+        match self.record_fields {
             RecordFields::Filled => {
                 fill_account(plain, &mut WorkloadRng::for_batch(self.seed.rotate_left(32), number))
             }
@@ -322,12 +336,12 @@ impl Workload {
 
     /// Returns the id of account `number`.
     pub fn account_id(&self, number: u64) -> AccountId {
-        account_id(self.base + number)
+        account_id(self.account_offset + number)
     }
 
     /// Returns the total number of accounts, including the unfunded one if transfers are to be rejected.
     pub fn account_count(&self) -> u64 {
-        self.accounts + u64::from(self.refused_percent > 0)
+        self.accounts + u64::from(self.rejected_percent > 0)
     }
 
     /// Returns whether this is the unfunded account, which is never credited and cannot be overdrawn.
@@ -342,9 +356,9 @@ impl Workload {
     }
 
     /// Returns the generated transfers of a batch, with their ids.
-    pub fn generate_batch(&self, number: u64) -> BatchTransfers {
-        let random = WorkloadRng::for_batch(self.seed, number);
-        BatchTransfers { workload: *self, number, random, position: 0, previous: None }
+    pub fn generate_batch(&self, batch_number: u64) -> BatchTransfers {
+        let rng = WorkloadRng::for_batch(self.seed, batch_number);
+        BatchTransfers { workload: *self, batch_number, rng, position: 0, previous_transfer: None }
     }
 
     /// Returns the transfer records of a batch.
@@ -352,12 +366,15 @@ impl Workload {
         let (mut pending, mut random) = (TransferId::ZERO, WorkloadRng::for_batch(!self.seed, number));
         self.generate_batch(number)
             .map(|(id, generated)| {
-                let GeneratedTransfer { debit, credit, .. } = generated;
-                let offset =
-                    GeneratedTransfer { debit: self.base + debit, credit: self.base + credit, ..generated };
+                let GeneratedTransfer { debit_account, credit_account, .. } = generated;
+                let offset = GeneratedTransfer {
+                    debit_account: self.account_offset + debit_account,
+                    credit_account: self.account_offset + credit_account,
+                    ..generated
+                };
                 let transfer = offset.build_transfer(id, pending);
                 pending = id;
-                match (self.fields, generated.kind) {
+                match (self.record_fields, generated.kind) {
                     (RecordFields::Zero, _) => transfer,
                     (RecordFields::Filled, TransferKind::Plain | TransferKind::Pending) => {
                         fill_transfer(transfer, &mut random)
@@ -381,10 +398,10 @@ impl Workload {
 #[derive(Clone, Debug)]
 pub struct BatchTransfers {
     workload: Workload,
-    number: u64,
-    random: WorkloadRng,
+    batch_number: u64,
+    rng: WorkloadRng,
     position: u32,
-    previous: Option<GeneratedTransfer>,
+    previous_transfer: Option<GeneratedTransfer>,
 }
 
 /// Builds a version 7 UUID for a clock that issues a thousand per millisecond: the millisecond, a counter
@@ -396,25 +413,24 @@ pub(crate) fn uuid_v7(sequence: u64, machine: u64) -> u128 {
 
 impl BatchTransfers {
     fn id(&mut self) -> TransferId {
-        let id = match self.workload.ids {
+        let id = match self.workload.id_scheme {
             IdScheme::Time => {
-                let sequence = self.number * u64::from(self.workload.batch) + u64::from(self.position) + 1;
+                let sequence =
+                    self.batch_number * u64::from(self.workload.batch_size) + u64::from(self.position) + 1;
                 uuid_v7(sequence, self.workload.seed)
             }
-            IdScheme::Random => {
-                (u128::from(self.random.next_u64()) << 64) | u128::from(self.random.next_u64())
-            }
+            IdScheme::Random => (u128::from(self.rng.next_u64()) << 64) | u128::from(self.rng.next_u64()),
         };
         TransferId::new(id)
     }
 
     fn next_transfer(&mut self) -> GeneratedTransfer {
         let workload = self.workload;
-        let slot = match workload.kinds {
+        let slot = match workload.transfer_mix {
             TransferMix::Plain => return self.next_plain_transfer(),
             TransferMix::TwoPhase => self.position % 20,
         };
-        match (slot, self.previous) {
+        match (slot, self.previous_transfer) {
             (15 | 17 | 19, Some(previous)) => {
                 let reserved = previous.amount;
                 let (amount, kind) = match slot {
@@ -425,8 +441,11 @@ impl BatchTransfers {
                 GeneratedTransfer { amount, kind, ..previous }
             }
             (13 | 14 | 16 | 18, _) => {
-                let generated =
-                    GeneratedTransfer::generate(&mut self.random, workload.hot, workload.accounts);
+                let generated = GeneratedTransfer::generate(
+                    &mut self.rng,
+                    workload.account_distribution,
+                    workload.accounts,
+                );
                 GeneratedTransfer { kind: TransferKind::Pending, ..generated }
             }
             _ => self.next_plain_transfer(),
@@ -434,19 +453,26 @@ impl BatchTransfers {
     }
 
     fn next_plain_transfer(&mut self) -> GeneratedTransfer {
-        let Workload { hot, accounts, crossing, refused_percent: rejected_percent, base, .. } = self.workload;
-        let mut generated = GeneratedTransfer::generate(&mut self.random, hot, accounts);
-        if let Some(crossing) = crossing {
-            generated.credit = crossing.pick_credit_account(
-                &mut self.random,
-                generated.debit,
-                generated.credit,
+        let Workload {
+            account_distribution,
+            accounts,
+            cross_shard_mix,
+            rejected_percent,
+            account_offset,
+            ..
+        } = self.workload;
+        let mut generated = GeneratedTransfer::generate(&mut self.rng, account_distribution, accounts);
+        if let Some(cross_shard_mix) = cross_shard_mix {
+            generated.credit_account = cross_shard_mix.pick_credit_account(
+                &mut self.rng,
+                generated.debit_account,
+                generated.credit_account,
                 accounts,
-                base,
+                account_offset,
             );
         }
-        if rejected_percent > 0 && self.random.next_below(100) < u64::from(rejected_percent) {
-            generated.debit = accounts;
+        if rejected_percent > 0 && self.rng.next_below(100) < u64::from(rejected_percent) {
+            generated.debit_account = accounts;
         }
         generated
     }
@@ -456,12 +482,12 @@ impl Iterator for BatchTransfers {
     type Item = (TransferId, GeneratedTransfer);
 
     fn next(&mut self) -> Option<Self::Item> {
-        if self.position == self.workload.batch {
+        if self.position == self.workload.batch_size {
             return None;
         }
         let id = self.id();
         let next_transfer = self.next_transfer();
-        self.previous = Some(next_transfer);
+        self.previous_transfer = Some(next_transfer);
         self.position += 1;
         Some((id, next_transfer))
     }
@@ -476,20 +502,24 @@ mod tests {
         Workload {
             seed: 7,
             accounts: 1_000,
-            batch: 500,
-            ids: IdScheme::Time,
-            hot: AccountDistribution::Uniform,
-            kinds: TransferMix::Plain,
-            base: 0,
-            crossing: None,
-            refused_percent: 0,
-            fields: RecordFields::Filled,
+            batch_size: 500,
+            id_scheme: IdScheme::Time,
+            account_distribution: AccountDistribution::Uniform,
+            transfer_mix: TransferMix::Plain,
+            account_offset: 0,
+            cross_shard_mix: None,
+            rejected_percent: 0,
+            record_fields: RecordFields::Filled,
         }
     }
 
     #[test]
     fn batches_are_deterministic() {
-        let random = Workload { ids: IdScheme::Random, kinds: TransferMix::TwoPhase, ..sample_workload() };
+        let random = Workload {
+            id_scheme: IdScheme::Random,
+            transfer_mix: TransferMix::TwoPhase,
+            ..sample_workload()
+        };
         for workload in [sample_workload(), random] {
             assert_eq!(workload.batch_transfers(3), workload.batch_transfers(3));
             assert_eq!(workload.batch_transfers(3)[0].id, workload.first_id(3));
@@ -503,7 +533,7 @@ mod tests {
     fn filled_records_differ_only_in_user_data_and_code() {
         let (filled, zero) = (
             sample_workload().batch_transfers(2),
-            Workload { fields: RecordFields::Zero, ..sample_workload() }.batch_transfers(2),
+            Workload { record_fields: RecordFields::Zero, ..sample_workload() }.batch_transfers(2),
         );
         for (filled, zero) in filled.iter().zip(&zero) {
             let cleared = Transfer {
@@ -553,17 +583,21 @@ mod tests {
     #[test]
     fn cross_shard_and_rejected_shares_match_config() {
         let crossing = CrossShardMix { shards: 4, percent: 20 };
-        let workload =
-            Workload { crossing: Some(crossing), refused_percent: 10, base: 1 << 40, ..sample_workload() };
+        let workload = Workload {
+            cross_shard_mix: Some(crossing),
+            rejected_percent: 10,
+            account_offset: 1 << 40,
+            ..sample_workload()
+        };
         let (mut cross_shard_count, mut rejected) = (0, 0);
         for (_, generated) in (0..20).flat_map(|number| workload.generate_batch(number)) {
-            assert_ne!(generated.debit, generated.credit);
-            if generated.debit == workload.accounts {
+            assert_ne!(generated.debit_account, generated.credit_account);
+            if generated.debit_account == workload.accounts {
                 rejected += 1;
                 continue;
             }
-            let shard = |account: u64| crossing.shard_of_account(workload.base + account);
-            cross_shard_count += u32::from(shard(generated.debit) != shard(generated.credit));
+            let shard = |account: u64| crossing.shard_of_account(workload.account_offset + account);
+            cross_shard_count += u32::from(shard(generated.debit_account) != shard(generated.credit_account));
         }
         assert!(
             (1_500..2_100).contains(&cross_shard_count),

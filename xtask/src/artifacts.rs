@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 /// An executable that cargo has built.
 pub(crate) struct BuiltExecutable {
     /// The directory of its package.
-    pub(crate) directory: PathBuf,
+    pub(crate) package_dir: PathBuf,
     pub(crate) name: String,
     /// Whether it is a test binary, as opposed to a program that tests start.
     pub(crate) is_test: bool,
-    pub(crate) program: PathBuf,
+    pub(crate) path: PathBuf,
 }
 
 /// Returns the string value of the first occurrence of a key.
@@ -27,17 +27,17 @@ fn package_directory(manifest: &str) -> Option<PathBuf> {
 impl BuiltExecutable {
     /// Parses a line of cargo's `--message-format=json` output. Returns `None` if it describes no executable.
     pub(crate) fn parse(message: &str) -> Option<Self> {
-        let program = PathBuf::from(json_string_value(message, "executable")?);
+        let path = PathBuf::from(json_string_value(message, "executable")?);
         // Both the target and its profile have a `test` field: whether the target has tests, and whether this
         // build is of those tests.
         let (_, target) = message.split_once("\"target\":")?;
         let (_, profile) = message.split_once("\"profile\":")?;
         let (profile, _) = profile.split_once('}')?;
         Some(Self {
-            directory: package_directory(json_string_value(message, "manifest_path")?)?,
+            package_dir: package_directory(json_string_value(message, "manifest_path")?)?,
             name: json_string_value(target, "name")?.to_owned(),
             is_test: profile.contains("\"test\":true"),
-            program,
+            path,
         })
     }
 }

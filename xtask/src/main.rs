@@ -73,11 +73,11 @@ usage: cargo xtask test      runs all tests; --no-run only builds them
 /// One cargo invocation.
 struct CargoStep {
     arguments: &'static [&'static str],
-    variable: Option<(&'static str, &'static str)>,
+    env_var: Option<(&'static str, &'static str)>,
 }
 
 const fn cargo_step(arguments: &'static [&'static str]) -> CargoStep {
-    CargoStep { arguments, variable: None }
+    CargoStep { arguments, env_var: None }
 }
 
 /// The test command. It excludes only the comparison and export packages. All the rest use one command,
@@ -138,11 +138,11 @@ const AUTO_FIX_STEPS: &[CargoStep] = &[
 const UPDATE_GOLDEN_FILES_STEPS: &[CargoStep] = &[
     CargoStep {
         arguments: &["test", "--package", "fen-script", "--test", "scripts", "model_matches_golden_output"],
-        variable: Some(("FEN_BLESS", "1")),
+        env_var: Some(("FEN_BLESS", "1")),
     },
     CargoStep {
         arguments: &["test", "--package", "fen-script", "--test", "scripts", "golden_output_for_loans"],
-        variable: Some(("FEN_BLESS", "1")),
+        env_var: Some(("FEN_BLESS", "1")),
     },
     cargo_step(&["test", "--package", "fen-script"]),
 ];
@@ -507,7 +507,7 @@ fn run_money_mutations(arguments: &[String]) -> Result<(), ExitCode> {
 fn run_cargo_steps(steps: &[CargoStep]) -> Result<(), ExitCode> {
     steps.iter().try_for_each(|step| {
         eprintln!("cargo {}", step.arguments.join(" "));
-        run_program(env!("CARGO"), step.arguments, step.variable)
+        run_program(env!("CARGO"), step.arguments, step.env_var)
     })
 }
 

@@ -23,7 +23,7 @@ pub(crate) fn run(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>) -> Resul
         }
     };
     let built = std::thread::scope(|scope| {
-        scope.spawn(|| worker(SchedulingClass::Cluster));
+        scope.spawn(|| worker(SchedulingClass::StartsNodes));
         let built = build(arguments, only, &queue);
         queue.close(built.is_ok());
         built?;
@@ -36,7 +36,7 @@ pub(crate) fn run(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>) -> Resul
                 .env("RUSTDOC", crate::rustdoc_wrapper()),
         )
     });
-    let failed = queue.lock_state().failed.clone();
+    let failed = queue.lock_state().failed_tests.clone();
     for program in &failed {
         eprintln!("failed: {}", program.display());
     }
@@ -57,14 +57,14 @@ pub(crate) fn low_priority_cargo_command() -> Command {
 /// they run one at a time, as soon as each is built. All others run concurrently at a lower priority.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum SchedulingClass {
-    Cluster,
+    StartsNodes,
     Other,
 }
 
 impl SchedulingClass {
     fn for_package(directory: &Path) -> Self {
         let starts_nodes = ["cluster", "loadgen", "ops/fen"].iter().any(|name| directory.ends_with(name));
-        if starts_nodes { Self::Cluster } else { Self::Other }
+        if starts_nodes { Self::StartsNodes } else { Self::Other }
     }
 }
 
@@ -78,10 +78,10 @@ struct TestQueue {
 #[derive(Default)]
 struct QueueState {
     /// Tests whose package has built every program that they may start.
-    ready: Vec<BuiltExecutable>,
+    runnable_tests: Vec<BuiltExecutable>,
     /// Whether all tests have been queued.
     is_closed: bool,
-    failed: Vec<PathBuf>,
+    failed_tests: Vec<PathBuf>,
 }
 
 impl TestQueue {
@@ -90,7 +90,7 @@ impl TestQueue {
     }
 
     fn enqueue_test_binaries(&self, programs: impl IntoIterator<Item = BuiltExecutable>) {
-        self.lock_state().ready.extend(programs);
+        self.lock_state().runnable_tests.extend(programs);
         self.changed.notify_all();
     }
 
@@ -99,7 +99,7 @@ impl TestQueue {
         let mut state = self.lock_state();
         state.is_closed = true;
         if !is_built {
-            state.ready.clear();
+            state.runnable_tests.clear();
         }
         self.changed.notify_all();
     }
@@ -109,11 +109,11 @@ impl TestQueue {
         let mut state = self.lock_state();
         loop {
             if let Some(index) = state
-                .ready
+                .runnable_tests
                 .iter()
-                .position(|program| SchedulingClass::for_package(&program.directory) == kind)
+                .position(|program| SchedulingClass::for_package(&program.package_dir) == kind)
             {
-                return Some(state.ready.remove(index));
+                return Some(state.runnable_tests.remove(index));
             }
             if state.is_closed {
                 return None;
@@ -125,7 +125,7 @@ impl TestQueue {
     /// Runs a test binary and records whether it failed.
     fn run(&self, test: &BuiltExecutable, kind: SchedulingClass) {
         if !run_test_binary(test, kind == SchedulingClass::Other) {
-            self.lock_state().failed.push(test.program.clone());
+            self.lock_state().failed_tests.push(test.path.clone());
         }
     }
 }
@@ -133,7 +133,7 @@ impl TestQueue {
 /// Returns whether a test binary belongs to one of these packages.
 fn is_in_packages(test: &BuiltExecutable, packages: &BTreeSet<PathBuf>) -> bool {
     let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap_or(Path::new(""));
-    packages.iter().any(|package| workspace.join(package) == test.directory)
+    packages.iter().any(|package| workspace.join(package) == test.package_dir)
 }
 
 /// Builds all tests and queues each one once its package has built the programs that it may start.
@@ -165,11 +165,12 @@ fn build(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>, queue: &TestQueue
             Some(test) if test.is_test => {
                 waiting.extend(Some(test).filter(|test| only.is_none_or(|only| is_in_packages(test, only))));
             }
-            Some(BuiltExecutable { directory, name, .. }) => _ = missing.remove(&(directory, name)),
+            Some(BuiltExecutable { package_dir, name, .. }) => _ = missing.remove(&(package_dir, name)),
             None => {}
         }
-        let is_ready =
-            |test: &mut BuiltExecutable| !missing.iter().any(|(directory, _)| *directory == test.directory);
+        let is_ready = |test: &mut BuiltExecutable| {
+            !missing.iter().any(|(package_dir, _)| *package_dir == test.package_dir)
+        };
         queue.enqueue_test_binaries(waiting.extract_if(.., is_ready));
     }
     queue.enqueue_test_binaries(waiting);
@@ -177,14 +178,14 @@ fn build(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>, queue: &TestQueue
 }
 
 fn run_test_binary(test: &BuiltExecutable, is_low_priority: bool) -> bool {
-    let BuiltExecutable { directory, program, .. } = test;
+    let BuiltExecutable { package_dir, path: program, .. } = test;
     let started_at = Instant::now();
     let mut command = Command::new(if is_low_priority { Path::new("nice") } else { program });
     if is_low_priority {
         command.arg(program);
     }
     let output =
-        command.current_dir(directory).env("CARGO_MANIFEST_DIR", directory).stdin(Stdio::null()).output();
+        command.current_dir(package_dir).env("CARGO_MANIFEST_DIR", package_dir).stdin(Stdio::null()).output();
     let Ok(output) = output else {
         eprintln!("cannot start {}", program.display());
         return false;
@@ -192,7 +193,7 @@ fn run_test_binary(test: &BuiltExecutable, is_low_priority: bool) -> bool {
     let mut out = std::io::stdout().lock();
     let name = program.file_name().unwrap_or_default().to_string_lossy();
     let header =
-        format!("\n     Ran {name} of {} in {} s\n", directory.display(), started_at.elapsed().as_secs());
+        format!("\n     Ran {name} of {} in {} s\n", package_dir.display(), started_at.elapsed().as_secs());
     let report = [header.as_bytes(), &output.stdout, &output.stderr].concat();
     // Ignore a closed stdout; the test result still counts.
     drop(out.write_all(&report).and_then(|()| out.flush()));

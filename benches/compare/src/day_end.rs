@@ -75,7 +75,8 @@ fn insert_borrowers_and_loans(client: &mut Client, borrowers: &Borrowers) -> Com
             day_from_march_offset(Borrowers::disbursement_day(number)),
             day_from_march_offset(Borrowers::disbursement_day(number) + 31),
         );
-        let (principal, part, rate) = (terms.principal, terms.first_instalment().principal, terms.daily_rate);
+        let (principal, part, rate) =
+            (terms.principal, terms.first_instalment().principal, terms.daily_rate_bps);
         writeln!(rows, "{id}\t{account}\t{principal}\t{part}\t{rate}\t{from}\t{due}").map_err(write_error)?;
     }
     rows.finish()?;

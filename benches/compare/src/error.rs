@@ -7,13 +7,13 @@ use thiserror::Error;
 pub(crate) enum Error {
     /// The load generator failed.
     #[error(transparent)]
-    Load(#[from] fen_loadgen::LoadError),
+    LoadGenerator(#[from] fen_loadgen::LoadError),
     /// PostgreSQL returned an error.
     #[error("PostgreSQL: {}", server_message(.0))]
     Postgres(#[from] postgres::Error),
     /// PostgreSQL failed to start.
     #[error("{0}")]
-    Server(String),
+    PostgresStartup(String),
     /// One side's ledger failed verification, so there is nothing to compare.
     #[error("{0}")]
     Verification(String),

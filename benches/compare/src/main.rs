@@ -97,12 +97,14 @@ enum Benchmark {
 /// The results of one benchmark on both sides.
 #[derive(Serialize, Debug)]
 struct Comparison {
-    question: &'static str,
+    #[serde(rename = "question")]
+    benchmark_name: &'static str,
     unit: &'static str,
     fen: MedianAndRange,
     postgresql: MedianAndRange,
     /// Fen's speed-up, as the ratio of the medians.
-    ratio: f64,
+    #[serde(rename = "ratio")]
+    fen_speedup: f64,
 }
 
 #[derive(Serialize, Debug)]
@@ -153,27 +155,30 @@ fn exit_code(result: CompareResult<()>) -> ExitCode {
             eprintln!("fen-compare: {error}");
             ExitCode::from(match error {
                 Error::Verification(_) => 1,
-                Error::Load(_) | Error::Postgres(_) | Error::Server(_) => 3,
+                Error::LoadGenerator(_) | Error::Postgres(_) | Error::PostgresStartup(_) => 3,
             })
         }
     }
 }
 
 fn compare_with_tigerbeetle(arguments: &Arguments, program: &Path) -> CompareResult<()> {
-    let program_error = |error: std::io::Error| Error::Server(format!("{}: {error}", program.display()));
+    let program_error =
+        |error: std::io::Error| Error::PostgresStartup(format!("{}: {error}", program.display()));
     let program = std::fs::canonicalize(program).map_err(program_error)?;
     let sibling_fen = || std::env::current_exe().map(|current_exe| current_exe.with_file_name("fen"));
     let fen = arguments.fen.clone().map_or_else(sibling_fen, Ok).and_then(std::fs::canonicalize);
     let fen = fen.map_err(|error| {
-        Error::Server(format!("fen: {error}; build it (cargo build --release -p fen) or name it with --fen"))
+        Error::PostgresStartup(format!(
+            "fen: {error}; build it (cargo build --release -p fen) or name it with --fen"
+        ))
     })?;
     tigerbeetle::compare_workloads(&tigerbeetle::CompareOptions {
-        program: &program,
-        fen: &fen,
-        rows: &arguments.rows,
+        tigerbeetle_binary: &program,
+        fen_binary: &fen,
+        workload_numbers: &arguments.rows,
         rounds: arguments.rounds,
-        transfers: arguments.transfers,
-        seconds: arguments.seconds,
+        first_attempt_transfers: arguments.transfers,
+        run_seconds_min: arguments.seconds,
         cache_grid_mib: arguments.cache_grid_mib,
         json: arguments.json,
     })
@@ -219,7 +224,7 @@ impl Benchmark {
     fn benchmark_plan(self, arguments: &Arguments) -> BenchmarkPlan {
         let (scenario, transfers) = match self {
             Self::Transfers => (Scenario::Transfers, arguments.transfers),
-            Self::Singles => (Scenario::Singles, arguments.singles),
+            Self::Singles => (Scenario::SingleTransfers, arguments.singles),
             Self::DayEnd => (Scenario::DayEnd, 0),
         };
         let defaults = BenchmarkPlan::for_scenario(scenario);
@@ -229,23 +234,23 @@ impl Benchmark {
             transfers,
             loans,
             accounts: arguments.accounts,
-            fields: RecordFields::Zero,
+            record_fields: RecordFields::Zero,
             ..defaults
         }
     }
 
     fn measure_fen(self, arguments: &Arguments) -> CompareResult<f64> {
         // A single replica runs in this process, so no other program is started.
-        let host = RunHost { program: Path::new("fen"), external: None };
+        let host = RunHost { fen_binary: Path::new("fen"), external_cluster: None };
         let report = scenario::run(&self.benchmark_plan(arguments), host, &NoProgress)?;
         if !report.verified {
             return Err(Error::Verification(format!(
                 "Fen's ledger failed verification: {}",
-                report.faults.join("; ")
+                report.verification_errors.join("; ")
             )));
         }
         #[allow(clippy::cast_precision_loss, reason = "the counts of a run are far below 2^52")]
-        let per_second = report.done as f64 / report.seconds;
+        let per_second = report.measured_transfers as f64 / report.elapsed_seconds;
         Ok(report.day_end.map_or(per_second, |day| day.median_ms))
     }
 
@@ -254,13 +259,13 @@ impl Benchmark {
         match self {
             Self::Transfers | Self::Singles => {
                 let workload = plan.workload();
-                let batches = plan.transfers.div_ceil(u64::from(plan.batch));
+                let batches = plan.transfers.div_ceil(u64::from(plan.batch_size));
                 transfers::run(server, &workload, batches, plan.clients)
             }
             Self::DayEnd => {
                 let borrowers = Borrowers {
                     seed: plan.seed,
-                    base: plan.account_number_offset(),
+                    number_offset: plan.account_number_offset(),
                     count: plan.loans,
                     auto_debit: true,
                 };
@@ -270,11 +275,11 @@ impl Benchmark {
     }
 
     fn build_comparison(self, fen: MedianAndRange, postgresql: MedianAndRange) -> Comparison {
-        let (unit, ratio) = match self {
+        let (unit, fen_speedup) = match self {
             Self::Transfers | Self::Singles => ("transfers/s", fen.median / postgresql.median),
             Self::DayEnd => ("ms a day", postgresql.median / fen.median),
         };
-        Comparison { question: self.name(), unit, fen, postgresql, ratio }
+        Comparison { benchmark_name: self.name(), unit, fen, postgresql, fen_speedup }
     }
 }
 
@@ -300,13 +305,13 @@ fn print_results(arguments: &Arguments, version: &str, results: &[Comparison]) {
     table.load_preset(presets::ASCII_MARKDOWN);
     table.set_header(["", "unit", "Fen", "PostgreSQL", "times"]);
     for result in results {
-        let decimals = usize::from(result.question == Benchmark::DayEnd.name());
+        let decimals = usize::from(result.benchmark_name == Benchmark::DayEnd.name());
         table.add_row([
-            result.question.to_owned(),
+            result.benchmark_name.to_owned(),
             result.unit.to_owned(),
             result.fen.format(decimals),
             result.postgresql.format(decimals),
-            format!("{:.1}", result.ratio),
+            format!("{:.1}", result.fen_speedup),
         ]);
     }
     for column in table.column_iter_mut().skip(2) {

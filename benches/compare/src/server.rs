@@ -58,7 +58,7 @@ pub(crate) fn postgres_bin_dir() -> Option<PathBuf> {
 #[derive(Debug)]
 pub(crate) struct PostgresServer {
     process: Child,
-    socket: TempDir,
+    socket_dir: TempDir,
     user: String,
     /// The version that the server reports.
     pub(crate) version: String,
@@ -68,14 +68,14 @@ pub(crate) struct PostgresServer {
 #[derive(Clone, Debug)]
 struct SystemUser {
     name: String,
-    ids: Option<(u32, u32)>,
+    uid_and_gid: Option<(u32, u32)>,
 }
 
 /// Returns the user that the server runs as: the current user, unless that is root.
 fn server_user() -> CompareResult<SystemUser> {
     if !rustix::process::geteuid().is_root() {
         let name = std::env::var("USER").unwrap_or_else(|_| "bank".to_owned());
-        return Ok(SystemUser { name, ids: None });
+        return Ok(SystemUser { name, uid_and_gid: None });
     }
     let passwd = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
     let postgres_ids = passwd.lines().find_map(|line| {
@@ -84,28 +84,28 @@ fn server_user() -> CompareResult<SystemUser> {
         Some((fields.nth(1)?.parse().ok()?, fields.next()?.parse().ok()?))
     });
     let ids = postgres_ids.ok_or_else(|| {
-        Error::Server(
+        Error::PostgresStartup(
             "PostgreSQL cannot run as root and there is no user `postgres`; run this as another user"
                 .to_owned(),
         )
     })?;
-    Ok(SystemUser { name: "postgres".to_owned(), ids: Some(ids) })
+    Ok(SystemUser { name: "postgres".to_owned(), uid_and_gid: Some(ids) })
 }
 
 impl SystemUser {
     fn build_command(&self, program: &Path) -> Command {
         let mut command = Command::new(program);
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
-        if let Some((user, group)) = self.ids {
+        if let Some((user, group)) = self.uid_and_gid {
             command.uid(user).gid(group);
         }
         command
     }
 
     fn chown_to_server_user(&self, dir: &Path) -> CompareResult<()> {
-        if let Some((user, group)) = self.ids {
+        if let Some((user, group)) = self.uid_and_gid {
             chown(dir, Some(user), Some(group)).map_err(|error| {
-                Error::Server(format!("{}: cannot change the owner: {error}", dir.display()))
+                Error::PostgresStartup(format!("{}: cannot change the owner: {error}", dir.display()))
             })?;
         }
         Ok(())
@@ -121,11 +121,10 @@ impl PostgresServer {
         let user = server_user()?;
         user.chown_to_server_user(data_dir)?;
         // A socket path is limited to 107 bytes.
-        let socket = tempfile::Builder::new()
-            .prefix("fen-compare-")
-            .tempdir()
-            .map_err(|error| Error::Server(format!("cannot create the socket directory: {error}")))?;
-        user.chown_to_server_user(socket.path())?;
+        let socket_dir = tempfile::Builder::new().prefix("fen-compare-").tempdir().map_err(|error| {
+            Error::PostgresStartup(format!("cannot create the socket directory: {error}"))
+        })?;
+        user.chown_to_server_user(socket_dir.path())?;
         let initdb_output = user
             .build_command(&postgres_bin_dir.join("initdb"))
             .current_dir(data_dir)
@@ -133,19 +132,20 @@ impl PostgresServer {
             .arg(data_dir)
             .args(["--auth=trust", "--encoding=UTF8", "--no-locale", "--username=bank"])
             .output()
-            .map_err(|error| Error::Server(format!("initdb: {error}")))?;
+            .map_err(|error| Error::PostgresStartup(format!("initdb: {error}")))?;
         if !initdb_output.status.success() {
             let stderr = String::from_utf8_lossy(&initdb_output.stderr);
-            return Err(Error::Server(format!("initdb: {}", stderr.trim())));
+            return Err(Error::PostgresStartup(format!("initdb: {}", stderr.trim())));
         }
         let mut command = user.build_command(&postgres_bin_dir.join("postgres"));
         command.current_dir(data_dir).arg("-D").arg(data_dir).stderr(Stdio::null());
-        command.arg("-c").arg(format!("unix_socket_directories={}", socket.path().display()));
+        command.arg("-c").arg(format!("unix_socket_directories={}", socket_dir.path().display()));
         for (name, value) in POSTGRES_SETTINGS {
             command.arg("-c").arg(format!("{name}={value}"));
         }
-        let process = command.spawn().map_err(|error| Error::Server(format!("postgres: {error}")))?;
-        let mut server = Self { process, socket, user: user.name, version: String::new() };
+        let process =
+            command.spawn().map_err(|error| Error::PostgresStartup(format!("postgres: {error}")))?;
+        let mut server = Self { process, socket_dir, user: user.name, version: String::new() };
         server.version = server.wait()?;
         Ok(server)
     }
@@ -154,8 +154,10 @@ impl PostgresServer {
     fn wait(&mut self) -> CompareResult<String> {
         let deadline = Instant::now() + START_TIMEOUT;
         loop {
-            if let Some(status) = self.process.try_wait().map_err(|error| Error::Server(error.to_string()))? {
-                return Err(Error::Server(format!(
+            if let Some(status) =
+                self.process.try_wait().map_err(|error| Error::PostgresStartup(error.to_string()))?
+            {
+                return Err(Error::PostgresStartup(format!(
                     "postgres (running as user {}) exited with {status}",
                     self.user
                 )));
@@ -173,7 +175,7 @@ impl PostgresServer {
     /// # Errors
     /// Returns an error if the server is unreachable.
     pub(crate) fn connect(&self) -> CompareResult<Client> {
-        Ok(Config::new().host_path(self.socket.path()).user("bank").dbname("postgres").connect(NoTls)?)
+        Ok(Config::new().host_path(self.socket_dir.path()).user("bank").dbname("postgres").connect(NoTls)?)
     }
 }
 

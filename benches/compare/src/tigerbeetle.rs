@@ -42,12 +42,12 @@ struct BenchWorkload {
     replicas: u16,
     accounts: u64,
     /// The share of the requested transfers in TigerBeetle's first attempt, per thousand.
-    transfers_per_mille: u64,
-    batch: u32,
+    first_attempt_per_mille: u64,
+    batch_size: u32,
     clients: u32,
-    ids: IdScheme,
+    id_scheme: IdScheme,
     /// Fen's target speed-up.
-    target_ratio: f64,
+    target_speedup: f64,
 }
 
 const TRANSFERS_PER_BATCH: u32 = 8_189;
@@ -57,24 +57,24 @@ const WORKLOADS: [BenchWorkload; 5] = [
         name: "3 replicas, 2 clients",
         replicas: REPLICA_COUNT,
         clients: 2,
-        target_ratio: 8.0,
+        target_speedup: 8.0,
         ..BASELINE_WORKLOAD
     },
     BASELINE_WORKLOAD,
     BenchWorkload { name: "1 replica, 1 M accounts", accounts: 1_000_000, ..BASELINE_WORKLOAD },
     BenchWorkload {
         name: "1 replica, random ids",
-        ids: IdScheme::Random,
-        target_ratio: 12.0,
+        id_scheme: IdScheme::Random,
+        target_speedup: 12.0,
         ..BASELINE_WORKLOAD
     },
     BenchWorkload {
         name: "3 replicas, single transfers of 32 clients",
         replicas: REPLICA_COUNT,
-        transfers_per_mille: 20,
-        batch: 1,
+        first_attempt_per_mille: 20,
+        batch_size: 1,
         clients: 32,
-        target_ratio: 20.0,
+        target_speedup: 20.0,
         ..BASELINE_WORKLOAD
     },
 ];
@@ -83,49 +83,54 @@ const BASELINE_WORKLOAD: BenchWorkload = BenchWorkload {
     name: "1 replica, 10,000 accounts",
     replicas: 1,
     accounts: 10_000,
-    transfers_per_mille: 1_000,
-    batch: TRANSFERS_PER_BATCH,
+    first_attempt_per_mille: 1_000,
+    batch_size: TRANSFERS_PER_BATCH,
     clients: 4,
-    ids: IdScheme::Time,
-    target_ratio: 8.0,
+    id_scheme: IdScheme::Time,
+    target_speedup: 8.0,
 };
 
 /// The measurements of one run on one side.
 struct RunMeasurement {
-    per_second: f64,
+    transfers_per_second: f64,
     p99_ms: f64,
     /// The CPU time of all servers per transfer, in microseconds.
-    cpu_us: f64,
+    cpu_us_per_transfer: f64,
 }
 
 #[derive(Serialize, Debug)]
 struct TigerBeetleComparison {
-    work: &'static str,
-    fen: MedianAndRange,
+    #[serde(rename = "work")]
+    workload_name: &'static str,
+    #[serde(rename = "fen")]
+    fen_per_second: MedianAndRange,
     fen_p99_ms: MedianAndRange,
     fen_cpu_us: MedianAndRange,
-    tigerbeetle: MedianAndRange,
+    #[serde(rename = "tigerbeetle")]
+    tigerbeetle_per_second: MedianAndRange,
     tigerbeetle_p99_ms: MedianAndRange,
     tigerbeetle_cpu_us: MedianAndRange,
     tigerbeetle_cache_grid_mib: u64,
     /// Fen's throughput relative to TigerBeetle's, per round.
-    ratio: MedianAndRange,
-    aim: f64,
+    #[serde(rename = "ratio")]
+    fen_speedup: MedianAndRange,
+    #[serde(rename = "aim")]
+    target_speedup: f64,
 }
 
 /// The options of the comparison.
 pub(crate) struct CompareOptions<'a> {
     /// The path of the TigerBeetle binary.
-    pub(crate) program: &'a Path,
-    /// The path of the `fen` binary.
-    pub(crate) fen: &'a Path,
+    pub(crate) tigerbeetle_binary: &'a Path,
+    /// The path of the `fen_binary` binary.
+    pub(crate) fen_binary: &'a Path,
     /// The workloads to run, by their one-based row in the table. Empty means all.
-    pub(crate) rows: &'a [u8],
+    pub(crate) workload_numbers: &'a [u8],
     pub(crate) rounds: u16,
     /// The number of transfers in TigerBeetle's first attempt.
-    pub(crate) transfers: u64,
+    pub(crate) first_attempt_transfers: u64,
     /// The minimum duration of a run.
-    pub(crate) seconds: u64,
+    pub(crate) run_seconds_min: u64,
     /// The grid cache of each TigerBeetle replica, if it is not to be derived from the machine's memory.
     pub(crate) cache_grid_mib: Option<u64>,
     pub(crate) json: bool,
@@ -133,10 +138,11 @@ pub(crate) struct CompareOptions<'a> {
 
 /// Runs all workloads, alternating between the sides, and prints the results.
 pub(crate) fn compare_workloads(options: &CompareOptions<'_>) -> CompareResult<()> {
-    let version = run_and_capture_stdout(Command::new(options.program).arg("version"))?;
+    let version = run_and_capture_stdout(Command::new(options.tigerbeetle_binary).arg("version"))?;
     let mut results = Vec::new();
-    let selected =
-        (1..).zip(WORKLOADS).filter(|(row, _)| options.rows.is_empty() || options.rows.contains(row));
+    let selected = (1..)
+        .zip(WORKLOADS)
+        .filter(|(row, _)| options.workload_numbers.is_empty() || options.workload_numbers.contains(row));
     for (_, work) in selected {
         let (mut fen, mut tigerbeetle_runs) = (Vec::new(), Vec::new());
         let mut transfers = work.transfer_count(options);
@@ -149,27 +155,27 @@ pub(crate) fn compare_workloads(options: &CompareOptions<'_>) -> CompareResult<(
         let ratios = fen
             .iter()
             .zip(&tigerbeetle_runs)
-            .map(|(fen, tigerbeetle_runs)| fen.per_second / tigerbeetle_runs.per_second);
+            .map(|(fen, tigerbeetle_runs)| fen.transfers_per_second / tigerbeetle_runs.transfers_per_second);
         let rates = |measurements: &[RunMeasurement]| {
-            MedianAndRange::from_samples(measurements.iter().map(|run| run.per_second).collect())
+            MedianAndRange::from_samples(measurements.iter().map(|run| run.transfers_per_second).collect())
         };
         let p99_latencies = |measurements: &[RunMeasurement]| {
             MedianAndRange::from_samples(measurements.iter().map(|run| run.p99_ms).collect())
         };
         let cpu_times = |measurements: &[RunMeasurement]| {
-            MedianAndRange::from_samples(measurements.iter().map(|run| run.cpu_us).collect())
+            MedianAndRange::from_samples(measurements.iter().map(|run| run.cpu_us_per_transfer).collect())
         };
         results.push(TigerBeetleComparison {
             fen_cpu_us: cpu_times(&fen),
             tigerbeetle_cpu_us: cpu_times(&tigerbeetle_runs),
             tigerbeetle_cache_grid_mib: work.cache_grid_mib(options),
-            work: work.name,
-            ratio: MedianAndRange::from_samples(ratios.collect()),
-            fen: rates(&fen),
+            workload_name: work.name,
+            fen_speedup: MedianAndRange::from_samples(ratios.collect()),
+            fen_per_second: rates(&fen),
             fen_p99_ms: p99_latencies(&fen),
-            tigerbeetle: rates(&tigerbeetle_runs),
+            tigerbeetle_per_second: rates(&tigerbeetle_runs),
             tigerbeetle_p99_ms: p99_latencies(&tigerbeetle_runs),
-            aim: work.target_ratio,
+            target_speedup: work.target_speedup,
         });
     }
     print_results(options, version.trim(), &results);
@@ -181,8 +187,8 @@ fn print_results(options: &CompareOptions<'_>, version: &str, results: &[TigerBe
         let document = serde_json::json!({
             "commit": fen_loadgen::commit(),
             "rounds": options.rounds,
-            "transfers": options.transfers,
-            "seconds": options.seconds,
+            "transfers": options.first_attempt_transfers,
+            "seconds": options.run_seconds_min,
             "tigerbeetle_version": version,
             "answers": results,
         });
@@ -205,16 +211,16 @@ fn print_results(options: &CompareOptions<'_>, version: &str, results: &[TigerBe
     ]);
     for result in results {
         table.add_row([
-            result.work.to_owned(),
-            result.fen.format(0),
+            result.workload_name.to_owned(),
+            result.fen_per_second.format(0),
             format!("{:.1}", result.fen_p99_ms.median),
             format!("{:.2}", result.fen_cpu_us.median),
-            result.tigerbeetle.format(0),
+            result.tigerbeetle_per_second.format(0),
             format!("{:.0}", result.tigerbeetle_p99_ms.median),
             format!("{:.2}", result.tigerbeetle_cpu_us.median),
             result.tigerbeetle_cache_grid_mib.to_string(),
-            result.ratio.format(1),
-            format!("{:.0}", result.aim),
+            result.fen_speedup.format(1),
+            format!("{:.0}", result.target_speedup),
         ]);
     }
     for column in table.column_iter_mut().skip(1) {
@@ -224,44 +230,49 @@ fn print_results(options: &CompareOptions<'_>, version: &str, results: &[TigerBe
     println!(
         "median (min to max) of {} alternating rounds of at least {} s; servers on both sides, filled user \
          data, a connection per client; {version}, measured by its own benchmark",
-        options.rounds, options.seconds
+        options.rounds, options.run_seconds_min
     );
 }
 
 impl BenchWorkload {
     fn transfer_count(&self, options: &CompareOptions<'_>) -> u64 {
-        (options.transfers * self.transfers_per_mille / 1_000).max(u64::from(self.clients))
+        (options.first_attempt_transfers * self.first_attempt_per_mille / 1_000).max(u64::from(self.clients))
     }
 
     fn measure_fen(&self, options: &CompareOptions<'_>) -> CompareResult<RunMeasurement> {
-        let mut command = Command::new(options.fen);
+        let mut command = Command::new(options.fen_binary);
         command.args(["bench", "transfers", "--server", "--in-flight=1", "--json"]);
         command.arg(format!("--replicas={}", self.replicas));
         command.arg(format!("--accounts={}", self.accounts));
-        command.arg(format!("--batch={}", self.batch));
+        command.arg(format!("--batch={}", self.batch_size));
         command.arg(format!("--clients={}", self.clients));
-        command.arg(format!("--duration={}", options.seconds));
-        command.arg(if self.ids == IdScheme::Random { "--ids=random" } else { "--ids=time" });
+        command.arg(format!("--duration={}", options.run_seconds_min));
+        command.arg(if self.id_scheme == IdScheme::Random { "--ids=random" } else { "--ids=time" });
         let output = command.stdin(Stdio::null()).output();
-        let output = output.map_err(|error| Error::Server(format!("{}: {error}", options.fen.display())))?;
+        let output = output
+            .map_err(|error| Error::PostgresStartup(format!("{}: {error}", options.fen_binary.display())))?;
         // A run that fails verification still prints its report.
         let report: RunReport = serde_json::from_slice(&output.stdout).map_err(|error| {
             let stderr = String::from_utf8_lossy(&output.stderr);
-            Error::Server(format!("fen bench printed no report ({error}): {}", stderr.trim()))
+            Error::PostgresStartup(format!("fen bench printed no report ({error}): {}", stderr.trim()))
         })?;
-        if report.build != "release" {
-            eprintln!("{} is not a release build, so its results are meaningless", options.fen.display());
+        if report.build_profile != "release" {
+            eprintln!(
+                "{} is not a release build, so its results are meaningless",
+                options.fen_binary.display()
+            );
         }
         if !report.verified {
             return Err(Error::Verification(format!(
                 "Fen's ledger failed verification: {}",
-                report.faults.join("; ")
+                report.verification_errors.join("; ")
             )));
         }
         Ok(RunMeasurement {
-            per_second: to_f64(report.done) / report.seconds,
+            transfers_per_second: to_f64(report.measured_transfers) / report.elapsed_seconds,
             p99_ms: report.latency_ms.map_or(f64::NAN, |latency| latency.p99),
-            cpu_us: (report.cpu_seconds - report.cpu_client_seconds) * 1e6 / to_f64(report.done),
+            cpu_us_per_transfer: (report.cpu_seconds - report.cpu_client_seconds) * 1e6
+                / to_f64(report.measured_transfers),
         })
     }
 
@@ -284,16 +295,16 @@ impl BenchWorkload {
         for _attempt in 0..CALIBRATION_ATTEMPTS_MAX {
             disk::wait_until_idle();
             let (measurement, duration) = self.run_tigerbeetle(options, *transfers)?;
-            if duration.as_secs() >= options.seconds {
+            if duration.as_secs() >= options.run_seconds_min {
                 return Ok(measurement);
             }
             // Aim a fifth beyond the minimum.
-            let scaled =
-                u128::from(*transfers) * u128::from(options.seconds) * 1_200 / duration.as_millis().max(1);
+            let scaled = u128::from(*transfers) * u128::from(options.run_seconds_min) * 1_200
+                / duration.as_millis().max(1);
             *transfers = u64::try_from(scaled).unwrap_or(u64::MAX).max(transfers.saturating_add(1));
             eprintln!("TigerBeetle finished in {duration:.1?}; repeating with {transfers} transfers");
         }
-        Err(Error::Server(format!("no run of TigerBeetle lasted {} s", options.seconds)))
+        Err(Error::PostgresStartup(format!("no run of TigerBeetle lasted {} s", options.run_seconds_min)))
     }
 
     /// Runs TigerBeetle's benchmark once. Returns its measurements and the duration of its transfers.
@@ -304,18 +315,18 @@ impl BenchWorkload {
     ) -> CompareResult<(RunMeasurement, Duration)> {
         let dir = RunDir::open(None)?;
         let cluster = TigerBeetleCluster::start(
-            options.program,
+            options.tigerbeetle_binary,
             dir.path(),
             self.replicas,
             self.cache_grid_mib(options),
         )?;
-        let mut command = Command::new(options.program);
+        let mut command = Command::new(options.tigerbeetle_binary);
         command.current_dir(dir.path()).args(["benchmark", "--query-count=0"]);
         command.arg(format!("--account-count={}", self.accounts));
         command.arg(format!("--transfer-count={transfers}"));
-        command.arg(format!("--transfer-batch-count={}", self.batch));
+        command.arg(format!("--transfer-batch-count={}", self.batch_size));
         command.arg(format!("--clients={}", self.clients));
-        command.arg(if self.ids == IdScheme::Random { "--id-order=random" } else { "--id-order=tbid" });
+        command.arg(if self.id_scheme == IdScheme::Random { "--id-order=random" } else { "--id-order=tbid" });
         command.arg(format!("--addresses={}", cluster.addresses));
         let processes: Vec<u32> = cluster.replicas.iter().map(Child::id).collect();
         let mut samples = Vec::new();
@@ -325,23 +336,26 @@ impl BenchWorkload {
                 samples.push((Instant::now(), ProcessUsage::read_for_processes(&processes).cpu));
                 std::thread::sleep(CPU_SAMPLE_INTERVAL);
             }
-            benchmark.join().map_err(|_| Error::Server("the benchmark's thread panicked".to_owned()))?
+            benchmark
+                .join()
+                .map_err(|_| Error::PostgresStartup("the benchmark's thread panicked".to_owned()))?
         })?;
         let ended = Instant::now();
-        let (per_second, p99_ms) = parse_benchmark_output(&output)?;
-        let duration = Duration::try_from_secs_f64(to_f64(transfers) / per_second).map_err(|_| {
-            Error::Server(format!(
-                "TigerBeetle reported an invalid throughput: {per_second} transfers per second"
-            ))
-        })?;
+        let (transfers_per_second, p99_ms) = parse_benchmark_output(&output)?;
+        let duration =
+            Duration::try_from_secs_f64(to_f64(transfers) / transfers_per_second).map_err(|_| {
+                Error::PostgresStartup(format!(
+                    "TigerBeetle reported an invalid throughput: {transfers_per_second} transfers per second"
+                ))
+            })?;
         // The transfers are the benchmark's last phase. As for Fen, start-up and account creation are not counted.
         let before =
             samples.iter().find(|(at, _)| ended - *at <= duration).map_or(Duration::ZERO, |(_, cpu)| *cpu);
         let (_, settled) = wait_for_background_work(u32::from(self.replicas), || {
             ProcessUsage::read_for_processes(&processes)
         });
-        let cpu_us = settled.cpu.saturating_sub(before).as_secs_f64() * 1e6 / to_f64(transfers);
-        Ok((RunMeasurement { per_second, p99_ms, cpu_us }, duration))
+        let cpu_us_per_transfer = settled.cpu.saturating_sub(before).as_secs_f64() * 1e6 / to_f64(transfers);
+        Ok((RunMeasurement { transfers_per_second, p99_ms, cpu_us_per_transfer }, duration))
     }
 }
 
@@ -353,7 +367,8 @@ struct TigerBeetleCluster {
 
 impl TigerBeetleCluster {
     fn start(program: &Path, dir: &Path, replicas: u16, cache_grid_mib: u64) -> CompareResult<Self> {
-        let start_error = |error: std::io::Error| Error::Server(format!("{}: {error}", program.display()));
+        let start_error =
+            |error: std::io::Error| Error::PostgresStartup(format!("{}: {error}", program.display()));
         // Bind all ports at once so that they differ, then release them before the replicas start.
         let listeners: Vec<TcpListener> = (0..replicas)
             .map(|_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0)))
@@ -401,10 +416,10 @@ impl Drop for TigerBeetleCluster {
 fn run_and_capture_stdout(command: &mut Command) -> CompareResult<String> {
     let name = command.get_program().to_string_lossy().into_owned();
     let output = command.stdin(Stdio::null()).output();
-    let output = output.map_err(|error| Error::Server(format!("{name}: {error}")))?;
+    let output = output.map_err(|error| Error::PostgresStartup(format!("{name}: {error}")))?;
     if !output.status.success() {
         let stderr = String::from_utf8_lossy(&output.stderr);
-        return Err(Error::Server(format!("{name}: {}: {}", output.status, stderr.trim())));
+        return Err(Error::PostgresStartup(format!("{name}: {}: {}", output.status, stderr.trim())));
     }
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
@@ -417,7 +432,7 @@ fn parse_benchmark_output(output: &str) -> CompareResult<(f64, f64)> {
     };
     match (number("load accepted"), number("batch latency p99")) {
         (Some(per_second), Some(p99_ms)) => Ok((per_second, p99_ms)),
-        _ => Err(Error::Server(format!(
+        _ => Err(Error::PostgresStartup(format!(
             "no throughput found in the output of TigerBeetle's benchmark: {}",
             output.trim()
         ))),

@@ -72,7 +72,7 @@ fn send_transfer_batches(
     next: &AtomicU64,
     batches: u64,
 ) -> CompareResult<u64> {
-    let one_by_one = workload.batch == 1;
+    let one_by_one = workload.batch_size == 1;
     let statement = client.prepare(if one_by_one {
         "select post_one($1, $2, $3, $4)"
     } else {

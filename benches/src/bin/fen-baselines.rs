@@ -87,7 +87,7 @@ fn save_baselines(file: &Path) -> Result<(), String> {
 fn compare_with_baselines(file: &Path) -> Result<(), String> {
     let (baseline, now): (Baselines, Baselines) = (read_json_file(file)?, load_latest_measurements()?);
     let describe = |run: &Baselines| {
-        format!("commit {} on {}, {} CPUs", run.commit, run.machine.processor, run.machine.processors)
+        format!("commit {} on {}, {} CPUs", run.commit, run.machine.cpu_model, run.machine.cpu_count)
     };
     println!("baseline: {}\nnow:      {}\n", describe(&baseline), describe(&now));
     println!("{:<52}{:>12}{:>12}{:>8}", "benchmark, median nanoseconds", "kept", "now", "ratio");

@@ -19,20 +19,23 @@ const CUSTOMER_COUNT: u64 = 250_000;
 const FLUSH_INTERVAL_LINES: u64 = 10_000;
 
 fn write_audit_log(dir: &Path, lines: u64) -> AuditLog {
-    let limits = AuditFileLimits { files: usize::MAX, ..AuditFileLimits::default() };
+    let limits = AuditFileLimits { retained_files_max: usize::MAX, ..AuditFileLimits::default() };
     let log = AuditLog::open(dir, limits).expect("a folder");
-    let empty_query =
-        AuditQuery { who: "person/nobody".into(), from: "2999".into(), ..AuditQuery::default() };
+    let empty_query = AuditQuery {
+        principal: "person/nobody".into(),
+        earliest_time: "2999".into(),
+        ..AuditQuery::default()
+    };
     for line in 0..lines {
         let entry = AuditEntry {
             node: 1,
-            who: format!("person/clerk-{}", line % 900),
-            by: "certificate".into(),
-            from: "10.0.0.7".into(),
-            op: "read_accounts".into(),
-            about: format!("account {}", 1_000 + line % CUSTOMER_COUNT),
-            call: "Ledger/LookupPositions".into(),
-            ended: "answered".into(),
+            principal: format!("person/clerk-{}", line % 900),
+            authentication_method: "certificate".into(),
+            source_address: "10.0.0.7".into(),
+            operation: "read_accounts".into(),
+            subject: format!("account {}", 1_000 + line % CUSTOMER_COUNT),
+            api_call: "Ledger/LookupPositions".into(),
+            outcome: "answered".into(),
             ..AuditEntry::default()
         };
         log.record(START_MS + line * (YEAR_MS / lines.max(1)), entry);
@@ -50,8 +53,11 @@ fn bench_audit_log(criterion: &mut Criterion) {
         .unwrap_or(DEFAULT_AUDIT_LINE_COUNT);
     let dir = tempfile::tempdir().expect("a folder");
     let log = write_audit_log(dir.path(), lines);
-    let query =
-        AuditQuery { about: "account 1001".into(), from: "2026-01-01".into(), ..AuditQuery::default() };
+    let query = AuditQuery {
+        subject: "account 1001".into(),
+        earliest_time: "2026-01-01".into(),
+        ..AuditQuery::default()
+    };
     let match_count = log.read(&query).expect("the audit query failed").len();
     assert_eq!(match_count as u64, lines.div_ceil(CUSTOMER_COUNT), "every access to the customer is found");
     let mut group = criterion.benchmark_group("audit");

@@ -24,7 +24,9 @@ fn access_with_tellers(scope: &Scope) -> (AccessControl, Principal) {
             scope: scope.clone(),
             person: None,
         };
-        access.apply_change(AccessChange::Order { order, by: None, at: 1, proposal: None }).expect("a grant");
+        access
+            .apply_change(AccessChange::GrantOrRevokeRole { command: order, by: None, at: 1, proposal: None })
+            .expect("a grant");
     }
     (access, teller(999))
 }
@@ -51,7 +53,7 @@ fn authorize(access: &AccessControl, principal: &Principal, records: &[EncodedTr
 }
 
 fn bench_authorization(criterion: &mut Criterion) {
-    let scope = Scope { ledgers: [156].into(), up_to: Some(5_000_000), ..Scope::default() };
+    let scope = Scope { ledgers: [156].into(), amount_limit: Some(5_000_000), ..Scope::default() };
     let mut record = [0; 128];
     record[48] = 100;
     record[112] = 156;

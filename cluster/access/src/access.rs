@@ -42,20 +42,20 @@ pub const SECURITY_OFFICERS_MIN: usize = 2;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum EnforcementMode {
     /// There are no grants: every authenticated caller may do everything.
-    Open,
+    Unrestricted,
     /// Grants exist but are not enforced: calls that they would reject are logged and executed.
-    Watched,
+    LogOnly,
     /// Anything that is not granted is rejected.
-    Closed,
+    Enforced,
 }
 
 impl EnforcementMode {
     /// Returns the mode's name.
     pub const fn name(self) -> &'static str {
         match self {
-            Self::Open => "open",
-            Self::Watched => "watched",
-            Self::Closed => "closed",
+            Self::Unrestricted => "open",
+            Self::LogOnly => "watched",
+            Self::Enforced => "closed",
         }
     }
 }
@@ -63,8 +63,10 @@ impl EnforcementMode {
 /// The record of when, and by whom, grant enforcement was enabled.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 struct EnforcementStart {
-    at: u64,
-    by: Principal,
+    #[serde(rename = "at")]
+    enabled_at_ms: u64,
+    #[serde(rename = "by")]
+    enabled_by: Principal,
 }
 
 /// The persisted state, from which the effective permissions are derived.
@@ -76,43 +78,47 @@ struct AccessState {
     /// Every principal that was ever granted a role, numbered from 1.
     principals: Vec<Principal>,
     /// Maps each alias to the person that it belongs to.
-    people: BTreeMap<Principal, Principal>,
+    #[serde(rename = "people")]
+    person_by_alias: BTreeMap<Principal, Principal>,
     grants: Vec<Grant>,
-    closed: Option<EnforcementStart>,
+    #[serde(rename = "closed")]
+    enforcement_start: Option<EnforcementStart>,
     proposals: Proposals,
     /// Number of changes to permissions, which must be propagated to the shards.
     grants_version: u32,
     /// The grants version at which each principal's permissions last changed.
-    changed: BTreeMap<Principal, u32>,
+    #[serde(rename = "changed")]
+    last_change_by_principal: BTreeMap<Principal, u32>,
     /// The certificate revocation lists (X.509 CRL, PEM) that every node uses.
     #[serde(skip_serializing_if = "String::is_empty")]
-    revoked: String,
+    #[serde(rename = "revoked")]
+    revocation_lists_pem: String,
 }
 
 /// The access control state. See the module documentation.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(from = "AccessState", into = "AccessState")]
 pub struct AccessControl {
-    kept: AccessState,
-    powers: PermissionTable,
+    persisted_state: AccessState,
+    permission_table: PermissionTable,
 }
 
 impl From<AccessState> for AccessControl {
     fn from(state: AccessState) -> Self {
         let numbered_principals = (1..).zip(&state.principals);
-        let mut powers: PermissionTable = numbered_principals
+        let mut permission_table: PermissionTable = numbered_principals
             .map(|(number, principal)| (principal.clone(), EffectivePermissions::new(number)))
             .collect();
         for grant in state.grants.iter().filter(|grant| grant.revoked_at.is_none()) {
-            powers.entry_mut(&grant.principal).add_role(grant.role, &grant.scope);
+            permission_table.entry_mut(&grant.principal).add_role(grant.role, &grant.scope);
         }
-        Self { kept: state, powers }
+        Self { persisted_state: state, permission_table }
     }
 }
 
 impl From<AccessControl> for AccessState {
     fn from(access: AccessControl) -> Self {
-        access.kept
+        access.persisted_state
     }
 }
 
@@ -121,9 +127,11 @@ impl From<AccessControl> for AccessState {
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum AccessChange {
     /// Grants or revokes a role.
-    Order {
+    #[serde(rename = "order")]
+    GrantOrRevokeRole {
         /// The grant or revocation.
-        order: AccessCommand,
+        #[serde(rename = "order")]
+        command: AccessCommand,
         /// The requesting principal.
         by: Option<Principal>,
         /// The time of the change, in milliseconds since the Unix epoch.
@@ -133,7 +141,8 @@ pub enum AccessChange {
         proposal: Option<u64>,
     },
     /// Enforces grants from now on.
-    Close {
+    #[serde(rename = "close")]
+    EnforceGrants {
         /// The requesting security officer.
         by: Principal,
         /// The time of the change.
@@ -151,7 +160,8 @@ pub enum AccessChange {
     /// Submits a proposal for maker-checker approval.
     Propose(Proposal),
     /// Adds the proposer's justification to a proposal. Supported from behaviour version 5.
-    Reason {
+    #[serde(rename = "reason")]
+    SetProposalReason {
         /// The proposal's id.
         id: u64,
         /// The proposer.
@@ -160,7 +170,8 @@ pub enum AccessChange {
         reason: String,
     },
     /// Approves a proposal as the checker.
-    Release {
+    #[serde(rename = "release")]
+    ApproveProposal {
         /// The proposal's id.
         id: u64,
         /// The hash of the content that the approver reviewed.
@@ -171,15 +182,18 @@ pub enum AccessChange {
         at: u64,
     },
     /// Marks an approved proposal as executed, so that it is not executed again.
-    Finish {
+    #[serde(rename = "finish")]
+    MarkProposalExecuted {
         /// The proposal's id.
         id: u64,
         /// The reason why the ledger rejected it, if it did. Supported from behaviour version 5.
         #[serde(default, skip_serializing_if = "Option::is_none")]
-        refused: Option<String>,
+        #[serde(rename = "refused")]
+        rejection_reason: Option<String>,
     },
     /// Withdraws a proposal, on behalf of the proposer or an eligible approver.
-    Withdraw {
+    #[serde(rename = "withdraw")]
+    WithdrawProposal {
         /// The proposal's id.
         id: u64,
         /// The withdrawing principal.
@@ -196,40 +210,47 @@ impl AccessControl {
     /// Returns the reason why the change is rejected.
     pub fn apply_change(&mut self, change: AccessChange) -> Result<(), AccessChangeError> {
         match change {
-            AccessChange::Order { order, by, at, proposal } => {
-                self.apply_access_command(order, by, at, proposal)?;
+            AccessChange::GrantOrRevokeRole { command, by, at, proposal } => {
+                self.apply_access_command(command, by, at, proposal)?;
             }
-            AccessChange::Close { by, at } => self.start_enforcement(by, at)?,
+            AccessChange::EnforceGrants { by, at } => self.start_enforcement(by, at)?,
             AccessChange::RevokeCertificates { lists, by: _, at: _ } => {
                 if lists.len() > REVOCATION_LISTS_BYTES_MAX {
                     return Err(AccessChangeError::RevocationListsTooLarge {
                         bytes_max: REVOCATION_LISTS_BYTES_MAX,
                     });
                 }
-                self.kept.revoked = lists;
+                self.persisted_state.revocation_lists_pem = lists;
             }
-            AccessChange::Propose(proposal) => self.kept.proposals.add(proposal)?,
-            AccessChange::Reason { id, by, reason } => self.kept.proposals.set_reason(id, &by, reason)?,
-            AccessChange::Release { id, .. } if self.kept.proposals.is_done(id) => {}
-            AccessChange::Release { id, hash, by, at } => {
-                let proposal = self.kept.proposals.find_pending_proposal(id, at)?;
-                if self.resolve_person_alias(&proposal.by) == self.resolve_person_alias(&by) {
-                    return Err(AccessChangeError::SelfApproval { id, requester: proposal.by.clone() });
+            AccessChange::Propose(proposal) => self.persisted_state.proposals.add(proposal)?,
+            AccessChange::SetProposalReason { id, by, reason } => {
+                self.persisted_state.proposals.set_reason(id, &by, reason)?;
+            }
+            AccessChange::ApproveProposal { id, .. } if self.persisted_state.proposals.is_done(id) => {}
+            AccessChange::ApproveProposal { id, hash, by, at } => {
+                let proposal = self.persisted_state.proposals.find_pending_proposal(id, at)?;
+                if self.resolve_person_alias(&proposal.requester) == self.resolve_person_alias(&by) {
+                    return Err(AccessChangeError::SelfApproval {
+                        id,
+                        requester: proposal.requester.clone(),
+                    });
                 }
                 self.check_may_decide_proposal(proposal, &by)?;
-                self.kept.proposals.approve(id, &hash, by, at)?;
+                self.persisted_state.proposals.approve(id, &hash, by, at)?;
             }
-            AccessChange::Finish { id, refused: rejected } => self.kept.proposals.finish(id, rejected),
-            AccessChange::Withdraw { id, by, at } => {
-                let proposal = self.kept.proposals.find_pending_proposal(id, at)?;
-                if proposal.by != by {
+            AccessChange::MarkProposalExecuted { id, rejection_reason: rejected } => {
+                self.persisted_state.proposals.finish(id, rejected);
+            }
+            AccessChange::WithdrawProposal { id, by, at } => {
+                let proposal = self.persisted_state.proposals.find_pending_proposal(id, at)?;
+                if proposal.requester != by {
                     self.check_may_decide_proposal(proposal, &by)?;
                 }
-                self.kept.proposals.withdraw(id, by, at)?;
+                self.persisted_state.proposals.withdraw(id, by, at)?;
             }
         }
-        self.kept.version = self.kept.version.saturating_add(1);
-        *self = Self::from(std::mem::take(&mut self.kept));
+        self.persisted_state.version = self.persisted_state.version.saturating_add(1);
+        *self = Self::from(std::mem::take(&mut self.persisted_state));
         Ok(())
     }
 
@@ -245,7 +266,7 @@ impl AccessControl {
         let operation = Operation::from_name(&proposal.operation);
         let operation =
             operation.ok_or_else(|| ProposalDecisionError::UnknownOperation(proposal.operation.clone()))?;
-        if self.enforcement_mode() == EnforcementMode::Closed {
+        if self.enforcement_mode() == EnforcementMode::Enforced {
             self.authorize(Some(by), operation)?;
         }
         Ok(())
@@ -260,23 +281,25 @@ impl AccessControl {
         proposal: Option<u64>,
     ) -> Result<(), AccessChangeError> {
         let mut approved_by = None;
-        if self.enforcement_mode() == EnforcementMode::Closed {
+        if self.enforcement_mode() == EnforcementMode::Enforced {
             let content = serde_json::to_string(&order).ok();
             let is_matching = |proposal: &&Proposal| {
                 proposal.operation == Operation::Grant.name()
-                    && Some(&proposal.content) == content.as_ref()
-                    && Some(&proposal.by) == by.as_ref()
+                    && Some(&proposal.encoded_request) == content.as_ref()
+                    && Some(&proposal.requester) == by.as_ref()
             };
-            let proposal = proposal.and_then(|id| self.kept.proposals.get(id)).filter(is_matching);
+            let proposal = proposal.and_then(|id| self.persisted_state.proposals.get(id)).filter(is_matching);
             match proposal.map(|proposal| (proposal.id, &proposal.state)) {
-                Some((_, ProposalState::Done { .. })) => return Ok(()),
-                Some((id, ProposalState::Released { by, .. })) => {
+                Some((_, ProposalState::Executed { .. })) => return Ok(()),
+                Some((id, ProposalState::Approved { by, .. })) => {
                     approved_by = Some(by.clone());
-                    self.kept.proposals.finish(id, None);
+                    self.persisted_state.proposals.finish(id, None);
                 }
                 Some((
                     _,
-                    ProposalState::Waiting | ProposalState::Refused { .. } | ProposalState::Withdrawn { .. },
+                    ProposalState::Pending
+                    | ProposalState::RejectedByLedger { .. }
+                    | ProposalState::Withdrawn { .. },
                 ))
                 | None => {
                     return Err(AccessChangeError::ApprovalRequired);
@@ -298,7 +321,7 @@ impl AccessControl {
                     scope,
                     granted_at: at,
                     granted_by,
-                    released_by: approved_by,
+                    approved_by,
                     revoked_at,
                     revoked_by,
                 })?;
@@ -309,12 +332,12 @@ impl AccessControl {
                         && grant.principal == principal
                         && role.is_none_or(|role| role == grant.role)
                 };
-                for grant in self.kept.grants.iter_mut().filter(is_targeted) {
+                for grant in self.persisted_state.grants.iter_mut().filter(is_targeted) {
                     (grant.revoked_at, grant.revoked_by) = (Some(at), by.clone());
                 }
             }
         }
-        if self.enforcement_mode() == EnforcementMode::Closed
+        if self.enforcement_mode() == EnforcementMode::Enforced
             && self.security_officer_count() < SECURITY_OFFICERS_MIN
         {
             return Err(AccessChangeError::OfficersMustRemain { min: SECURITY_OFFICERS_MIN });
@@ -324,8 +347,8 @@ impl AccessControl {
 
     /// Marks a principal's permissions as changed, so that shards receive the update.
     fn mark_permissions_changed(&mut self, principal: Principal) {
-        self.kept.grants_version = self.kept.grants_version.saturating_add(1);
-        self.kept.changed.insert(principal, self.kept.grants_version);
+        self.persisted_state.grants_version = self.persisted_state.grants_version.saturating_add(1);
+        self.persisted_state.last_change_by_principal.insert(principal, self.persisted_state.grants_version);
     }
 
     /// Adds a grant, revoking any active grant of the same role with a different scope.
@@ -344,16 +367,16 @@ impl AccessControl {
         let is_same_role = |grant: &&mut Grant| {
             grant.revoked_at.is_none() && grant.principal == new.principal && grant.role == new.role
         };
-        if let Some(grant) = self.kept.grants.iter_mut().find(is_same_role) {
+        if let Some(grant) = self.persisted_state.grants.iter_mut().find(is_same_role) {
             if grant.scope == new.scope {
                 return Ok(());
             }
             (grant.revoked_at, grant.revoked_by) = (Some(new.granted_at), new.granted_by.clone());
         }
-        if self.kept.grants.len() >= GRANTS_MAX {
+        if self.persisted_state.grants.len() >= GRANTS_MAX {
             return Err(AccessChangeError::TooManyGrants { max: GRANTS_MAX });
         }
-        self.kept.grants.push(new);
+        self.persisted_state.grants.push(new);
         Ok(())
     }
 
@@ -363,43 +386,47 @@ impl AccessControl {
         if person == *principal {
             return Err(AccessChangeError::SelfAlias(person));
         }
-        if self.kept.people.values().any(|target| target == principal) {
+        if self.persisted_state.person_by_alias.values().any(|target| target == principal) {
             return Err(AccessChangeError::HasAliases(principal.clone()));
         }
-        self.kept.people.insert(principal.clone(), person);
+        self.persisted_state.person_by_alias.insert(principal.clone(), person);
         Ok(())
     }
 
     fn register_principal(&mut self, principal: &Principal) -> Result<(), AccessChangeError> {
-        if !self.kept.principals.contains(principal) {
-            if self.kept.principals.len() >= PRINCIPALS_MAX {
+        if !self.persisted_state.principals.contains(principal) {
+            if self.persisted_state.principals.len() >= PRINCIPALS_MAX {
                 return Err(AccessChangeError::TooManyPrincipals { max: PRINCIPALS_MAX });
             }
-            self.kept.principals.push(principal.clone());
+            self.persisted_state.principals.push(principal.clone());
         }
         Ok(())
     }
 
-    fn start_enforcement(&mut self, by: Principal, at: u64) -> Result<(), AccessChangeError> {
-        if self.kept.closed.is_some() {
+    fn start_enforcement(
+        &mut self,
+        enabled_by: Principal,
+        enabled_at_ms: u64,
+    ) -> Result<(), AccessChangeError> {
+        if self.persisted_state.enforcement_start.is_some() {
             return Ok(());
         }
         let is_officer = |powers: &EffectivePermissions| powers.has_permission(Permission::GrantAccess);
-        if !self.powers.get(&by).is_some_and(is_officer) {
-            return Err(AccessChangeError::NotAnOfficer(by));
+        if !self.permission_table.get(&enabled_by).is_some_and(is_officer) {
+            return Err(AccessChangeError::NotAnOfficer(enabled_by));
         }
         let officers = self.security_officer_count();
         if officers < SECURITY_OFFICERS_MIN {
             return Err(AccessChangeError::TooFewOfficers { min: SECURITY_OFFICERS_MIN, count: officers });
         }
-        self.kept.closed = Some(EnforcementStart { at, by });
-        self.kept.grants_version = self.kept.grants_version.saturating_add(1);
+        self.persisted_state.enforcement_start = Some(EnforcementStart { enabled_at_ms, enabled_by });
+        self.persisted_state.grants_version = self.persisted_state.grants_version.saturating_add(1);
         Ok(())
     }
 
     /// Returns the number of distinct people who are security officers, counting aliases once.
     pub fn security_officer_count(&self) -> usize {
-        let officers = self.kept.grants.iter().filter(|grant| {
+        let officers = self.persisted_state.grants.iter().filter(|grant| {
             grant.revoked_at.is_none() && grant.role.permissions().has(Permission::GrantAccess)
         });
         officers.map(|grant| self.resolve_person_alias(&grant.principal)).collect::<BTreeSet<_>>().len()
@@ -407,45 +434,45 @@ impl AccessControl {
 
     /// Returns the person that a principal belongs to: its alias target, or else the principal itself.
     pub fn resolve_person_alias<'a>(&'a self, principal: &'a Principal) -> &'a Principal {
-        self.kept.people.get(principal).unwrap_or(principal)
+        self.persisted_state.person_by_alias.get(principal).unwrap_or(principal)
     }
 
     /// Returns how strictly grants are enforced.
     pub fn enforcement_mode(&self) -> EnforcementMode {
-        match (&self.kept.closed, self.kept.grants.is_empty()) {
-            (Some(_), _) => EnforcementMode::Closed,
-            (None, true) => EnforcementMode::Open,
-            (None, false) => EnforcementMode::Watched,
+        match (&self.persisted_state.enforcement_start, self.persisted_state.grants.is_empty()) {
+            (Some(_), _) => EnforcementMode::Enforced,
+            (None, true) => EnforcementMode::Unrestricted,
+            (None, false) => EnforcementMode::LogOnly,
         }
     }
 
     /// Returns whether nothing has ever been granted or proposed.
     pub fn is_empty(&self) -> bool {
-        self.kept == AccessState::default()
+        self.persisted_state == AccessState::default()
     }
 
     /// Returns the certificate revocation lists in PEM, or an empty string if none was configured.
     pub fn revocation_lists_pem(&self) -> &str {
-        &self.kept.revoked
+        &self.persisted_state.revocation_lists_pem
     }
 
     /// Returns the number of changes applied. Records use it to identify the grants that were in force.
     pub fn version(&self) -> u32 {
-        self.kept.version
+        self.persisted_state.version
     }
 
     /// Returns the number of permission changes, which the shards' logs must catch up to.
     pub fn grants_version(&self) -> u32 {
-        self.kept.grants_version
+        self.persisted_state.grants_version
     }
 
     /// Returns the next update for a shard that has applied `since` changes, or `None` if it is up to date.
     pub fn next_grants_update(&self, since: u32) -> Option<GrantsUpdate> {
-        let state = &self.kept;
+        let state = &self.persisted_state;
         if since >= state.grants_version {
             return None;
         }
-        let missing = state.changed.iter().filter(|(_, version)| **version > since);
+        let missing = state.last_change_by_principal.iter().filter(|(_, version)| **version > since);
         let mut missing: Vec<(u32, &Principal)> =
             missing.map(|(principal, version)| (*version, principal)).collect();
         missing.sort_unstable();
@@ -455,59 +482,64 @@ impl AccessControl {
                 role: grant.role,
                 scope: grant.scope.clone(),
                 granted_by: grant.granted_by.clone(),
-                released_by: grant.released_by.clone(),
+                approved_by: grant.approved_by.clone(),
             });
         }
-        let (mut changed, mut bytes, mut version) = (Vec::new(), 0, since);
+        let (mut changed_principals, mut bytes, mut version) = (Vec::new(), 0, since);
         let total = missing.len();
         for (changed_at, principal) in missing {
             let roles = roles.remove(principal).unwrap_or_default();
             let entitlement = PrincipalRoles {
-                who: principal.clone(),
-                person: state.people.get(principal).cloned(),
+                principal: principal.clone(),
+                alias_of: state.person_by_alias.get(principal).cloned(),
                 roles,
             };
             let length = serde_json::to_vec(&entitlement).map_or(0, |json| json.len());
-            if !changed.is_empty() && bytes + length > GRANT_UPDATE_BYTES_TARGET {
+            if !changed_principals.is_empty() && bytes + length > GRANT_UPDATE_BYTES_TARGET {
                 break;
             }
             (bytes, version) = (bytes + length, changed_at);
-            changed.push(entitlement);
+            changed_principals.push(entitlement);
         }
-        let is_last = changed.len() == total;
-        let version = if is_last { state.grants_version } else { version };
-        Some(GrantsUpdate { version, is_last, is_closed: is_last && state.closed.is_some(), changed })
+        let includes_all_changes = changed_principals.len() == total;
+        let version = if includes_all_changes { state.grants_version } else { version };
+        Some(GrantsUpdate {
+            version,
+            includes_all_changes,
+            are_grants_enforced: includes_all_changes && state.enforcement_start.is_some(),
+            changed_principals,
+        })
     }
 
     /// Returns the union of a principal's permissions over all roles, ignoring their scopes.
     pub fn permissions(&self, principal: &Principal) -> Permissions {
-        let anyone = Permissions::from_slice(&[Permission::Anyone]);
-        self.powers.get(principal).map_or(anyone, |powers| powers.permissions().union(anyone))
+        let anyone = Permissions::from_slice(&[Permission::NoRoleRequired]);
+        self.permission_table.get(principal).map_or(anyone, |powers| powers.permissions().union(anyone))
     }
 
     /// Returns the number that identifies a principal in the ledger's log; 0 if it is unknown.
     pub fn principal_number(&self, principal: &Principal) -> u16 {
-        self.powers.get(principal).map_or(0, EffectivePermissions::number)
+        self.permission_table.get(principal).map_or(0, EffectivePermissions::number)
     }
 
     /// Returns the principal with this number.
     pub fn principal_by_number(&self, number: u16) -> Option<&Principal> {
-        self.kept.principals.get(usize::from(number).checked_sub(1)?)
+        self.persisted_state.principals.get(usize::from(number).checked_sub(1)?)
     }
 
     /// Returns all grants ever made, in order.
     pub fn grants(&self) -> &[Grant] {
-        &self.kept.grants
+        &self.persisted_state.grants
     }
 
     /// Returns the past and pending maker-checker proposals.
     pub fn proposals(&self) -> &Proposals {
-        &self.kept.proposals
+        &self.persisted_state.proposals
     }
 
     /// Returns the effective permissions of all principals.
     pub fn permission_table(&self) -> &PermissionTable {
-        &self.powers
+        &self.permission_table
     }
 
     /// Authorises an operation; see [`PermissionTable::check_role`].
@@ -519,7 +551,7 @@ impl AccessControl {
         principal: Option<&Principal>,
         operation: Operation,
     ) -> Result<&EffectivePermissions, AccessDenial> {
-        self.powers.check_role(principal, operation)
+        self.permission_table.check_role(principal, operation)
     }
 
     /// Authorises an operation and its events; see [`PermissionTable::authorize`].
@@ -533,6 +565,6 @@ impl AccessControl {
         operation: Operation,
         events: impl Iterator<Item = EventAttributes>,
     ) -> Result<(), AccessDenial> {
-        self.powers.authorize(principal, approval_stage, operation, events)
+        self.permission_table.authorize(principal, approval_stage, operation, events)
     }
 }

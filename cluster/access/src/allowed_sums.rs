@@ -10,7 +10,7 @@
 //! reduce the headroom but never increase it.
 //!
 //! These totals only increase, so that any change is detectable. [`DailyTotalKind::Reserved`] is everything that a
-//! person reserved on the day, and [`DailyTotalKind::Posted`] is the part of that which was posted. The difference
+//! person reserved on the day, and [`DailyTotalKind::PostedReservations`] is the part of that which was posted. The difference
 //! is what the person can still post without it counting again.
 
 use crate::day_sums::{DailyTotal, DailyTotalKind};
@@ -27,7 +27,7 @@ pub fn daily_limit_used(sums: &[DailyTotal], ledger: u32, kind: DailyTotalKind) 
     let total_of =
         |kind| sums.iter().find(|sum| sum.ledger_and_kind() == (ledger, kind)).map_or(0, DailyTotal::amount);
     if kind == DailyTotalKind::Reserved {
-        total_of(kind).saturating_sub(total_of(DailyTotalKind::Posted))
+        total_of(kind).saturating_sub(total_of(DailyTotalKind::PostedReservations))
     } else {
         total_of(kind)
     }
@@ -43,7 +43,7 @@ pub fn daily_increments_by_event(
         let added = match kind {
             DailyTotalKind::Paid | DailyTotalKind::Lent => vec![(kind, amount)],
             DailyTotalKind::Reserved => vec![(DailyTotalKind::Paid, amount), (kind, amount)],
-            DailyTotalKind::Posted => {
+            DailyTotalKind::PostedReservations => {
                 let own_reservation = daily_limit_used(&sums, ledger, DailyTotalKind::Reserved).min(amount);
                 vec![(DailyTotalKind::Paid, amount - own_reservation), (kind, own_reservation)]
             }
@@ -64,18 +64,21 @@ pub fn daily_increments_by_event(
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum DailyLimitCommand {
     /// Reserves amounts against the daily limit.
-    Allow {
+    #[serde(rename = "allow")]
+    ReserveAmounts {
         /// The person who moves the amounts.
         person: Principal,
         /// The command's identity, derived from its content.
         command: String,
         /// The person's totals against which the command was authorised.
-        known: Vec<DailyTotal>,
+        #[serde(rename = "known")]
+        expected_totals: Vec<DailyTotal>,
         /// The amounts that the command moves.
         amounts: Vec<DailyTotal>,
     },
     /// Returns amounts that were reserved but not moved.
-    Return {
+    #[serde(rename = "return")]
+    ReturnUnusedAmounts {
         /// The person for whom they were reserved.
         person: Principal,
         /// The command's identity.
@@ -90,11 +93,14 @@ pub enum DailyLimitCommand {
 #[serde(rename_all = "snake_case")]
 pub enum DailyLimitOutcome {
     /// The amounts were reserved or returned.
-    Done,
+    #[serde(rename = "done")]
+    Applied,
     /// The same command was already applied.
-    Before,
+    #[serde(rename = "before")]
+    AlreadyApplied,
     /// The totals differ from those against which the command was authorised.
-    Changed,
+    #[serde(rename = "changed")]
+    TotalsChanged,
 }
 
 /// The reply: the outcome and the person's current totals.
@@ -103,22 +109,27 @@ pub struct DailyLimitResponse {
     /// See [`DailyLimitOutcome`].
     pub outcome: DailyLimitOutcome,
     /// The totals, sorted by ledger.
-    pub sums: Vec<DailyTotal>,
+    #[serde(rename = "sums")]
+    pub daily_totals: Vec<DailyTotal>,
 }
 
 /// A command whose amounts were reserved.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 struct DailyLimitReservation {
-    command: String,
+    #[serde(rename = "command")]
+    command_id: String,
     /// Whether part of it was returned. If so, a retry counts as a new command.
-    is_returned: bool,
+    #[serde(rename = "is_returned")]
+    has_returned_amounts: bool,
 }
 
 /// One person's totals and recent commands for the day.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 struct DailyLimitUsage {
-    sums: Vec<DailyTotal>,
-    commands: Vec<DailyLimitReservation>,
+    #[serde(rename = "sums")]
+    daily_totals: Vec<DailyTotal>,
+    #[serde(rename = "commands")]
+    recent_reservations: Vec<DailyLimitReservation>,
 }
 
 /// The daily totals of all people. See the module documentation.
@@ -126,18 +137,22 @@ struct DailyLimitUsage {
 #[serde(default)]
 pub struct DailyLimitUsageByPerson {
     day: i32,
-    of: BTreeMap<Principal, DailyLimitUsage>,
+    #[serde(rename = "of")]
+    usage_by_person: BTreeMap<Principal, DailyLimitUsage>,
 }
 
 impl DailyLimitUsageByPerson {
     /// Returns whether nothing has been reserved for anyone.
     pub fn is_empty(&self) -> bool {
-        self.of.is_empty()
+        self.usage_by_person.is_empty()
     }
 
     /// Returns a person's totals on a day, or `None` if nothing has been requested yet.
     pub fn totals_for(&self, person: &Principal, day: i32) -> Option<&[DailyTotal]> {
-        self.of.get(person).filter(|_| self.day == day).map(|person_day| person_day.sums.as_slice())
+        self.usage_by_person
+            .get(person)
+            .filter(|_| self.day == day)
+            .map(|person_day| person_day.daily_totals.as_slice())
     }
 
     /// Applies a command. A person's first command of the day starts from the totals that this shard counted
@@ -149,58 +164,66 @@ impl DailyLimitUsageByPerson {
         local_totals: impl FnOnce(&Principal) -> Vec<DailyTotal>,
     ) -> DailyLimitResponse {
         if self.day != day {
-            (self.day, self.of) = (day, BTreeMap::new());
+            (self.day, self.usage_by_person) = (day, BTreeMap::new());
         }
-        let (DailyLimitCommand::Allow { person, .. } | DailyLimitCommand::Return { person, .. }) = &order;
-        let person_day = self
-            .of
-            .entry(person.clone())
-            .or_insert_with(|| DailyLimitUsage { sums: local_totals(person), commands: Vec::new() });
+        let (DailyLimitCommand::ReserveAmounts { person, .. }
+        | DailyLimitCommand::ReturnUnusedAmounts { person, .. }) = &order;
+        let person_day = self.usage_by_person.entry(person.clone()).or_insert_with(|| DailyLimitUsage {
+            daily_totals: local_totals(person),
+            recent_reservations: Vec::new(),
+        });
         let outcome = match order {
-            DailyLimitCommand::Allow { command, known, amounts, .. } => {
-                person_day.reserve_amounts(command, &known, &amounts)
+            DailyLimitCommand::ReserveAmounts { command, expected_totals, amounts, .. } => {
+                person_day.reserve_amounts(command, &expected_totals, &amounts)
             }
-            DailyLimitCommand::Return { command, amounts, .. } => {
+            DailyLimitCommand::ReturnUnusedAmounts { command, amounts, .. } => {
                 person_day.release_reserved_amounts(&command, &amounts)
             }
         };
-        DailyLimitResponse { outcome, sums: person_day.sums.clone() }
+        DailyLimitResponse { outcome, daily_totals: person_day.daily_totals.clone() }
     }
 }
 
 impl DailyLimitUsage {
     fn reserve_amounts(
         &mut self,
-        command: String,
+        command_id: String,
         known: &[DailyTotal],
         amounts: &[DailyTotal],
     ) -> DailyLimitOutcome {
-        if self.commands.iter().any(|allowed| allowed.command == command && !allowed.is_returned) {
-            return DailyLimitOutcome::Before;
+        if self
+            .recent_reservations
+            .iter()
+            .any(|allowed| allowed.command_id == command_id && !allowed.has_returned_amounts)
+        {
+            return DailyLimitOutcome::AlreadyApplied;
         }
-        if self.sums != known {
-            return DailyLimitOutcome::Changed;
+        if self.daily_totals != known {
+            return DailyLimitOutcome::TotalsChanged;
         }
         for amount in amounts {
-            DailyTotal::adjust_total(&mut self.sums, amount, u128::saturating_add);
+            DailyTotal::adjust_total(&mut self.daily_totals, amount, u128::saturating_add);
         }
-        self.commands.retain(|allowed| allowed.command != command);
-        if self.commands.len() >= RECENT_COMMANDS_PER_PERSON_MAX {
-            self.commands.remove(0);
+        self.recent_reservations.retain(|allowed| allowed.command_id != command_id);
+        if self.recent_reservations.len() >= RECENT_COMMANDS_PER_PERSON_MAX {
+            self.recent_reservations.remove(0);
         }
-        self.commands.push(DailyLimitReservation { command, is_returned: false });
-        DailyLimitOutcome::Done
+        self.recent_reservations.push(DailyLimitReservation { command_id, has_returned_amounts: false });
+        DailyLimitOutcome::Applied
     }
 
     fn release_reserved_amounts(&mut self, command: &str, amounts: &[DailyTotal]) -> DailyLimitOutcome {
-        let is_open =
-            |allowed: &&mut DailyLimitReservation| allowed.command == command && !allowed.is_returned;
-        let Some(allowed) = self.commands.iter_mut().find(is_open) else { return DailyLimitOutcome::Before };
-        allowed.is_returned = true;
+        let is_open = |allowed: &&mut DailyLimitReservation| {
+            allowed.command_id == command && !allowed.has_returned_amounts
+        };
+        let Some(allowed) = self.recent_reservations.iter_mut().find(is_open) else {
+            return DailyLimitOutcome::AlreadyApplied;
+        };
+        allowed.has_returned_amounts = true;
         for amount in amounts {
-            DailyTotal::adjust_total(&mut self.sums, amount, u128::saturating_sub);
+            DailyTotal::adjust_total(&mut self.daily_totals, amount, u128::saturating_sub);
         }
-        DailyLimitOutcome::Done
+        DailyLimitOutcome::Applied
     }
 }
 
@@ -219,14 +242,14 @@ mod tests {
         amount: u128,
     ) -> (DailyLimitOutcome, Vec<DailyTotal>) {
         let (person, command) = ("li".parse().unwrap(), command.to_owned());
-        let order = DailyLimitCommand::Allow {
+        let order = DailyLimitCommand::ReserveAmounts {
             person,
             command,
-            known: sample_paid_totals(known),
+            expected_totals: sample_paid_totals(known),
             amounts: sample_paid_totals(amount),
         };
         let reply = sums.apply(1, order, |_| Vec::new());
-        (reply.outcome, reply.sums)
+        (reply.outcome, reply.daily_totals)
     }
 
     fn apply_return_command(
@@ -237,10 +260,10 @@ mod tests {
         let (person, command) = ("li".parse().unwrap(), command.to_owned());
         let reply = sums.apply(
             1,
-            DailyLimitCommand::Return { person, command, amounts: sample_paid_totals(amount) },
+            DailyLimitCommand::ReturnUnusedAmounts { person, command, amounts: sample_paid_totals(amount) },
             |_| Vec::new(),
         );
-        (reply.outcome, reply.sums)
+        (reply.outcome, reply.daily_totals)
     }
 
     #[test]
@@ -248,21 +271,21 @@ mod tests {
         let mut sums = DailyLimitUsageByPerson::default();
         assert_eq!(
             apply_allow_command(&mut sums, "a", 0, 60),
-            (DailyLimitOutcome::Done, sample_paid_totals(60))
+            (DailyLimitOutcome::Applied, sample_paid_totals(60))
         );
         assert_eq!(
             apply_allow_command(&mut sums, "b", 0, 60),
-            (DailyLimitOutcome::Changed, sample_paid_totals(60)),
+            (DailyLimitOutcome::TotalsChanged, sample_paid_totals(60)),
             "authorised against stale totals"
         );
         assert_eq!(
             apply_allow_command(&mut sums, "a", 0, 60),
-            (DailyLimitOutcome::Before, sample_paid_totals(60)),
+            (DailyLimitOutcome::AlreadyApplied, sample_paid_totals(60)),
             "a retry counts only once"
         );
         assert_eq!(
             apply_allow_command(&mut sums, "b", 60, 40),
-            (DailyLimitOutcome::Done, sample_paid_totals(100))
+            (DailyLimitOutcome::Applied, sample_paid_totals(100))
         );
         let serialized = serde_json::to_string(&sums).unwrap();
         assert_eq!(serde_json::from_str::<DailyLimitUsageByPerson>(&serialized).unwrap(), sums);
@@ -272,16 +295,16 @@ mod tests {
     fn rejected_amount_is_released_from_the_daily_limit_only_once() {
         let mut sums = DailyLimitUsageByPerson::default();
         apply_allow_command(&mut sums, "a", 0, 60);
-        assert_eq!(apply_return_command(&mut sums, "a", 60), (DailyLimitOutcome::Done, Vec::new()));
-        assert_eq!(apply_return_command(&mut sums, "a", 60), (DailyLimitOutcome::Before, Vec::new()));
+        assert_eq!(apply_return_command(&mut sums, "a", 60), (DailyLimitOutcome::Applied, Vec::new()));
+        assert_eq!(apply_return_command(&mut sums, "a", 60), (DailyLimitOutcome::AlreadyApplied, Vec::new()));
         assert_eq!(
             apply_allow_command(&mut sums, "a", 0, 60),
-            (DailyLimitOutcome::Done, sample_paid_totals(60)),
+            (DailyLimitOutcome::Applied, sample_paid_totals(60)),
             "a retry after a return counts again"
         );
         assert_eq!(
             apply_return_command(&mut sums, "b", 60),
-            (DailyLimitOutcome::Before, sample_paid_totals(60)),
+            (DailyLimitOutcome::AlreadyApplied, sample_paid_totals(60)),
             "that command was never reserved"
         );
     }
@@ -290,7 +313,7 @@ mod tests {
     fn own_reservation_and_post_count_as_one_payment() {
         let sum = |kind, amount| DailyTotal::new(156, kind, amount);
         let (paid, reserved, posted) =
-            (DailyTotalKind::Paid, DailyTotalKind::Reserved, DailyTotalKind::Posted);
+            (DailyTotalKind::Paid, DailyTotalKind::Reserved, DailyTotalKind::PostedReservations);
         let command = [(reserved, 30), (posted, 20), (posted, 25), (paid, 7), (posted, 0)];
         let command = command.map(|(kind, amount)| vec![(156, kind, amount)]);
         let events = daily_increments_by_event(&[], &command);
@@ -314,15 +337,18 @@ mod tests {
     #[test]
     fn daily_usage_starts_from_zero_or_the_shards_own_totals() {
         let mut sums = DailyLimitUsageByPerson::default();
-        let order = |known| DailyLimitCommand::Allow {
+        let order = |known| DailyLimitCommand::ReserveAmounts {
             person: "li".parse().unwrap(),
             command: "a".to_owned(),
-            known: sample_paid_totals(known),
+            expected_totals: sample_paid_totals(known),
             amounts: sample_paid_totals(5),
         };
-        assert_eq!(sums.apply(1, order(0), |_| sample_paid_totals(30)).outcome, DailyLimitOutcome::Changed);
-        assert_eq!(sums.apply(1, order(30), |_| sample_paid_totals(99)).sums, sample_paid_totals(35));
-        assert_eq!(sums.apply(2, order(0), |_| Vec::new()).sums, sample_paid_totals(5));
+        assert_eq!(
+            sums.apply(1, order(0), |_| sample_paid_totals(30)).outcome,
+            DailyLimitOutcome::TotalsChanged
+        );
+        assert_eq!(sums.apply(1, order(30), |_| sample_paid_totals(99)).daily_totals, sample_paid_totals(35));
+        assert_eq!(sums.apply(2, order(0), |_| Vec::new()).daily_totals, sample_paid_totals(5));
         assert_eq!(sums.totals_for(&"li".parse().unwrap(), 1), None);
     }
 }

@@ -3,8 +3,8 @@
 //!
 //! A dedicated thread writes the log, so no call waits for the disk. Lines that overflow its queue are
 //! dropped, and their count is recorded in the next line. When a file reaches
-//! [`AuditFileLimits::file_bytes`], the log rotates to a new file named after the time of its first line. The
-//! oldest files are deleted when there are more than [`AuditFileLimits::files`]. Each closed file gets an
+//! [`AuditFileLimits::file_bytes_max`], the log rotates to a new file named after the time of its first line. The
+//! oldest files are deleted when there are more than [`AuditFileLimits::retained_files_max`]. Each closed file gets an
 //! [`index`], so that the lines about one customer or user can be found without a full scan.
 //!
 //! ```json
@@ -36,14 +36,14 @@ const LOG_FILE_SUFFIX: &str = ".jsonl";
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct AuditFileLimits {
     /// The size at which a file is rotated.
-    pub file_bytes: u64,
+    pub file_bytes_max: u64,
     /// The number of files to retain, including the open one.
-    pub files: usize,
+    pub retained_files_max: usize,
 }
 
 impl Default for AuditFileLimits {
     fn default() -> Self {
-        Self { file_bytes: 64 << 20, files: 64 }
+        Self { file_bytes_max: 64 << 20, retained_files_max: 64 }
     }
 }
 
@@ -52,37 +52,48 @@ impl Default for AuditFileLimits {
 #[serde(default)]
 pub struct AuditEntry {
     /// The time of the call, in UTC.
-    pub at: String,
+    #[serde(rename = "at")]
+    pub timestamp: String,
     /// The node that handled the call.
     pub node: u64,
     /// The principal, or empty for an anonymous caller.
-    pub who: String,
+    #[serde(rename = "who")]
+    pub principal: String,
     /// The approver, if the operation needed maker-checker approval.
     #[serde(skip_serializing_if = "String::is_empty")]
-    pub released_by: String,
+    #[serde(rename = "released_by")]
+    pub approved_by: String,
     /// The authentication method: `certificate`, `token`, `proposal`, or empty.
     #[serde(skip_serializing_if = "String::is_empty")]
-    pub by: String,
+    #[serde(rename = "by")]
+    pub authentication_method: String,
     /// The source address of the call.
     #[serde(skip_serializing_if = "String::is_empty")]
-    pub from: String,
+    #[serde(rename = "from")]
+    pub source_address: String,
     /// The operation, as named in the operation table.
-    pub op: String,
+    #[serde(rename = "op")]
+    pub operation: String,
     /// The subject of the operation, such as a loan.
     #[serde(skip_serializing_if = "String::is_empty")]
-    pub about: String,
+    #[serde(rename = "about")]
+    pub subject: String,
     /// The API call that requested the operation.
     #[serde(skip_serializing_if = "String::is_empty")]
-    pub call: String,
+    #[serde(rename = "call")]
+    pub api_call: String,
     /// The outcome: `answered`, `refused`, `busy`, `unavailable`, or `would_be_refused` while grants are
     /// monitored but not enforced.
-    pub ended: String,
+    #[serde(rename = "ended")]
+    pub outcome: String,
     /// The reason, if the call was rejected.
     #[serde(skip_serializing_if = "String::is_empty")]
-    pub why: String,
+    #[serde(rename = "why")]
+    pub rejection_reason: String,
     /// The number of lines dropped before this one.
     #[serde(skip_serializing_if = "is_zero")]
-    pub lost: u64,
+    #[serde(rename = "lost")]
+    pub dropped_line_count: u64,
 }
 
 #[allow(clippy::trivially_copy_pass_by_ref, reason = "serde requires this signature")]
@@ -101,22 +112,28 @@ pub fn format_timestamp(milliseconds: u64) -> String {
 #[serde(default, deny_unknown_fields)]
 pub struct AuditQuery {
     /// The principal, as either caller or approver.
-    pub who: String,
+    #[serde(rename = "who")]
+    pub principal: String,
     /// The operation.
-    pub op: String,
+    #[serde(rename = "op")]
+    pub operation: String,
     /// The earliest time, as a log timestamp or a prefix of one, such as a date.
-    pub from: String,
+    #[serde(rename = "from")]
+    pub earliest_time: String,
     /// The latest time. A date includes the whole day.
-    pub to: String,
+    #[serde(rename = "to")]
+    pub latest_time: String,
     /// The maximum number of lines. The most recent are returned.
     pub limit: usize,
     /// The subject: a customer, account, loan, file or certificate, given by number alone or with its type,
     /// as in `loan 17`; or the name of a principal whose roles were changed.
     #[serde(skip_serializing_if = "String::is_empty")]
-    pub about: String,
+    #[serde(rename = "about")]
+    pub subject: String,
     /// Whether to return only attempted or completed changes, excluding reads.
     #[serde(skip_serializing_if = "is_false")]
-    pub changes: bool,
+    #[serde(rename = "changes")]
+    pub excludes_reads: bool,
 }
 
 #[allow(clippy::trivially_copy_pass_by_ref, reason = "serde requires this signature")]
@@ -127,16 +144,16 @@ fn is_false(flag: &bool) -> bool {
 impl AuditEntry {
     /// Returns whether the operation was an attempted or completed change.
     pub fn is_change(&self) -> bool {
-        Operation::from_name(&self.op).is_none_or(Operation::is_change)
+        Operation::from_name(&self.operation).is_none_or(Operation::is_change)
     }
 
     /// Returns whether the entry is about the given subject.
     fn mentions_subject(&self, search_key: &str) -> bool {
         let (entry_subjects, queried) =
-            (index::extract_search_terms(&self.about), index::query_search_term(search_key));
+            (index::extract_search_terms(&self.subject), index::query_search_term(search_key));
         let is_one_word = !search_key.trim().contains(char::is_whitespace);
         queried.is_some_and(|queried| entry_subjects.contains(&queried))
-            && (is_one_word || self.about.contains(search_key.trim()))
+            && (is_one_word || self.subject.contains(search_key.trim()))
     }
 }
 
@@ -144,28 +161,31 @@ impl AuditQuery {
     fn matches(&self, entry: &AuditEntry) -> bool {
         // Timestamps of the same length and zone sort lexicographically. A shorter bound covers every
         // timestamp that starts with it.
-        let is_late =
-            !self.to.is_empty() && entry.at.get(..self.to.len()).unwrap_or(&entry.at) > self.to.as_str();
-        (self.who.is_empty() || entry.who == self.who || entry.released_by == self.who)
-            && (self.op.is_empty() || entry.op == self.op)
-            && entry.at.as_str() >= self.from.as_str()
+        let is_late = !self.latest_time.is_empty()
+            && entry.timestamp.get(..self.latest_time.len()).unwrap_or(&entry.timestamp)
+                > self.latest_time.as_str();
+        (self.principal.is_empty()
+            || entry.principal == self.principal
+            || entry.approved_by == self.principal)
+            && (self.operation.is_empty() || entry.operation == self.operation)
+            && entry.timestamp.as_str() >= self.earliest_time.as_str()
             && !is_late
-            && (self.about.is_empty() || entry.mentions_subject(&self.about))
-            && (!self.changes || entry.is_change())
+            && (self.subject.is_empty() || entry.mentions_subject(&self.subject))
+            && (!self.excludes_reads || entry.is_change())
     }
 
     /// Returns the index key for this query: the subject, which is the most selective, or else the principal.
     fn index_key(&self) -> Option<String> {
-        let subject = index::query_search_term(&self.about);
-        subject.or_else(|| (!self.who.is_empty()).then(|| self.who.clone()))
+        let subject = index::query_search_term(&self.subject);
+        subject.or_else(|| (!self.principal.is_empty()).then(|| self.principal.clone()))
     }
 }
 
 /// A node's audit log. See the module documentation. Dropping it writes all queued lines.
 pub struct AuditLog {
-    queue: Option<SyncSender<WriterMessage>>,
-    lost: Arc<AtomicU64>,
-    writer: Mutex<Option<JoinHandle<()>>>,
+    writer_queue: Option<SyncSender<AuditWriterMessage>>,
+    dropped_line_count: Arc<AtomicU64>,
+    writer_thread: Mutex<Option<JoinHandle<()>>>,
     directory: PathBuf,
 }
 
@@ -173,12 +193,12 @@ pub struct AuditLog {
 #[derive(Default)]
 struct ActiveLogFileMatches {
     path: PathBuf,
-    offsets: Vec<u32>,
+    line_offsets: Vec<u32>,
 }
 
-enum WriterMessage {
+enum AuditWriterMessage {
     /// A call and its time, in milliseconds since 1970.
-    Line(u64, Box<AuditEntry>),
+    AppendEntry(u64, Box<AuditEntry>),
     /// Flushes all earlier lines, then replies with the offsets in the open file that match this key.
     Flush(Option<u32>, SyncSender<ActiveLogFileMatches>),
 }
@@ -191,16 +211,16 @@ impl AuditLog {
     pub fn open(directory: &Path, limits: AuditFileLimits) -> io::Result<Self> {
         std::fs::DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
         let (queue, lines) = sync_channel(AUDIT_QUEUE_CAPACITY);
-        let lost = Arc::new(AtomicU64::new(0));
-        let mut files = LogFiles {
+        let dropped_line_count = Arc::new(AtomicU64::new(0));
+        let mut files = AuditLogFiles {
             directory: directory.to_owned(),
             limits,
-            open: None,
-            path: PathBuf::new(),
-            offsets: Vec::new(),
+            open_file_and_size: None,
+            open_file_path: PathBuf::new(),
+            line_index_entries: Vec::new(),
         };
         files.reopen_last_file()?;
-        let lost_count = lost.clone();
+        let lost_count = dropped_line_count.clone();
         let writer = std::thread::Builder::new().name("fen-audit".to_owned());
         let writer = writer.spawn(move || run_writer(&lines, files, &lost_count))?;
         let closed = directory.to_owned();
@@ -209,19 +229,21 @@ impl AuditLog {
             .name("fen-audit-index".to_owned())
             .spawn(move || index_closed_files(&closed))?;
         Ok(Self {
-            queue: Some(queue),
-            lost,
-            writer: Mutex::new(Some(writer)),
+            writer_queue: Some(queue),
+            dropped_line_count,
+            writer_thread: Mutex::new(Some(writer)),
             directory: directory.to_owned(),
         })
     }
 
     /// Records a call at the given time, in milliseconds since 1970. Never blocks.
     pub fn record(&self, at_ms: u64, entry: AuditEntry) {
-        let sent =
-            self.queue.as_ref().map(|queue| queue.try_send(WriterMessage::Line(at_ms, Box::new(entry))));
+        let sent = self
+            .writer_queue
+            .as_ref()
+            .map(|queue| queue.try_send(AuditWriterMessage::AppendEntry(at_ms, Box::new(entry))));
         if !matches!(sent, Some(Ok(()))) {
-            self.lost.fetch_add(1, Ordering::Relaxed);
+            self.dropped_line_count.fetch_add(1, Ordering::Relaxed);
         }
     }
 
@@ -234,8 +256,8 @@ impl AuditLog {
         let (done, flushed) = sync_channel(1);
         let mut open = ActiveLogFileMatches::default();
         let key = query.index_key().map(|search_key| index::index_key(&search_key));
-        if let Some(queue) = &self.queue
-            && queue.send(WriterMessage::Flush(key, done)).is_ok()
+        if let Some(queue) = &self.writer_queue
+            && queue.send(AuditWriterMessage::Flush(key, done)).is_ok()
         {
             // A writer that has exited has already written all that it could.
             open = flushed.recv().unwrap_or_default();
@@ -246,8 +268,8 @@ impl AuditLog {
 
 impl Drop for AuditLog {
     fn drop(&mut self) {
-        drop(self.queue.take());
-        if let Some(writer) = self.writer.lock().unwrap_or_else(PoisonError::into_inner).take() {
+        drop(self.writer_queue.take());
+        if let Some(writer) = self.writer_thread.lock().unwrap_or_else(PoisonError::into_inner).take() {
             // The writer exits when its queue is closed.
             let _joined = writer.join();
         }
@@ -285,18 +307,20 @@ fn read_including_active_file(
     let (files, mut found) = (list_log_files(directory)?, Vec::new());
     for (position, path) in files.iter().enumerate().rev() {
         // A file's name gives its start time, and therefore the end time of the previous file.
-        if files.get(position + 1).is_some_and(|next| log_file_start_time(next) < query.from.replace(':', ""))
+        if files
+            .get(position + 1)
+            .is_some_and(|next| log_file_start_time(next) < query.earliest_time.replace(':', ""))
         {
             break;
         }
-        let to = query.to.replace(':', "");
+        let to = query.latest_time.replace(':', "");
         let starts_at = log_file_start_time(path);
         if !to.is_empty() && starts_at.get(..to.len()).unwrap_or(&starts_at) > to.as_str() {
             continue;
         }
         let search_key = query.index_key();
         let offsets = match &search_key {
-            Some(_) if open.path == *path => Some(open.offsets.clone()),
+            Some(_) if open.path == *path => Some(open.line_offsets.clone()),
             Some(search_key) => index::find_line_offsets_for_key(path, index::index_key(search_key))?,
             None => None,
         };
@@ -330,7 +354,7 @@ fn scan_matching_entries(
     // A subject cannot be matched as text, because a customer's number does not appear literally in their
     // account ids.
     let text = search_key
-        .filter(|_| query.about.is_empty())
+        .filter(|_| query.subject.is_empty())
         .map(|search_key| memmem::Finder::new(search_key).into_owned());
     let mut found = Vec::new();
     for line in BufReader::new(File::open(path)?).split(b'\n') {
@@ -389,42 +413,42 @@ fn index_closed_files(directory: &Path) -> io::Result<()> {
 }
 
 /// The writer's state for the log files.
-struct LogFiles {
+struct AuditLogFiles {
     directory: PathBuf,
     limits: AuditFileLimits,
-    open: Option<(BufWriter<File>, u64)>,
+    open_file_and_size: Option<(BufWriter<File>, u64)>,
     /// The path of the open file. Its line offsets are collected for its index.
-    path: PathBuf,
-    offsets: Vec<IndexEntry>,
+    open_file_path: PathBuf,
+    line_index_entries: Vec<IndexEntry>,
 }
 
-impl LogFiles {
+impl AuditLogFiles {
     /// Reopens the last file for appending.
     fn reopen_last_file(&mut self) -> io::Result<()> {
         if let Some(last) = list_log_files(&self.directory)?.pop() {
             let file = OpenOptions::new().append(true).open(&last)?;
             let mut length = file.metadata()?.len();
             let mut file = BufWriter::new(file);
-            (self.offsets, self.path) = (index::build_index_entries(&last)?, last);
+            (self.line_index_entries, self.open_file_path) = (index::build_index_entries(&last)?, last);
             if length > 0 {
                 length += 1;
                 // Terminate a line that a power loss may have torn. Readers skip empty lines.
                 file.write_all(b"\n")?;
             }
-            self.open = Some((file, length));
+            self.open_file_and_size = Some((file, length));
         }
         Ok(())
     }
 
     fn append_entry(&mut self, entry: &AuditEntry) -> io::Result<()> {
-        if self.open.as_ref().is_none_or(|(_, length)| *length >= self.limits.file_bytes) {
-            self.rotate(&entry.at)?;
+        if self.open_file_and_size.as_ref().is_none_or(|(_, length)| *length >= self.limits.file_bytes_max) {
+            self.rotate(&entry.timestamp)?;
         }
-        let Some((file, length)) = &mut self.open else { return Ok(()) };
+        let Some((file, length)) = &mut self.open_file_and_size else { return Ok(()) };
         let mut line = serde_json::to_vec(entry)?;
         line.push(b'\n');
         if let Ok(offset) = u32::try_from(*length) {
-            self.offsets.extend(index::entry_index_keys(entry).map(|key| (key, offset)));
+            self.line_index_entries.extend(index::entry_index_keys(entry).map(|key| (key, offset)));
         }
         *length += line.len() as u64;
         file.write_all(&line)
@@ -432,10 +456,10 @@ impl LogFiles {
 
     fn rotate(&mut self, at: &str) -> io::Result<()> {
         self.flush()?;
-        let offsets = std::mem::take(&mut self.offsets);
-        if self.open.take().is_some() && index::write(&self.path, offsets).is_err() {
+        let offsets = std::mem::take(&mut self.line_index_entries);
+        if self.open_file_and_size.take().is_some() && index::write(&self.open_file_path, offsets).is_err() {
             // The file is scanned until a later start builds its index.
-            self.path = PathBuf::new();
+            self.open_file_path = PathBuf::new();
         }
         let existing = list_log_files(&self.directory)?;
         let name = |sequence: usize| {
@@ -445,9 +469,9 @@ impl LogFiles {
         // Several files may start in the same millisecond.
         let path = (0..usize::MAX).map(name).find(|path| !path.exists()).unwrap_or_default();
         let file = OpenOptions::new().append(true).create_new(true).mode(0o600).open(&path)?;
-        self.path = path;
-        self.open = Some((BufWriter::new(file), 0));
-        let excess = (existing.len() + 1).saturating_sub(self.limits.files.max(1));
+        self.open_file_path = path;
+        self.open_file_and_size = Some((BufWriter::new(file), 0));
+        let excess = (existing.len() + 1).saturating_sub(self.limits.retained_files_max.max(1));
         for file in existing.iter().take(excess) {
             // A file from an earlier release may have no index.
             let _missing = std::fs::remove_file(index::index_path(file));
@@ -457,28 +481,29 @@ impl LogFiles {
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.open.as_mut().map_or(Ok(()), |(file, _)| file.flush())
+        self.open_file_and_size.as_mut().map_or(Ok(()), |(file, _)| file.flush())
     }
 }
 
-fn run_writer(lines: &Receiver<WriterMessage>, mut files: LogFiles, lost: &AtomicU64) {
+fn run_writer(lines: &Receiver<AuditWriterMessage>, mut files: AuditLogFiles, lost: &AtomicU64) {
     let mut next = lines.recv().ok();
     while let Some(message) = next {
         match message {
-            WriterMessage::Line(at_ms, mut entry) => {
-                entry.at = format_timestamp(at_ms);
-                entry.lost = lost.swap(0, Ordering::Relaxed);
+            AuditWriterMessage::AppendEntry(at_ms, mut entry) => {
+                entry.timestamp = format_timestamp(at_ms);
+                entry.dropped_line_count = lost.swap(0, Ordering::Relaxed);
                 if files.append_entry(&entry).is_err() {
                     // The write failed. The next successful line reports how many were lost.
-                    lost.fetch_add(entry.lost + 1, Ordering::Relaxed);
-                    files.open = None;
+                    lost.fetch_add(entry.dropped_line_count + 1, Ordering::Relaxed);
+                    files.open_file_and_size = None;
                 }
             }
-            WriterMessage::Flush(key, done) => {
+            AuditWriterMessage::Flush(key, done) => {
                 let _unwritten = files.flush();
-                let matching = files.offsets.iter().filter(|(line_key, _)| Some(*line_key) == key);
-                let offsets = matching.map(|(_, offset)| *offset).collect();
-                let _disconnected = done.send(ActiveLogFileMatches { path: files.path.clone(), offsets });
+                let matching = files.line_index_entries.iter().filter(|(line_key, _)| Some(*line_key) == key);
+                let line_offsets = matching.map(|(_, offset)| *offset).collect();
+                let _disconnected =
+                    done.send(ActiveLogFileMatches { path: files.open_file_path.clone(), line_offsets });
             }
         }
         next = lines.try_recv().ok().or_else(|| {

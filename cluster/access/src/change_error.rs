@@ -22,10 +22,10 @@ pub enum ProposalDecisionError {
 pub enum AccessChangeError {
     /// The proposal cannot be added or changed.
     #[error(transparent)]
-    Proposal(#[from] ProposalError),
+    InvalidProposalChange(#[from] ProposalError),
     /// The caller may not decide on the proposal. The message starts with the [denial code](crate::denial).
     #[error("{}", denial::encode(&.0.to_string(), false))]
-    Decision(#[from] ProposalDecisionError),
+    DecisionNotPermitted(#[from] ProposalDecisionError),
     /// The approver and the requester are the same person.
     #[error("proposal {id} was made by {requester}: a different person must approve it")]
     SelfApproval {

@@ -46,7 +46,7 @@ pub enum ScopeCheckResult {
     /// The day's total exceeds this limit and needs maker-checker approval.
     AboveDailyLimit(u128),
     /// The event is within scope.
-    Covered,
+    WithinScope,
 }
 
 /// A scope in a form optimised for comparison.
@@ -55,8 +55,8 @@ struct CompiledScope {
     permissions: Permissions,
     ledgers: Vec<u32>,
     products: Vec<u128>,
-    up_to: Option<u128>,
-    per_day: Option<u128>,
+    amount_limit: Option<u128>,
+    daily_limit: Option<u128>,
 }
 
 impl CompiledScope {
@@ -65,8 +65,8 @@ impl CompiledScope {
         let is_allowed = |all: &[u128], one: u128| one == 0 || all.is_empty() || all.contains(&one);
         (event.ledger == 0 || self.ledgers.is_empty() || self.ledgers.contains(&event.ledger))
             && is_allowed(&self.products, event.product)
-            && self.up_to.is_none_or(|up_to| event.amount <= up_to)
-            && self.per_day.is_none_or(|per_day| event.daily_total <= per_day)
+            && self.amount_limit.is_none_or(|up_to| event.amount <= up_to)
+            && self.daily_limit.is_none_or(|per_day| event.daily_total <= per_day)
     }
 
     fn coverage_of(&self, event: &EventAttributes) -> ScopeCheckResult {
@@ -76,10 +76,10 @@ impl CompiledScope {
         if event.product != 0 && !self.products.is_empty() && !self.products.contains(&event.product) {
             return ScopeCheckResult::ProductOutOfScope;
         }
-        match (self.up_to, self.per_day) {
+        match (self.amount_limit, self.daily_limit) {
             (Some(up_to), _) if event.amount > up_to => ScopeCheckResult::AboveLimit(up_to),
             (_, Some(per_day)) if event.daily_total > per_day => ScopeCheckResult::AboveDailyLimit(per_day),
-            (Some(_) | None, Some(_) | None) => ScopeCheckResult::Covered,
+            (Some(_) | None, Some(_) | None) => ScopeCheckResult::WithinScope,
         }
     }
 }
@@ -87,37 +87,37 @@ impl CompiledScope {
 /// A principal's effective permissions from all of their roles.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct EffectivePermissions {
-    number: u16,
-    all: Permissions,
+    principal_number: u16,
+    all_permissions: Permissions,
     /// The permissions that have no scope restriction.
-    unrestricted: Permissions,
+    unscoped_permissions: Permissions,
     scopes: Vec<CompiledScope>,
 }
 
 /// No permissions.
 pub(crate) static NO_PERMISSIONS: EffectivePermissions = EffectivePermissions {
-    number: 0,
-    all: Permissions::NONE,
-    unrestricted: Permissions::NONE,
+    principal_number: 0,
+    all_permissions: Permissions::NONE,
+    unscoped_permissions: Permissions::NONE,
     scopes: Vec::new(),
 };
 
 impl EffectivePermissions {
     /// Creates an empty set for the principal with this number in the ledger's log.
-    pub(crate) fn new(number: u16) -> Self {
-        Self { number, ..Self::default() }
+    pub(crate) fn new(principal_number: u16) -> Self {
+        Self { principal_number, ..Self::default() }
     }
 
     /// Returns the principal's number in the ledger's log.
     pub fn number(&self) -> u16 {
-        self.number
+        self.principal_number
     }
 
     pub(crate) fn add_role(&mut self, role: Role, scope: &Scope) {
         let permissions = role.permissions();
-        self.all = self.all.union(permissions);
+        self.all_permissions = self.all_permissions.union(permissions);
         if scope.is_unrestricted() {
-            self.unrestricted = self.unrestricted.union(permissions);
+            self.unscoped_permissions = self.unscoped_permissions.union(permissions);
             return;
         }
         let numbers =
@@ -126,29 +126,29 @@ impl EffectivePermissions {
             permissions,
             ledgers: scope.ledgers.iter().copied().collect(),
             products: numbers(&scope.products),
-            up_to: scope.up_to,
-            per_day: scope.per_day,
+            amount_limit: scope.amount_limit,
+            daily_limit: scope.daily_limit,
         });
     }
 
     /// Returns the permissions of all roles.
     pub(crate) fn permissions(&self) -> Permissions {
-        self.all
+        self.all_permissions
     }
 
     /// Returns whether any of the roles has a permission.
     pub fn has_permission(&self, permission: Permission) -> bool {
-        self.all.has(permission)
+        self.all_permissions.has(permission)
     }
 
     /// Returns whether a permission is unrestricted, so that individual events need no check.
     pub fn is_unrestricted(&self, permission: Permission) -> bool {
-        self.unrestricted.has(permission)
+        self.unscoped_permissions.has(permission)
     }
 
     /// Returns whether the principal has a daily limit.
     pub fn has_daily_limit(&self) -> bool {
-        self.scopes.iter().any(|scopes| scopes.per_day.is_some())
+        self.scopes.iter().any(|scopes| scopes.daily_limit.is_some())
     }
 
     /// Iterates over the scopes in which a permission applies.
@@ -160,7 +160,7 @@ impl EffectivePermissions {
     /// restricted by ledger.
     pub fn permitted_ledgers(&self, permission: Permission) -> Option<Vec<u32>> {
         let scopes = || self.scopes_for(permission);
-        if self.unrestricted.has(permission) || scopes().any(|scopes| scopes.ledgers.is_empty()) {
+        if self.unscoped_permissions.has(permission) || scopes().any(|scopes| scopes.ledgers.is_empty()) {
             return None;
         }
         let ledgers: BTreeSet<u32> = scopes().flat_map(|scopes| scopes.ledgers.iter().copied()).collect();
@@ -169,8 +169,8 @@ impl EffectivePermissions {
 
     /// Checks one event against a permission, using the most permissive grant.
     pub fn covers(&self, permission: Permission, event: &EventAttributes) -> ScopeCheckResult {
-        if self.unrestricted.has(permission) {
-            return ScopeCheckResult::Covered;
+        if self.unscoped_permissions.has(permission) {
+            return ScopeCheckResult::WithinScope;
         }
         let coverages = self.scopes_for(permission).map(|scopes| scopes.coverage_of(event));
         coverages.max().unwrap_or(ScopeCheckResult::LedgerOutOfScope)
@@ -197,7 +197,7 @@ impl EffectivePermissions {
             Some(_) | None => event.ledger,
         };
         let limit = match coverage {
-            ScopeCheckResult::Covered => return None,
+            ScopeCheckResult::WithinScope => return None,
             ScopeCheckResult::LedgerOutOfScope => return out_of_scope(format!("ledger {ledger}")),
             ScopeCheckResult::ProductOutOfScope => return out_of_scope(format!("product {}", event.product)),
             ScopeCheckResult::AboveLimit(up_to) => format_amount(ledger, up_to),
@@ -257,12 +257,12 @@ impl PermissionTable {
         principal: Option<&Principal>,
         operation: Operation,
     ) -> Result<&EffectivePermissions, AccessDenial> {
-        if operation.permission() == Permission::Anyone {
+        if operation.permission() == Permission::NoRoleRequired {
             return Ok(principal.and_then(|principal| self.0.get(principal)).unwrap_or(&NO_PERMISSIONS));
         }
         let Some(principal) = principal else { return Err(AccessDenial::Unauthenticated { operation }) };
         if principal.kind() == PrincipalKind::Node {
-            return Err(AccessDenial::Node { principal: principal.clone(), operation });
+            return Err(AccessDenial::NodeCertificateUsed { principal: principal.clone(), operation });
         }
         match self.0.get(principal) {
             Some(effective) if effective.has_permission(operation.permission()) => Ok(effective),
@@ -295,8 +295,8 @@ impl PermissionTable {
                     return false;
                 }
                 let scoped = effective.scopes_for(permission).find(|scoped| scoped.allows(event));
-                if let Some(scoped) = scoped.filter(|scoped| is_plain && scoped.per_day.is_none()) {
-                    (ledger, up_to) = (event.ledger, Some(scoped.up_to.unwrap_or(u128::MAX)));
+                if let Some(scoped) = scoped.filter(|scoped| is_plain && scoped.daily_limit.is_none()) {
+                    (ledger, up_to) = (event.ledger, Some(scoped.amount_limit.unwrap_or(u128::MAX)));
                 }
                 scoped.is_none()
             });
@@ -332,7 +332,7 @@ pub enum AccessDenial {
     },
     /// The caller used a node certificate, which is valid only between peers.
     #[error("{}: {principal} is a node, not a client: use a certificate from `fen access issue`", .operation.name())]
-    Node {
+    NodeCertificateUsed {
         /// The node's principal.
         principal: Principal,
         /// The requested operation.
@@ -371,7 +371,7 @@ impl AccessDenial {
     pub const fn name(&self) -> &'static str {
         match self {
             Self::Unauthenticated { .. } => "nobody_named",
-            Self::Node { .. } => "node_is_no_client",
+            Self::NodeCertificateUsed { .. } => "node_is_no_client",
             Self::MissingRole { .. } => "role_missing",
             Self::OutOfScope { .. } => "out_of_scope",
             Self::NeedsApproval { .. } => "second_person_needed",
@@ -392,7 +392,7 @@ pub fn combine_authorization_results(
             AccessDenial::NeedsApproval { .. } if approval_needed.is_ok() => approval_needed = Err(rejection),
             AccessDenial::NeedsApproval { .. } => {}
             AccessDenial::Unauthenticated { .. }
-            | AccessDenial::Node { .. }
+            | AccessDenial::NodeCertificateUsed { .. }
             | AccessDenial::MissingRole { .. }
             | AccessDenial::OutOfScope { .. } => return Err(rejection),
         }

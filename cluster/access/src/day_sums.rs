@@ -29,7 +29,8 @@ pub enum DailyTotalKind {
     /// counting again.
     Reserved,
     /// Posted reservations. A shard keeps no separate total for them: see [`DailyTotals::add`].
-    Posted,
+    #[serde(rename = "posted")]
+    PostedReservations,
 }
 
 impl DailyTotalKind {
@@ -83,18 +84,20 @@ impl DailyTotal {
 #[serde(default)]
 pub struct DailyTotals {
     day: i32,
-    of: BTreeMap<Principal, Vec<DailyTotal>>,
+    #[serde(rename = "of")]
+    totals_by_person: BTreeMap<Principal, Vec<DailyTotal>>,
 }
 
 impl DailyTotals {
     /// Returns whether no totals are recorded.
     pub fn is_empty(&self) -> bool {
-        self.of.is_empty()
+        self.totals_by_person.is_empty()
     }
 
     /// Returns one of a user's totals for a day.
     pub fn total_for(&self, person: &Principal, day: i32, ledger: u32, kind: DailyTotalKind) -> u128 {
-        let sums = self.of.get(person).filter(|_| self.day == day).map_or(&[][..], Vec::as_slice);
+        let sums =
+            self.totals_by_person.get(person).filter(|_| self.day == day).map_or(&[][..], Vec::as_slice);
         sums.iter().find(|sum| sum.ledger_and_kind() == (ledger, kind)).map_or(0, DailyTotal::amount)
     }
 
@@ -104,10 +107,10 @@ impl DailyTotals {
             return;
         }
         if self.day != day {
-            (self.day, self.of) = (day, BTreeMap::new());
+            (self.day, self.totals_by_person) = (day, BTreeMap::new());
         }
         let own_reserved = self.total_for(person, day, ledger, DailyTotalKind::Reserved).min(amount);
-        let sums = self.of.entry(person.clone()).or_default();
+        let sums = self.totals_by_person.entry(person.clone()).or_default();
         let mut change = |kind, amount, add: fn(u128, u128) -> u128| {
             DailyTotal::adjust_total(sums, &DailyTotal::new(ledger, kind, amount), add);
         };
@@ -117,7 +120,7 @@ impl DailyTotals {
                 change(DailyTotalKind::Paid, amount, u128::saturating_add);
                 change(DailyTotalKind::Reserved, amount, u128::saturating_add);
             }
-            DailyTotalKind::Posted => {
+            DailyTotalKind::PostedReservations => {
                 change(DailyTotalKind::Reserved, own_reserved, u128::saturating_sub);
                 change(DailyTotalKind::Paid, amount - own_reserved, u128::saturating_add);
             }
@@ -126,7 +129,7 @@ impl DailyTotals {
 
     /// Returns all of a user's totals for a day.
     pub fn totals_of(&self, person: &Principal, day: i32) -> &[DailyTotal] {
-        self.of.get(person).filter(|_| self.day == day).map_or(&[][..], Vec::as_slice)
+        self.totals_by_person.get(person).filter(|_| self.day == day).map_or(&[][..], Vec::as_slice)
     }
 }
 
@@ -163,9 +166,9 @@ mod tests {
         let paid = |sums: &DailyTotals| sums.total_for(&li, 1, 156, DailyTotalKind::Paid);
         sums.add(&li, 1, (156, DailyTotalKind::Reserved), 30);
         assert_eq!(paid(&sums), 30);
-        sums.add(&li, 1, (156, DailyTotalKind::Posted), 20);
+        sums.add(&li, 1, (156, DailyTotalKind::PostedReservations), 20);
         assert_eq!(paid(&sums), 30);
-        sums.add(&li, 1, (156, DailyTotalKind::Posted), 25);
+        sums.add(&li, 1, (156, DailyTotalKind::PostedReservations), 25);
         assert_eq!(paid(&sums), 45, "15 of it was reserved by another user");
     }
 }

@@ -45,11 +45,13 @@ pub struct Scope {
     pub products: BTreeSet<String>,
     /// The maximum amount per operation, in minor units. Larger amounts need maker-checker approval.
     #[serde(with = "digits", skip_serializing_if = "Option::is_none")]
-    pub up_to: Option<u128>,
+    #[serde(rename = "up_to")]
+    pub amount_limit: Option<u128>,
     /// The maximum total that the user may move without approval per day, in minor units. Anything more needs
     /// maker-checker approval.
     #[serde(with = "digits", skip_serializing_if = "Option::is_none")]
-    pub per_day: Option<u128>,
+    #[serde(rename = "per_day")]
+    pub daily_limit: Option<u128>,
 }
 
 impl Scope {
@@ -70,10 +72,10 @@ impl Scope {
             description = description + ", for product " + &products.join(" and ");
         }
         let ledger = self.ledgers.first().copied().filter(|_| self.ledgers.len() == 1).unwrap_or(0);
-        if let Some(up_to) = self.up_to {
+        if let Some(up_to) = self.amount_limit {
             description = description + ", alone up to " + &format_amount(ledger, up_to);
         }
-        if let Some(per_day) = self.per_day {
+        if let Some(per_day) = self.daily_limit {
             description = description + ", alone up to " + &format_amount(ledger, per_day) + " a day";
         }
         description
@@ -140,7 +142,8 @@ pub struct Grant {
     pub granted_by: Option<Principal>,
     /// The approver, if approval was needed.
     #[serde(default)]
-    pub released_by: Option<Principal>,
+    #[serde(rename = "released_by")]
+    pub approved_by: Option<Principal>,
     /// The time of revocation, or absent while the grant is active.
     #[serde(default)]
     pub revoked_at: Option<u64>,

@@ -78,7 +78,7 @@ macro_rules! all_operations {
             /// Exports all records in a range.
             Export "export" ReadCustomers Never,
             /// Follows the change feed.
-            ReadFeed "feed" FollowFeed Never,
+            ReadFeed "feed" FollowChangeFeed Never,
             /// Proves that a record is included in history.
             Prove "prove" ReadCustomers Never,
             // Aggregates.
@@ -87,7 +87,7 @@ macro_rules! all_operations {
             /// Reads the digest of each shard.
             ReadHeads "read_heads" ReadAggregates Never,
             /// Reads products, the business date and day-end progress.
-            ReadProducts "read_products" View Never,
+            ReadProducts "read_products" ViewProductsAndProposals Never,
 
             // Accounts and transfers.
             /// Creates accounts, with optional opening balances.
@@ -104,7 +104,7 @@ macro_rules! all_operations {
             // Loans, deposits and customers.
             $($($(#[$doc])+ $operation $name $permission $approval,)*)*
             /// Registers a product version.
-            PutProduct "put_product" OwnProducts Always,
+            PutProduct "put_product" ManageProducts Always,
             /// Creates or updates an entry in the customer file.
             ChangeNames "change_names" OpenAccounts Never,
             /// Destroys the key of an entry in the customer file.
@@ -112,59 +112,59 @@ macro_rules! all_operations {
             /// Unblocks a customer, or raises their payment, balance or debt limits.
             LiftCustomer "lift_customer_limits" Lend Never,
             /// Closes business dates.
-            CloseDay "day_end" RunNodes Never,
+            CloseDay "day_end" OperateCluster Never,
 
             // Payment files and standing instructions.
             /// Reads the list of payment files and their progress.
-            ReadFiles "read_files" ReadFiles Never,
+            ReadFiles "read_files" ReadPaymentFiles Never,
             /// Submits a file.
-            SubmitFile "submit_file" SubmitFiles Never,
+            SubmitFile "submit_file" SubmitPaymentFiles Never,
             /// Approves a file. The approver must not be its submitter.
-            ReleaseFile "release_file" ReleaseFiles AboveAmount,
+            ReleaseFile "release_file" ApprovePaymentFiles AboveAmount,
             /// Cancels a file.
-            CancelFile "cancel_file" SubmitFiles Never,
+            CancelFile "cancel_file" SubmitPaymentFiles Never,
             /// Reports a file's progress or the decision on its reservations. Used by the program that sends
             /// its items.
-            ReportFile "report_file" ReportFiles Never,
+            ReportFile "report_file" ReportFileProgress Never,
             /// Starts a day of standing instructions and enters the file of those that are due. They were
             /// authorised when they were created.
-            EnterStanding "enter_standing_file" ReleaseFiles Never,
+            EnterStanding "enter_standing_file" ApprovePaymentFiles Never,
             /// Stores a file's remittance texts on the nodes. Used by the program that submits the file or
             /// sends its items.
-            KeepTexts "keep_texts" StoreTexts Never,
+            KeepTexts "keep_texts" StoreRemittanceTexts Never,
             /// Erases a file's remittance texts.
-            EraseTexts "erase_texts" SubmitFiles Never,
+            EraseTexts "erase_texts" SubmitPaymentFiles Never,
             /// Creates or cancels a standing instruction.
-            Instruct "standing_instruction" SubmitFiles Never,
+            Instruct "standing_instruction" SubmitPaymentFiles Never,
 
             // Nodes and shards.
             /// Reads the cluster status.
-            ReadStatus "status" Anyone Never,
+            ReadStatus "status" NoRoleRequired Never,
             /// Bootstraps the cluster. This happens once, before any role exists.
-            Found "found" Anyone Never,
+            Found "found" NoRoleRequired Never,
             /// Transfers the leadership of a group.
-            TransferLeader "transfer_leader" RunNodes Never,
+            TransferLeader "transfer_leader" OperateCluster Never,
             /// Restarts a node.
-            Restart "restart" RunNodes Never,
+            Restart "restart" OperateCluster Never,
             /// Reads a node's redacted log and configuration, or takes a CPU profile.
-            Diagnose "diagnose" RunNodes Never,
+            Diagnose "diagnose" OperateCluster Never,
             /// Adds, replaces, removes or moves nodes, replicas and shards.
-            ChangeMembers "change_members" RunNodes Always,
+            ChangeMembers "change_members" OperateCluster Always,
             /// Fails over to a standby site, or fences a site. The cluster directory itself requires two
             /// people.
-            SwitchSites "switch_sites" RunNodes Never,
+            SwitchSites "switch_sites" OperateCluster Never,
             /// Activates a newer behaviour version.
-            Upgrade "upgrade" RunNodes Never,
+            Upgrade "upgrade" OperateCluster Never,
             /// Moves old history to the archive.
-            Archive "archive" RunNodes Never,
+            Archive "archive" OperateCluster Never,
             /// Runs an audit of the ledger.
-            Verify "verify" Verify Never,
+            Verify "verify" VerifyLedger Never,
             /// Backs up the entire ledger.
             BackUp "backup" BackUp Never,
 
             // Access control.
             /// Reads the grants.
-            ReadAccess "read_access" ReadAccess Never,
+            ReadAccess "read_access" ReadGrantsAndAuditLog Never,
             /// Grants or revokes a role.
             Grant "grant" GrantAccess Always,
             /// Starts enforcing grants.
@@ -173,13 +173,13 @@ macro_rules! all_operations {
             /// second approval.
             RevokeCertificates "revoke_certificates" GrantAccess Never,
             /// Reads the proposals awaiting approval.
-            ReadProposals "read_proposals" View Never,
+            ReadProposals "read_proposals" ViewProductsAndProposals Never,
             /// Approves or withdraws a proposal. The proposed operation is authorised separately.
-            DecideProposal "decide_proposal" View Never,
+            DecideProposal "decide_proposal" ViewProductsAndProposals Never,
             /// Reads the audit log.
-            ReadAudit "read_audit" ReadAccess Never,
+            ReadAudit "read_audit" ReadGrantsAndAuditLog Never,
             /// Creates a console login link, logs in with it, or logs out.
-            LogIn "log_in" Anyone Never,
+            LogIn "log_in" NoRoleRequired Never,
         }
     };
 }
@@ -190,24 +190,24 @@ impl Operation {
     /// Returns whether the operation changes state, as opposed to only reading it.
     pub const fn is_change(self) -> bool {
         match self.permission() {
-            Permission::Anyone
+            Permission::NoRoleRequired
             | Permission::ReadCustomers
-            | Permission::FollowFeed
+            | Permission::FollowChangeFeed
             | Permission::ReadAggregates
-            | Permission::ReadFiles
-            | Permission::ReadAccess
-            | Permission::Verify => matches!(self, Self::Found),
-            Permission::View => matches!(self, Self::DecideProposal),
+            | Permission::ReadPaymentFiles
+            | Permission::ReadGrantsAndAuditLog
+            | Permission::VerifyLedger => matches!(self, Self::Found),
+            Permission::ViewProductsAndProposals => matches!(self, Self::DecideProposal),
             Permission::OpenAccounts
             | Permission::Pay
             | Permission::TakeRepayments
             | Permission::Lend
-            | Permission::OwnProducts
-            | Permission::SubmitFiles
-            | Permission::ReleaseFiles
-            | Permission::ReportFiles
-            | Permission::StoreTexts
-            | Permission::RunNodes
+            | Permission::ManageProducts
+            | Permission::SubmitPaymentFiles
+            | Permission::ApprovePaymentFiles
+            | Permission::ReportFileProgress
+            | Permission::StoreRemittanceTexts
+            | Permission::OperateCluster
             | Permission::BackUp
             | Permission::GrantAccess => true,
         }
@@ -217,25 +217,27 @@ impl Operation {
     pub const fn is_about_customers(self) -> bool {
         match self.permission() {
             Permission::ReadCustomers
-            | Permission::FollowFeed
-            | Permission::ReadFiles
+            | Permission::FollowChangeFeed
+            | Permission::ReadPaymentFiles
             | Permission::OpenAccounts
             | Permission::Pay
             | Permission::TakeRepayments
             | Permission::Lend
-            | Permission::SubmitFiles
-            | Permission::ReleaseFiles
-            | Permission::ReportFiles
-            | Permission::StoreTexts => true,
+            | Permission::SubmitPaymentFiles
+            | Permission::ApprovePaymentFiles
+            | Permission::ReportFileProgress
+            | Permission::StoreRemittanceTexts => true,
             // The audit log line includes the subject of the proposal.
-            Permission::View => matches!(self, Self::DecideProposal | Self::ReadProposals),
-            Permission::Anyone
+            Permission::ViewProductsAndProposals => {
+                matches!(self, Self::DecideProposal | Self::ReadProposals)
+            }
+            Permission::NoRoleRequired
             | Permission::ReadAggregates
-            | Permission::OwnProducts
-            | Permission::RunNodes
-            | Permission::Verify
+            | Permission::ManageProducts
+            | Permission::OperateCluster
+            | Permission::VerifyLedger
             | Permission::BackUp
-            | Permission::ReadAccess
+            | Permission::ReadGrantsAndAuditLog
             | Permission::GrantAccess => false,
         }
     }

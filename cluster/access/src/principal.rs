@@ -85,7 +85,7 @@ pub enum PrincipalError {
     InvalidSubject,
     /// The subject imitates a qualified name, such as `node/1`.
     #[error("the subject '{0}' must not specify a kind of principal")]
-    QualifiedSubject(String),
+    SubjectHasKindPrefix(String),
 }
 
 /// The reason why a certificate does not identify its holder.
@@ -96,10 +96,10 @@ pub enum CertificateIdentityError {
     Malformed(#[source] x509_parser::nom::Err<X509Error>),
     /// The subject alternative name extension is malformed or repeated.
     #[error("the certificate cannot be read: {0}")]
-    AlternativeNames(#[source] X509Error),
+    InvalidSubjectAltNames(#[source] X509Error),
     /// A `fen://` URI does not name a principal.
     #[error(transparent)]
-    Principal(#[from] PrincipalError),
+    InvalidPrincipal(#[from] PrincipalError),
     /// The certificate has several `fen://` URIs.
     #[error("the certificate names several principals: issue one for each")]
     SeveralPrincipals,
@@ -152,7 +152,7 @@ impl Principal {
         if subject.starts_with(PRINCIPAL_URI_SCHEME)
             || PrincipalKind::ALL.iter().any(|kind| kind.name() == prefix)
         {
-            return Err(PrincipalError::QualifiedSubject(subject.to_owned()));
+            return Err(PrincipalError::SubjectHasKindPrefix(subject.to_owned()));
         }
         let readable_max = PRINCIPAL_NAME_LEN_MAX - SUBJECT_HASH_SEPARATOR.len() - SUBJECT_HASH_HEX_DIGITS;
         let words: Vec<&str> = subject
@@ -201,8 +201,9 @@ impl Principal {
     pub fn from_certificate(der: &[u8]) -> Result<Option<Self>, CertificateIdentityError> {
         let (_, certificate) =
             x509_parser::parse_x509_certificate(der).map_err(CertificateIdentityError::Malformed)?;
-        let names =
-            certificate.subject_alternative_name().map_err(CertificateIdentityError::AlternativeNames)?;
+        let names = certificate
+            .subject_alternative_name()
+            .map_err(CertificateIdentityError::InvalidSubjectAltNames)?;
         let names = names.map_or(&[][..], |names| &names.value.general_names);
         let (mut named, mut node) = (None, None);
         for name in names {

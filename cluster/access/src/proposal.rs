@@ -53,7 +53,7 @@ pub enum ProposalError {
     NotFound(u64),
     /// The proposal can no longer be decided.
     #[error("proposal {id} is {status}: submit the request again")]
-    Finished {
+    NoLongerPending {
         /// The proposal's id.
         id: u64,
         /// Its status; see [`Proposal::status_at`].
@@ -69,7 +69,7 @@ pub enum ProposalError {
     },
     /// The proposal's reason can no longer be set.
     #[error("proposal {0} already has a reason or has been decided")]
-    ReasonFinal(u64),
+    ReasonCannotBeChanged(u64),
     /// The approver's hash does not match the proposal's content.
     #[error("proposal {0} differs from what was reviewed: review it again")]
     HashMismatch(u64),
@@ -83,29 +83,34 @@ pub enum ProposalError {
 #[serde(rename_all = "snake_case")]
 pub enum ProposalState {
     /// Pending until it is decided or expires.
-    Waiting,
+    #[serde(rename = "waiting")]
+    Pending,
     /// Approved and ready to execute.
-    Released {
+    #[serde(rename = "released")]
+    Approved {
         /// The approver.
         by: Principal,
         /// The time of approval.
         at: u64,
     },
     /// Approved and executed. Approving it again has no effect.
-    Done {
+    #[serde(rename = "done")]
+    Executed {
         /// The approver.
         by: Principal,
         /// The time of approval.
         at: u64,
     },
     /// Approved, but rejected by the ledger.
-    Refused {
+    #[serde(rename = "refused")]
+    RejectedByLedger {
         /// The approver.
         by: Principal,
         /// The time of approval.
         at: u64,
         /// The ledger's reason for the rejection.
-        why: String,
+        #[serde(rename = "why")]
+        reason: String,
     },
     /// Withdrawn without being executed.
     Withdrawn {
@@ -125,35 +130,47 @@ pub struct Proposal {
     /// The operation's name.
     pub operation: String,
     /// A human-readable description.
-    pub text: String,
+    #[serde(rename = "text")]
+    pub description: String,
     /// The justification and reference, as given by the requester.
     #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub reason: String,
+    #[serde(rename = "reason")]
+    pub justification: String,
     /// The request to execute, in the gateway's format.
-    pub content: String,
+    #[serde(rename = "content")]
+    pub encoded_request: String,
     /// The requester.
-    pub by: Principal,
+    #[serde(rename = "by")]
+    pub requester: Principal,
     /// The creation time, in milliseconds since 1970.
-    pub made_at: u64,
+    #[serde(rename = "made_at")]
+    pub created_at_ms: u64,
     /// The deadline for approval.
-    pub expires_at: u64,
+    #[serde(rename = "expires_at")]
+    pub expires_at_ms: u64,
     /// The current state.
     pub state: ProposalState,
 }
 
 impl Proposal {
     /// Creates a pending proposal.
-    pub fn new(operation: crate::Operation, text: String, content: String, by: Principal, at: u64) -> Self {
+    pub fn new(
+        operation: crate::Operation,
+        description: String,
+        encoded_request: String,
+        requester: Principal,
+        at: u64,
+    ) -> Self {
         Self {
             id: 0,
             operation: operation.name().to_owned(),
-            text,
-            reason: String::new(),
-            content,
-            by,
-            made_at: at,
-            expires_at: at.saturating_add(PROPOSAL_LIFETIME_MS),
-            state: ProposalState::Waiting,
+            description,
+            justification: String::new(),
+            encoded_request,
+            requester,
+            created_at_ms: at,
+            expires_at_ms: at.saturating_add(PROPOSAL_LIFETIME_MS),
+            state: ProposalState::Pending,
         }
     }
 
@@ -162,7 +179,7 @@ impl Proposal {
         let mut hasher = Sha256::new();
         hasher.update(self.operation.as_bytes());
         hasher.update([0]);
-        hasher.update(self.content.as_bytes());
+        hasher.update(self.encoded_request.as_bytes());
         HEXLOWER.encode(&hasher.finalize())
     }
 
@@ -171,10 +188,10 @@ impl Proposal {
     /// # Errors
     /// Returns an error if either exceeds its limit.
     pub fn check_size(&self) -> Result<(), ProposalError> {
-        if self.content.len() > PROPOSAL_CONTENT_BYTES_MAX {
-            return Err(ProposalError::ContentTooLarge { bytes: self.content.len() });
+        if self.encoded_request.len() > PROPOSAL_CONTENT_BYTES_MAX {
+            return Err(ProposalError::ContentTooLarge { bytes: self.encoded_request.len() });
         }
-        if self.reason.len() > PROPOSAL_REASON_BYTES_MAX {
+        if self.justification.len() > PROPOSAL_REASON_BYTES_MAX {
             return Err(ProposalError::ReasonTooLong);
         }
         Ok(())
@@ -183,17 +200,17 @@ impl Proposal {
     /// Returns the principal who decided the proposal, if any.
     pub fn decided_by(&self) -> Option<&Principal> {
         match &self.state {
-            ProposalState::Waiting => None,
-            ProposalState::Released { by, .. }
-            | ProposalState::Done { by, .. }
-            | ProposalState::Refused { by, .. }
+            ProposalState::Pending => None,
+            ProposalState::Approved { by, .. }
+            | ProposalState::Executed { by, .. }
+            | ProposalState::RejectedByLedger { by, .. }
             | ProposalState::Withdrawn { by, .. } => Some(by),
         }
     }
 
     /// Removes the ledger's rejection reason, for viewers who may not see the customer concerned.
     pub fn redact_rejection_reason(&mut self) {
-        if let ProposalState::Refused { why: reason, .. } = &mut self.state {
+        if let ProposalState::RejectedByLedger { reason, .. } = &mut self.state {
             reason.clear();
         }
     }
@@ -201,10 +218,10 @@ impl Proposal {
     /// Returns the ledger's reason, if it rejected the proposal.
     pub fn rejection_reason(&self) -> Option<&str> {
         match &self.state {
-            ProposalState::Refused { why: reason, .. } => Some(reason),
-            ProposalState::Waiting
-            | ProposalState::Released { .. }
-            | ProposalState::Done { .. }
+            ProposalState::RejectedByLedger { reason, .. } => Some(reason),
+            ProposalState::Pending
+            | ProposalState::Approved { .. }
+            | ProposalState::Executed { .. }
             | ProposalState::Withdrawn { .. } => None,
         }
     }
@@ -212,11 +229,11 @@ impl Proposal {
     /// Returns the status at a point in time, as a single word.
     pub fn status_at(&self, now: u64) -> &'static str {
         match self.state {
-            ProposalState::Waiting if now >= self.expires_at => "expired",
-            ProposalState::Waiting => "waiting",
-            ProposalState::Released { .. } => "released",
-            ProposalState::Done { .. } => "done",
-            ProposalState::Refused { .. } => "refused",
+            ProposalState::Pending if now >= self.expires_at_ms => "expired",
+            ProposalState::Pending => "waiting",
+            ProposalState::Approved { .. } => "released",
+            ProposalState::Executed { .. } => "done",
+            ProposalState::RejectedByLedger { .. } => "refused",
             ProposalState::Withdrawn { .. } => "withdrawn",
         }
     }
@@ -226,48 +243,50 @@ impl Proposal {
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Proposals {
-    last: u64,
-    list: Vec<Proposal>,
+    #[serde(rename = "last")]
+    last_proposal_id: u64,
+    #[serde(rename = "list")]
+    retained_proposals: Vec<Proposal>,
 }
 
 impl Proposals {
     /// Iterates over all retained proposals, oldest first.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = &Proposal> {
-        self.list.iter()
+        self.retained_proposals.iter()
     }
 
     /// Returns a proposal by id.
     pub fn get(&self, id: u64) -> Option<&Proposal> {
-        self.list.iter().find(|proposal| proposal.id == id)
+        self.retained_proposals.iter().find(|proposal| proposal.id == id)
     }
 
     /// Returns the pending proposal with the same content and requester.
     pub fn find_pending_duplicate(&self, other: &Proposal) -> Option<&Proposal> {
-        self.list.iter().rev().find(|proposal| {
-            proposal.status_at(other.made_at) == "waiting"
-                && proposal.by == other.by
+        self.retained_proposals.iter().rev().find(|proposal| {
+            proposal.status_at(other.created_at_ms) == "waiting"
+                && proposal.requester == other.requester
                 && proposal.operation == other.operation
-                && proposal.content == other.content
+                && proposal.encoded_request == other.encoded_request
         })
     }
 
     /// Returns the approver of a recent proposal with the same content and requester.
     pub fn approver_of_duplicate(&self, other: &Proposal) -> Option<&Principal> {
         let is_same = |proposal: &&Proposal| {
-            proposal.by == other.by
+            proposal.requester == other.requester
                 && proposal.operation == other.operation
-                && proposal.content == other.content
+                && proposal.encoded_request == other.encoded_request
         };
-        self.list.iter().rev().filter(is_same).find_map(|proposal| match &proposal.state {
-            ProposalState::Released { by, .. } | ProposalState::Done { by, .. }
-                if other.made_at < proposal.expires_at =>
+        self.retained_proposals.iter().rev().filter(is_same).find_map(|proposal| match &proposal.state {
+            ProposalState::Approved { by, .. } | ProposalState::Executed { by, .. }
+                if other.created_at_ms < proposal.expires_at_ms =>
             {
                 Some(by)
             }
-            ProposalState::Released { .. }
-            | ProposalState::Done { .. }
-            | ProposalState::Refused { .. }
-            | ProposalState::Waiting
+            ProposalState::Approved { .. }
+            | ProposalState::Executed { .. }
+            | ProposalState::RejectedByLedger { .. }
+            | ProposalState::Pending
             | ProposalState::Withdrawn { .. } => None,
         })
     }
@@ -278,19 +297,25 @@ impl Proposals {
             return Ok(());
         }
         proposal.check_size()?;
-        let now = proposal.made_at;
-        let pending_count = self.list.iter().filter(|other| other.status_at(now) == "waiting").count();
+        let now = proposal.created_at_ms;
+        let pending_count =
+            self.retained_proposals.iter().filter(|other| other.status_at(now) == "waiting").count();
         if pending_count >= PENDING_PROPOSALS_MAX {
             return Err(ProposalError::TooManyPending);
         }
-        let finished = self.list.len() - pending_count;
+        let finished = self.retained_proposals.len() - pending_count;
         if finished >= FINISHED_PROPOSALS_MAX
-            && let Some(index) = self.list.iter().position(|other| other.status_at(now) != "waiting")
+            && let Some(index) =
+                self.retained_proposals.iter().position(|other| other.status_at(now) != "waiting")
         {
-            self.list.remove(index);
+            self.retained_proposals.remove(index);
         }
-        self.last += 1;
-        self.list.push(Proposal { id: self.last, state: ProposalState::Waiting, ..proposal });
+        self.last_proposal_id += 1;
+        self.retained_proposals.push(Proposal {
+            id: self.last_proposal_id,
+            state: ProposalState::Pending,
+            ..proposal
+        });
         Ok(())
     }
 
@@ -300,7 +325,7 @@ impl Proposals {
         match proposal.status_at(now) {
             // A proposal that was approved but not executed, because a node failed, can be approved again.
             "waiting" | "released" => Ok(proposal),
-            status => Err(ProposalError::Finished { id, status }),
+            status => Err(ProposalError::NoLongerPending { id, status }),
         }
     }
 
@@ -315,15 +340,15 @@ impl Proposals {
         if reason.len() > PROPOSAL_REASON_BYTES_MAX {
             return Err(ProposalError::ReasonTooLong);
         }
-        let is_own = |proposal: &&mut Proposal| proposal.id == id && proposal.by == *by;
-        let proposal = self.list.iter_mut().find(is_own);
+        let is_own = |proposal: &&mut Proposal| proposal.id == id && proposal.requester == *by;
+        let proposal = self.retained_proposals.iter_mut().find(is_own);
         let proposal = proposal.ok_or_else(|| ProposalError::NotRequester { id, by: by.clone() })?;
-        if proposal.state != ProposalState::Waiting
-            || (!proposal.reason.is_empty() && proposal.reason != reason)
+        if proposal.state != ProposalState::Pending
+            || (!proposal.justification.is_empty() && proposal.justification != reason)
         {
-            return Err(ProposalError::ReasonFinal(id));
+            return Err(ProposalError::ReasonCannotBeChanged(id));
         }
-        proposal.reason = reason;
+        proposal.justification = reason;
         Ok(())
     }
 
@@ -334,21 +359,21 @@ impl Proposals {
         by: Principal,
         at: u64,
     ) -> Result<(), ProposalError> {
-        let proposal = self.list.iter_mut().find(|proposal| proposal.id == id);
+        let proposal = self.retained_proposals.iter_mut().find(|proposal| proposal.id == id);
         let proposal = proposal.ok_or(ProposalError::NotFound(id))?;
         if proposal.approval_hash() != hash {
             return Err(ProposalError::HashMismatch(id));
         }
-        if proposal.state == ProposalState::Waiting {
-            proposal.state = ProposalState::Released { by, at };
+        if proposal.state == ProposalState::Pending {
+            proposal.state = ProposalState::Approved { by, at };
         }
         Ok(())
     }
 
     pub(crate) fn withdraw(&mut self, id: u64, by: Principal, at: u64) -> Result<(), ProposalError> {
-        let proposal = self.list.iter_mut().find(|proposal| proposal.id == id);
+        let proposal = self.retained_proposals.iter_mut().find(|proposal| proposal.id == id);
         let proposal = proposal.ok_or(ProposalError::NotFound(id))?;
-        if proposal.state != ProposalState::Waiting {
+        if proposal.state != ProposalState::Pending {
             return Err(ProposalError::AlreadyApproved(id));
         }
         proposal.state = ProposalState::Withdrawn { by, at };
@@ -357,19 +382,19 @@ impl Proposals {
 
     /// Returns whether a proposal was approved and executed.
     pub fn is_done(&self, id: u64) -> bool {
-        self.get(id).is_some_and(|proposal| matches!(proposal.state, ProposalState::Done { .. }))
+        self.get(id).is_some_and(|proposal| matches!(proposal.state, ProposalState::Executed { .. }))
     }
 
     /// Marks an approved proposal as executed, or as rejected by the ledger with the given reason.
     pub(crate) fn finish(&mut self, id: u64, rejected: Option<String>) {
-        let proposal = self.list.iter_mut().find(|proposal| proposal.id == id);
+        let proposal = self.retained_proposals.iter_mut().find(|proposal| proposal.id == id);
         if let Some(proposal) = proposal
-            && let ProposalState::Released { by, at } = &proposal.state
+            && let ProposalState::Approved { by, at } = &proposal.state
         {
             let (by, at) = (by.clone(), *at);
             proposal.state = match rejected {
-                Some(reason) => ProposalState::Refused { by, at, why: reason },
-                None => ProposalState::Done { by, at },
+                Some(reason) => ProposalState::RejectedByLedger { by, at, reason },
+                None => ProposalState::Executed { by, at },
             };
         }
     }

@@ -10,11 +10,14 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ProposalEffect {
     /// The subject, such as `account 1001` or `overdraft of account 1002`.
-    pub what: String,
+    #[serde(rename = "what")]
+    pub subject: String,
     /// The current value.
-    pub before: String,
+    #[serde(rename = "before")]
+    pub value_before: String,
     /// The value after the change.
-    pub after: String,
+    #[serde(rename = "after")]
+    pub value_after: String,
 }
 
 /// A proposal as visible to one user, with the changes that it would make if approved now.
@@ -28,13 +31,15 @@ pub struct ProposalView {
     pub effects: Vec<ProposalEffect>,
     /// Whether the caller may approve it.
     #[serde(default)]
-    pub may_release: bool,
+    #[serde(rename = "may_release")]
+    pub may_approve: bool,
     /// Whether the caller may withdraw it.
     #[serde(default)]
     pub may_withdraw: bool,
     /// Whether it concerns customers that the caller may not see. If so, only its existence is reported.
     #[serde(default)]
-    pub is_hidden: bool,
+    #[serde(rename = "is_hidden")]
+    pub are_details_hidden: bool,
 }
 
 /// An access control query or command.
@@ -42,54 +47,68 @@ pub struct ProposalView {
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum AccessControlRequest {
     /// Grants or revokes a role.
-    Order(AccessCommand),
+    #[serde(rename = "order")]
+    GrantOrRevokeRole(AccessCommand),
     /// Starts enforcing grants.
-    Close,
+    #[serde(rename = "close")]
+    EnforceGrants,
     /// Revokes the certificates on these lists (X.509 CRL, PEM). Every node rejects them and closes their
     /// connections.
     RevokeCertificates {
         /// The lists, as signed by the CA.
         lists: String,
     },
-    /// Returns the certificate revocation lists in effect. The reply is [`AccessReply::Revoked`].
-    Revoked,
-    /// Lists all current and past grants. The reply is [`AccessReply::List`].
-    List,
+    /// Returns the certificate revocation lists in effect. The reply is [`AccessReply::RevocationLists`].
+    #[serde(rename = "revoked")]
+    GetRevocationLists,
+    /// Lists all current and past grants. The reply is [`AccessReply::GrantList`].
+    #[serde(rename = "list")]
+    ListGrants,
     /// Lists pending and past proposals. The reply is [`AccessReply::Proposals`].
-    Proposals,
+    #[serde(rename = "proposals")]
+    ListProposals,
     /// Sets the reason on the caller's own proposal, for the approver to read.
-    Reason {
+    #[serde(rename = "reason")]
+    SetProposalReason {
         /// The proposal's id.
         id: u64,
         /// The justification and reference.
         reason: String,
     },
     /// Approves a proposal and executes it.
-    Release {
+    #[serde(rename = "release")]
+    ApproveProposal {
         /// The proposal's id.
         id: u64,
         /// The hash of the content that was reviewed.
         hash: String,
     },
     /// Withdraws a proposal.
-    Withdraw {
+    #[serde(rename = "withdraw")]
+    WithdrawProposal {
         /// The proposal's id.
         id: u64,
     },
-    /// Queries the audit log of the receiving node. The reply is [`AccessReply::Audit`].
-    Audit(AuditQuery),
-    /// Queries the audit logs of all nodes. The reply is [`AccessReply::AuditOfAll`].
-    AuditOfAll(AuditQuery),
-    /// Looks up the callers who submitted transfers, by decimal id. The reply is [`AccessReply::AskedBy`].
-    AskedBy(Vec<String>),
-    /// Looks up the callers who opened accounts, by decimal id. The reply is [`AccessReply::AskedBy`].
-    OpenedBy(Vec<String>),
+    /// Queries the audit log of the receiving node. The reply is [`AccessReply::NodeAuditEntries`].
+    #[serde(rename = "audit")]
+    QueryNodeAuditLog(AuditQuery),
+    /// Queries the audit logs of all nodes. The reply is [`AccessReply::ClusterAuditEntries`].
+    #[serde(rename = "audit_of_all")]
+    QueryAllAuditLogs(AuditQuery),
+    /// Looks up the callers who submitted transfers, by decimal id. The reply is [`AccessReply::RecordedCallers`].
+    #[serde(rename = "asked_by")]
+    LookUpTransferSubmitters(Vec<String>),
+    /// Looks up the callers who opened accounts, by decimal id. The reply is [`AccessReply::RecordedCallers`].
+    #[serde(rename = "opened_by")]
+    LookUpAccountOpeners(Vec<String>),
     /// A customer file request, in the JSON of `fen_customers::CustomerRequest`. The reply is
-    /// [`AccessReply::Customers`].
-    Customers(serde_json::Value),
+    /// [`AccessReply::CustomerFileReply`].
+    #[serde(rename = "customers")]
+    CustomerFileRequest(serde_json::Value),
     /// Creates a link that logs one browser in to the receiving node's console as the caller. The reply is
-    /// [`AccessReply::Link`].
-    Link,
+    /// [`AccessReply::LoginLink`].
+    #[serde(rename = "link")]
+    CreateLoginLink,
 }
 
 /// The response to an access control request.
@@ -102,37 +121,46 @@ pub enum AccessReply {
         text: String,
     },
     /// The grants and the enforcement mode.
-    List {
+    #[serde(rename = "list")]
+    GrantList {
         /// `open`, `watched` or `closed`.
         mode: String,
         /// The caller's identity, as seen by the cluster.
-        you: Option<Principal>,
+        #[serde(rename = "you")]
+        caller: Option<Principal>,
         /// The grants, in order of creation.
         grants: Vec<Grant>,
     },
     /// Proposals, oldest first.
     Proposals(Vec<ProposalView>),
     /// The certificate revocation lists (X.509 CRL, PEM), or empty if there are none.
-    Revoked {
+    #[serde(rename = "revoked")]
+    RevocationLists {
         /// The lists, as signed by their CAs.
         lists: String,
     },
     /// Audit log lines, oldest first.
-    Audit(Vec<AuditEntry>),
+    #[serde(rename = "audit")]
+    NodeAuditEntries(Vec<AuditEntry>),
     /// The audit log lines of all nodes.
-    AuditOfAll {
+    #[serde(rename = "audit_of_all")]
+    ClusterAuditEntries {
         /// The lines, oldest first.
         lines: Vec<AuditEntry>,
         /// The nodes that did not respond, each with the reason.
-        silent: Vec<(u64, String)>,
+        #[serde(rename = "silent")]
+        unresponsive_nodes: Vec<(u64, String)>,
     },
     /// The callers as recorded in history, including any approver. An entry is empty for an anonymous caller,
     /// and absent if not recorded.
-    AskedBy(Vec<Option<String>>),
+    #[serde(rename = "asked_by")]
+    RecordedCallers(Vec<Option<String>>),
     /// A customer file response, in the JSON of `fen_customers::CustomerReply`.
-    Customers(serde_json::Value),
+    #[serde(rename = "customers")]
+    CustomerFileReply(serde_json::Value),
     /// A single-use link that is valid for one hour.
-    Link {
+    #[serde(rename = "link")]
+    LoginLink {
         /// The complete URL.
         url: String,
     },

@@ -15,15 +15,15 @@ use thiserror::Error;
 pub enum Permission {
     /// Held by every admitted caller, with or without a role. It covers the cluster status, so an operator's
     /// first check never fails.
-    Anyone,
+    NoRoleRequired,
     /// Held by every role. It covers products and proposals.
-    View,
+    ViewProductsAndProposals,
     /// Reading customers and their accounts, transfers and loans.
     ReadCustomers,
     /// Reading bank-wide totals.
     ReadAggregates,
     /// Reading payment files.
-    ReadFiles,
+    ReadPaymentFiles,
     /// Opening accounts.
     OpenAccounts,
     /// Making payments and reservations.
@@ -33,27 +33,27 @@ pub enum Permission {
     /// Managing loans and limits.
     Lend,
     /// Managing products.
-    OwnProducts,
+    ManageProducts,
     /// Submitting and cancelling files, and managing standing instructions.
-    SubmitFiles,
+    SubmitPaymentFiles,
     /// Approving payment files that others have submitted.
-    ReleaseFiles,
+    ApprovePaymentFiles,
     /// Reporting the progress of files.
-    ReportFiles,
+    ReportFileProgress,
     /// Uploading payers' names and remittance texts to the nodes.
-    StoreTexts,
+    StoreRemittanceTexts,
     /// Operating nodes and shards, and closing days.
-    RunNodes,
+    OperateCluster,
     /// Running an audit of the ledger.
-    Verify,
+    VerifyLedger,
     /// Backing up the entire ledger.
     BackUp,
     /// Reading grants and the audit log.
-    ReadAccess,
+    ReadGrantsAndAuditLog,
     /// Changing grants.
     GrantAccess,
     /// Following the change feed.
-    FollowFeed,
+    FollowChangeFeed,
 }
 
 /// A set of permissions.
@@ -97,9 +97,11 @@ pub enum Role {
     /// Originates and manages loans.
     LoanOfficer,
     /// Submits payment files.
-    Submitter,
+    #[serde(rename = "submitter")]
+    PaymentFileSubmitter,
     /// Approves payment files and executes them.
-    Releaser,
+    #[serde(rename = "releaser")]
+    PaymentFileApprover,
     /// Defines products.
     ProductOwner,
     /// Runs nodes and closes days, but cannot see customers.
@@ -109,7 +111,8 @@ pub enum Role {
     /// Grants roles, but can neither pay nor see customers.
     SecurityOfficer,
     /// Forwards the change feed, but cannot look up customers.
-    Relay,
+    #[serde(rename = "relay")]
+    ChangeFeedRelay,
 }
 
 impl Role {
@@ -118,13 +121,13 @@ impl Role {
         Self::Reader,
         Self::Teller,
         Self::LoanOfficer,
-        Self::Submitter,
-        Self::Releaser,
+        Self::PaymentFileSubmitter,
+        Self::PaymentFileApprover,
         Self::ProductOwner,
         Self::Operator,
         Self::Auditor,
         Self::SecurityOfficer,
-        Self::Relay,
+        Self::ChangeFeedRelay,
     ];
 
     /// Returns the name used in commands and files.
@@ -133,13 +136,13 @@ impl Role {
             Self::Reader => "reader",
             Self::Teller => "teller",
             Self::LoanOfficer => "loan_officer",
-            Self::Submitter => "submitter",
-            Self::Releaser => "releaser",
+            Self::PaymentFileSubmitter => "submitter",
+            Self::PaymentFileApprover => "releaser",
             Self::ProductOwner => "product_owner",
             Self::Operator => "operator",
             Self::Auditor => "auditor",
             Self::SecurityOfficer => "security_officer",
-            Self::Relay => "relay",
+            Self::ChangeFeedRelay => "relay",
         }
     }
 
@@ -148,67 +151,79 @@ impl Role {
         use Permission as May;
         match self {
             Self::Reader => Permissions::from_slice(&[
-                May::View,
+                May::ViewProductsAndProposals,
                 May::ReadCustomers,
-                May::FollowFeed,
+                May::FollowChangeFeed,
                 May::ReadAggregates,
             ]),
             Self::Teller => Permissions::from_slice(&[
-                May::View,
+                May::ViewProductsAndProposals,
                 May::ReadCustomers,
-                May::FollowFeed,
+                May::FollowChangeFeed,
                 May::OpenAccounts,
                 May::Pay,
                 May::TakeRepayments,
-                May::ReadFiles,
-                May::ReportFiles,
-                May::StoreTexts,
+                May::ReadPaymentFiles,
+                May::ReportFileProgress,
+                May::StoreRemittanceTexts,
             ]),
             Self::LoanOfficer => Permissions::from_slice(&[
-                May::View,
+                May::ViewProductsAndProposals,
                 May::ReadCustomers,
-                May::FollowFeed,
+                May::FollowChangeFeed,
                 May::ReadAggregates,
                 May::OpenAccounts,
                 May::TakeRepayments,
                 May::Lend,
             ]),
-            Self::Submitter => Permissions::from_slice(&[
-                May::View,
+            Self::PaymentFileSubmitter => Permissions::from_slice(&[
+                May::ViewProductsAndProposals,
                 May::ReadCustomers,
-                May::FollowFeed,
-                May::ReadFiles,
-                May::SubmitFiles,
-                May::StoreTexts,
+                May::FollowChangeFeed,
+                May::ReadPaymentFiles,
+                May::SubmitPaymentFiles,
+                May::StoreRemittanceTexts,
             ]),
-            Self::Releaser => Permissions::from_slice(&[
-                May::View,
+            Self::PaymentFileApprover => Permissions::from_slice(&[
+                May::ViewProductsAndProposals,
                 May::ReadCustomers,
-                May::FollowFeed,
-                May::ReadFiles,
-                May::ReleaseFiles,
-                May::ReportFiles,
-                May::StoreTexts,
+                May::FollowChangeFeed,
+                May::ReadPaymentFiles,
+                May::ApprovePaymentFiles,
+                May::ReportFileProgress,
+                May::StoreRemittanceTexts,
                 May::OpenAccounts,
                 May::Pay,
                 May::TakeRepayments,
             ]),
-            Self::ProductOwner => {
-                Permissions::from_slice(&[May::View, May::ReadAggregates, May::OwnProducts])
-            }
-            Self::Operator => Permissions::from_slice(&[May::View, May::RunNodes, May::Verify]),
-            Self::Auditor => Permissions::from_slice(&[
-                May::View,
-                May::ReadCustomers,
-                May::FollowFeed,
+            Self::ProductOwner => Permissions::from_slice(&[
+                May::ViewProductsAndProposals,
                 May::ReadAggregates,
-                May::ReadFiles,
-                May::Verify,
-                May::BackUp,
-                May::ReadAccess,
+                May::ManageProducts,
             ]),
-            Self::SecurityOfficer => Permissions::from_slice(&[May::View, May::ReadAccess, May::GrantAccess]),
-            Self::Relay => Permissions::from_slice(&[May::View, May::FollowFeed]),
+            Self::Operator => Permissions::from_slice(&[
+                May::ViewProductsAndProposals,
+                May::OperateCluster,
+                May::VerifyLedger,
+            ]),
+            Self::Auditor => Permissions::from_slice(&[
+                May::ViewProductsAndProposals,
+                May::ReadCustomers,
+                May::FollowChangeFeed,
+                May::ReadAggregates,
+                May::ReadPaymentFiles,
+                May::VerifyLedger,
+                May::BackUp,
+                May::ReadGrantsAndAuditLog,
+            ]),
+            Self::SecurityOfficer => Permissions::from_slice(&[
+                May::ViewProductsAndProposals,
+                May::ReadGrantsAndAuditLog,
+                May::GrantAccess,
+            ]),
+            Self::ChangeFeedRelay => {
+                Permissions::from_slice(&[May::ViewProductsAndProposals, May::FollowChangeFeed])
+            }
         }
     }
 

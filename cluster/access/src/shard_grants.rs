@@ -32,7 +32,8 @@ pub struct HeldRole {
     pub granted_by: Option<Principal>,
     /// The approver, if maker-checker approval was required.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub released_by: Option<Principal>,
+    #[serde(rename = "released_by")]
+    pub approved_by: Option<Principal>,
 }
 
 /// A principal's complete set of roles from this point on.
@@ -40,10 +41,12 @@ pub struct HeldRole {
 #[serde(deny_unknown_fields)]
 pub struct PrincipalRoles {
     /// The principal.
-    pub who: Principal,
+    #[serde(rename = "who")]
+    pub principal: Principal,
     /// The person behind the principal, if it is an alias.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub person: Option<Principal>,
+    #[serde(rename = "person")]
+    pub alias_of: Option<Principal>,
     /// The roles. Empty if all were revoked.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub roles: Vec<HeldRole>,
@@ -56,11 +59,14 @@ pub struct GrantsUpdate {
     /// The number of cluster directory changes included up to this update.
     pub version: u32,
     /// Whether this update included all changes that existed when it was created.
-    pub is_last: bool,
+    #[serde(rename = "is_last")]
+    pub includes_all_changes: bool,
     /// Whether anything not granted is denied from now on. This cannot be undone.
-    pub is_closed: bool,
+    #[serde(rename = "is_closed")]
+    pub are_grants_enforced: bool,
     /// The principals whose roles changed.
-    pub changed: Vec<PrincipalRoles>,
+    #[serde(rename = "changed")]
+    pub changed_principals: Vec<PrincipalRoles>,
 }
 
 /// The requester and approver of a command, as recorded in history: `person/li, released by person/wu`.
@@ -69,7 +75,7 @@ pub struct RequesterAndApprover {
     /// The requester, or `None` if anonymous.
     pub requester: Option<Principal>,
     /// The approver, if there was one.
-    pub released_by: Option<Principal>,
+    pub approver: Option<Principal>,
 }
 
 /// The separator between requester and approver.
@@ -78,7 +84,7 @@ const APPROVER_SEPARATOR: &str = ", released by ";
 impl fmt::Display for RequesterAndApprover {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.requester.as_ref().map_or(Ok(()), |requester| write!(f, "{requester}"))?;
-        self.released_by.as_ref().map_or(Ok(()), |approver| write!(f, "{APPROVER_SEPARATOR}{approver}"))
+        self.approver.as_ref().map_or(Ok(()), |approver| write!(f, "{APPROVER_SEPARATOR}{approver}"))
     }
 }
 
@@ -87,7 +93,7 @@ impl RequesterAndApprover {
     pub fn parse(text: &str) -> Self {
         let (requester, released_by) = text.split_once(APPROVER_SEPARATOR).unwrap_or((text, ""));
         let parse_name = |name: &str| name.parse().ok().filter(|_| !name.is_empty());
-        Self { requester: parse_name(requester), released_by: parse_name(released_by) }
+        Self { requester: parse_name(requester), approver: parse_name(released_by) }
     }
 }
 
@@ -97,17 +103,22 @@ struct ShardGrantsState {
     /// The shard whose log contains the complete grants.
     shard: u32,
     version: u32,
-    is_closed: bool,
-    entitled: BTreeMap<Principal, PrincipalRoles>,
+    #[serde(rename = "is_closed")]
+    are_grants_enforced: bool,
+    #[serde(rename = "entitled")]
+    roles_by_principal: BTreeMap<Principal, PrincipalRoles>,
     /// The amounts moved today without approval, for people whose grants have a daily limit.
     #[serde(default, skip_serializing_if = "DailyTotals::is_empty")]
-    moved: DailyTotals,
+    #[serde(rename = "moved")]
+    unapproved_daily_totals: DailyTotals,
     /// The amounts that they may move across all shards. Stored only on the first shard.
     #[serde(default, skip_serializing_if = "DailyLimitUsageByPerson::is_empty")]
-    allowed: DailyLimitUsageByPerson,
+    #[serde(rename = "allowed")]
+    daily_limit_usage: DailyLimitUsageByPerson,
     /// The customers whose limits were set by a teller, most recent last.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    limited_by_tellers: Vec<u128>,
+    #[serde(rename = "limited_by_tellers")]
+    teller_limited_customers: Vec<u128>,
 }
 
 /// Maximum number of customers remembered as having teller-set limits.
@@ -117,24 +128,24 @@ const TELLER_SET_LIMITS_MAX: usize = 1_024;
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(from = "ShardGrantsState", into = "ShardGrantsState")]
 pub struct ShardGrants {
-    kept: ShardGrantsState,
-    holders: PermissionTable,
+    persisted_state: ShardGrantsState,
+    permission_table: PermissionTable,
 }
 
 impl From<ShardGrantsState> for ShardGrants {
     fn from(state: ShardGrantsState) -> Self {
-        let holders = state
-            .entitled
+        let permission_table = state
+            .roles_by_principal
             .values()
-            .map(|entitled| (entitled.who.clone(), effective_permissions(entitled)))
+            .map(|entitled| (entitled.principal.clone(), effective_permissions(entitled)))
             .collect();
-        Self { kept: state, holders }
+        Self { persisted_state: state, permission_table }
     }
 }
 
 impl From<ShardGrants> for ShardGrantsState {
     fn from(grants: ShardGrants) -> Self {
-        grants.kept
+        grants.persisted_state
     }
 }
 
@@ -147,25 +158,26 @@ fn effective_permissions(entitled: &PrincipalRoles) -> EffectivePermissions {
 impl ShardGrants {
     /// Applies an update from this shard's log. Returns whether anything changed.
     pub fn apply(&mut self, shard: u32, update: GrantsUpdate) -> bool {
-        let mut has_changed = update.is_closed && !self.kept.is_closed;
-        self.kept.is_closed |= update.is_closed;
-        self.kept.version = update.version;
-        if update.is_last && self.kept.shard != shard {
+        let mut has_changed = update.are_grants_enforced && !self.persisted_state.are_grants_enforced;
+        self.persisted_state.are_grants_enforced |= update.are_grants_enforced;
+        self.persisted_state.version = update.version;
+        if update.includes_all_changes && self.persisted_state.shard != shard {
             // This state was copied from another shard. Its daily totals belong to that shard, so reset them.
-            (self.kept.shard, self.kept.moved) = (shard, DailyTotals::default());
-            self.kept.allowed = DailyLimitUsageByPerson::default();
+            (self.persisted_state.shard, self.persisted_state.unapproved_daily_totals) =
+                (shard, DailyTotals::default());
+            self.persisted_state.daily_limit_usage = DailyLimitUsageByPerson::default();
         }
-        for entitled in update.changed {
-            if self.kept.entitled.get(&entitled.who) == Some(&entitled) {
+        for entitled in update.changed_principals {
+            if self.persisted_state.roles_by_principal.get(&entitled.principal) == Some(&entitled) {
                 continue;
             }
-            if entitled.roles.is_empty() && entitled.person.is_none() {
-                has_changed |= self.kept.entitled.remove(&entitled.who).is_some();
-                self.holders.remove(&entitled.who);
+            if entitled.roles.is_empty() && entitled.alias_of.is_none() {
+                has_changed |= self.persisted_state.roles_by_principal.remove(&entitled.principal).is_some();
+                self.permission_table.remove(&entitled.principal);
             } else {
                 has_changed = true;
-                *self.holders.entry_mut(&entitled.who) = effective_permissions(&entitled);
-                self.kept.entitled.insert(entitled.who.clone(), entitled);
+                *self.permission_table.entry_mut(&entitled.principal) = effective_permissions(&entitled);
+                self.persisted_state.roles_by_principal.insert(entitled.principal.clone(), entitled);
             }
         }
         has_changed
@@ -173,73 +185,83 @@ impl ShardGrants {
 
     /// Returns whether no update has been applied yet.
     pub fn is_empty(&self) -> bool {
-        self.kept == ShardGrantsState::default()
+        self.persisted_state == ShardGrantsState::default()
     }
 
     /// Returns whether anything not granted is denied.
     pub fn is_enforced(&self) -> bool {
-        self.kept.is_closed
+        self.persisted_state.are_grants_enforced
     }
 
     /// Returns whether this shard's own log has supplied the complete grants. False shortly after the ledger
     /// was copied from another shard.
     pub fn has_complete_grants_for_shard(&self, shard: u32) -> bool {
-        self.kept.shard == shard
+        self.persisted_state.shard == shard
     }
 
     /// Returns the number of cluster directory changes applied.
     pub fn version(&self) -> u32 {
-        self.kept.version
+        self.persisted_state.version
     }
 
     /// Returns the person behind a principal, who may also have other names.
     pub fn resolve_person_alias<'a>(&'a self, principal: &'a Principal) -> &'a Principal {
-        self.kept.entitled.get(principal).and_then(|entitled| entitled.person.as_ref()).unwrap_or(principal)
+        self.persisted_state
+            .roles_by_principal
+            .get(principal)
+            .and_then(|entitled| entitled.alias_of.as_ref())
+            .unwrap_or(principal)
     }
 
     /// Returns the permissions of all principals.
     pub fn permission_table(&self) -> &PermissionTable {
-        &self.holders
+        &self.permission_table
     }
 
     /// Returns the person accountable for an operation: the approver if there was one, otherwise the
     /// requester. Returns `None` if that person has no daily limit.
     pub fn accountable_person<'a>(&'a self, requesters: &'a RequesterAndApprover) -> Option<&'a Principal> {
-        let principal = requesters.released_by.as_ref().or(requesters.requester.as_ref())?;
-        let has_daily_limit = self.holders.get(principal).is_some_and(EffectivePermissions::has_daily_limit);
+        let principal = requesters.approver.as_ref().or(requesters.requester.as_ref())?;
+        let has_daily_limit =
+            self.permission_table.get(principal).is_some_and(EffectivePermissions::has_daily_limit);
         has_daily_limit.then(|| self.resolve_person_alias(principal))
     }
 
     /// Returns the amounts that people have moved without approval.
     pub fn unapproved_daily_totals(&self) -> &DailyTotals {
-        &self.kept.moved
+        &self.persisted_state.unapproved_daily_totals
     }
 
     /// Returns the moved amounts for updating.
     pub fn unapproved_daily_totals_mut(&mut self) -> &mut DailyTotals {
-        &mut self.kept.moved
+        &mut self.persisted_state.unapproved_daily_totals
     }
 
     /// Returns the amounts that a person has been allowed to move across all shards.
     pub fn cluster_daily_totals(&self, person: &Principal, day: i32) -> &[DailyTotal] {
-        self.kept.allowed.totals_for(person, day).unwrap_or_else(|| self.kept.moved.totals_of(person, day))
+        self.persisted_state
+            .daily_limit_usage
+            .totals_for(person, day)
+            .unwrap_or_else(|| self.persisted_state.unapproved_daily_totals.totals_of(person, day))
     }
 
     /// Applies a command that concerns those allowances.
     pub fn apply_daily_limit_command(&mut self, day: i32, command: DailyLimitCommand) -> DailyLimitResponse {
-        let moved = &self.kept.moved;
-        self.kept.allowed.apply(day, command, |person| moved.totals_of(person, day).to_vec())
+        let moved = &self.persisted_state.unapproved_daily_totals;
+        self.persisted_state
+            .daily_limit_usage
+            .apply(day, command, |person| moved.totals_of(person, day).to_vec())
     }
 
     /// Returns whether a teller set the limits of a customer who previously had none, in which case a teller
     /// may lift them.
     pub fn has_teller_set_limits(&self, customer: u128) -> bool {
-        self.kept.limited_by_tellers.contains(&customer)
+        self.persisted_state.teller_limited_customers.contains(&customer)
     }
 
     /// Records that a customer's limits were set, and whether they now count as teller-set.
     pub fn record_limit_setter(&mut self, customer: u128, by_teller: bool) {
-        let customers = &mut self.kept.limited_by_tellers;
+        let customers = &mut self.persisted_state.teller_limited_customers;
         customers.retain(|known| *known != customer);
         if by_teller {
             if customers.len() >= TELLER_SET_LIMITS_MAX {
@@ -259,7 +281,7 @@ impl ShardGrants {
         check: impl Fn(&PermissionTable, Option<&Principal>, ApprovalRole) -> Result<(), AccessDenial>,
     ) -> Result<(), AccessDenial> {
         authorize_requesters(
-            &self.holders,
+            &self.permission_table,
             |principal| self.resolve_person_alias(principal),
             requesters,
             check,
@@ -279,7 +301,7 @@ pub fn authorize_requesters<'a>(
     check: impl Fn(&PermissionTable, Option<&Principal>, ApprovalRole) -> Result<(), AccessDenial>,
 ) -> Result<(), AccessDenial> {
     let decision = check(holders, requesters.requester.as_ref(), ApprovalRole::Maker);
-    match (decision, &requesters.requester, &requesters.released_by) {
+    match (decision, &requesters.requester, &requesters.approver) {
         (Err(AccessDenial::NeedsApproval { .. }), Some(principal), Some(approver))
             if person(principal) != person(approver) =>
         {

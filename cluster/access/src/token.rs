@@ -31,9 +31,9 @@ pub struct TokenConfig {
     /// The audience in `aud` that identifies this cluster.
     pub audience: String,
     /// The claim that names the principal.
-    pub name_claim: String,
+    pub principal_name_claim: String,
     /// Names that identify services rather than people.
-    pub services: BTreeSet<String>,
+    pub service_principal_names: BTreeSet<String>,
     /// The tolerated clock skew.
     pub clock_skew_seconds: u64,
 }
@@ -44,8 +44,8 @@ impl TokenConfig {
         Self {
             issuer: issuer.to_owned(),
             audience: audience.to_owned(),
-            name_claim: "sub".to_owned(),
-            services: BTreeSet::new(),
+            principal_name_claim: "sub".to_owned(),
+            service_principal_names: BTreeSet::new(),
             clock_skew_seconds: 30,
         }
     }
@@ -62,10 +62,10 @@ pub enum TokenError {
     UnknownKey,
     /// The algorithm does not match the key.
     #[error("the token's algorithm does not match its key")]
-    Algorithm,
+    AlgorithmMismatch,
     /// The signature does not verify with the key.
     #[error("the token's signature is invalid")]
-    Signature,
+    InvalidSignature,
     /// The token has expired.
     #[error("the token has expired: log in again")]
     Expired,
@@ -74,13 +74,13 @@ pub enum TokenError {
     NotYetValid,
     /// The token is from a different issuer.
     #[error("the token is from a different issuer")]
-    Issuer,
+    WrongIssuer,
     /// The token is for a different audience.
     #[error("the token is meant for another audience")]
-    Audience,
+    WrongAudience,
     /// A claim is missing or does not name a valid principal.
     #[error("the token's claim {claim}: {reason}")]
-    Claim {
+    InvalidClaim {
         /// The claim's name.
         claim: String,
         /// The defect in the claim.
@@ -120,7 +120,7 @@ pub enum KeySetError {
 struct VerificationKey {
     id: Option<String>,
     algorithm: Algorithm,
-    decoding: DecodingKey,
+    decoding_key: DecodingKey,
 }
 
 /// A token validator for one issuer. See the module documentation.
@@ -128,7 +128,7 @@ pub struct TokenValidator {
     config: TokenConfig,
     keys: RwLock<Vec<VerificationKey>>,
     /// The cache of valid tokens, each with its principal and expiry time.
-    cache: Mutex<HashMap<String, (Principal, u64)>>,
+    valid_token_cache: Mutex<HashMap<String, (Principal, u64)>>,
 }
 
 impl TokenValidator {
@@ -146,7 +146,7 @@ impl TokenValidator {
     pub fn new_without_keys(config: TokenConfig) -> Self {
         // Fails only if another issuer in this process has already installed the same provider.
         let _installed = RING_CRYPTO_PROVIDER.install_default();
-        Self { config, keys: RwLock::default(), cache: Mutex::default() }
+        Self { config, keys: RwLock::default(), valid_token_cache: Mutex::default() }
     }
 
     /// Returns whether any keys are loaded.
@@ -165,7 +165,7 @@ impl TokenValidator {
             return Err(KeySetError::NoSupportedKey);
         }
         *self.keys.write().unwrap_or_else(PoisonError::into_inner) = keys;
-        self.cache.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        self.valid_token_cache.lock().unwrap_or_else(PoisonError::into_inner).clear();
         Ok(())
     }
 
@@ -175,7 +175,7 @@ impl TokenValidator {
     /// Returns the reason why the token is rejected.
     pub fn authenticate(&self, token: &str) -> Result<Principal, TokenError> {
         let now = get_current_timestamp();
-        let cache = || self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        let cache = || self.valid_token_cache.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((principal, expires_at)) = cache().get(token)
             && now < *expires_at
         {
@@ -204,7 +204,7 @@ impl TokenValidator {
         let mut last_error = TokenError::UnknownKey;
         for key in keys.iter().filter(is_candidate) {
             if key.algorithm != header.alg {
-                last_error = TokenError::Algorithm;
+                last_error = TokenError::AlgorithmMismatch;
                 continue;
             }
             let mut validation = Validation::new(key.algorithm);
@@ -213,11 +213,11 @@ impl TokenValidator {
             validation.set_issuer(&[&self.config.issuer]);
             validation.set_audience(&[&self.config.audience]);
             validation.set_required_spec_claims(&["exp", "iss", "aud"]);
-            match decode::<serde_json::Value>(token, &key.decoding, &validation) {
+            match decode::<serde_json::Value>(token, &key.decoding_key, &validation) {
                 Ok(token) => return self.principal_from_claims(&token.claims),
                 Err(error) => last_error = token_error(error.kind()),
             }
-            if last_error != TokenError::Signature {
+            if last_error != TokenError::InvalidSignature {
                 return Err(last_error);
             }
         }
@@ -225,12 +225,15 @@ impl TokenValidator {
     }
 
     fn principal_from_claims(&self, claims: &serde_json::Value) -> Result<(Principal, u64), TokenError> {
-        let claim = &self.config.name_claim;
-        let claim_error = |reason: ClaimError| TokenError::Claim { claim: claim.clone(), reason };
+        let claim = &self.config.principal_name_claim;
+        let claim_error = |reason: ClaimError| TokenError::InvalidClaim { claim: claim.clone(), reason };
         let name = claims.get(claim).and_then(serde_json::Value::as_str);
         let name = name.ok_or_else(|| claim_error(ClaimError::MissingName))?;
-        let kind =
-            if self.config.services.contains(name) { PrincipalKind::Service } else { PrincipalKind::Person };
+        let kind = if self.config.service_principal_names.contains(name) {
+            PrincipalKind::Service
+        } else {
+            PrincipalKind::Person
+        };
         let expires_at = claims.get("exp").and_then(serde_json::Value::as_f64).unwrap_or(0.0);
         // The library has already checked the expiry, so a fraction of a second does not matter here.
         #[allow(
@@ -266,7 +269,7 @@ fn verification_key(jwk: &Jwk) -> Option<VerificationKey> {
         _other => return None,
     };
     let key = DecodingKey::from_jwk(jwk).ok().filter(|key| key.family() == algorithm.family())?;
-    Some(VerificationKey { id: jwk.common.key_id.clone(), algorithm, decoding: key })
+    Some(VerificationKey { id: jwk.common.key_id.clone(), algorithm, decoding_key: key })
 }
 
 #[allow(
@@ -294,17 +297,17 @@ fn signature_algorithm(key_algorithm: KeyAlgorithm) -> Option<Algorithm> {
 )]
 fn token_error(kind: &ErrorKind) -> TokenError {
     match kind {
-        ErrorKind::InvalidSignature => TokenError::Signature,
+        ErrorKind::InvalidSignature => TokenError::InvalidSignature,
         ErrorKind::ExpiredSignature => TokenError::Expired,
         ErrorKind::ImmatureSignature => TokenError::NotYetValid,
-        ErrorKind::InvalidIssuer => TokenError::Issuer,
-        ErrorKind::InvalidAudience => TokenError::Audience,
-        ErrorKind::InvalidAlgorithm | ErrorKind::UnsupportedAlgorithm => TokenError::Algorithm,
+        ErrorKind::InvalidIssuer => TokenError::WrongIssuer,
+        ErrorKind::InvalidAudience => TokenError::WrongAudience,
+        ErrorKind::InvalidAlgorithm | ErrorKind::UnsupportedAlgorithm => TokenError::AlgorithmMismatch,
         ErrorKind::MissingRequiredClaim(claim) => {
-            TokenError::Claim { claim: claim.clone(), reason: ClaimError::Missing }
+            TokenError::InvalidClaim { claim: claim.clone(), reason: ClaimError::Missing }
         }
         ErrorKind::InvalidClaimFormat(claim) => {
-            TokenError::Claim { claim: claim.clone(), reason: ClaimError::InvalidFormat }
+            TokenError::InvalidClaim { claim: claim.clone(), reason: ClaimError::InvalidFormat }
         }
         _other => TokenError::Malformed,
     }

@@ -14,11 +14,11 @@ fn at(second: u64) -> u64 {
 fn entry(second: u64, principal: &str, op: &str) -> AuditEntry {
     let at = format_timestamp(at(second));
     AuditEntry {
-        at,
+        timestamp: at,
         node: 1,
-        who: principal.into(),
-        op: op.into(),
-        ended: "answered".into(),
+        principal: principal.into(),
+        operation: op.into(),
+        outcome: "answered".into(),
         ..AuditEntry::default()
     }
 }
@@ -27,7 +27,7 @@ fn entry(second: u64, principal: &str, op: &str) -> AuditEntry {
 fn entries_are_found_by_principal_operation_and_time() {
     let dir = tempfile::tempdir().unwrap();
     let log = AuditLog::open(dir.path(), AuditFileLimits::default()).unwrap();
-    assert_eq!(entry(1, "", "").at, "2024-10-04T00:00:01.000Z");
+    assert_eq!(entry(1, "", "").timestamp, "2024-10-04T00:00:01.000Z");
     for second in 0..6 {
         log.record(
             at(second),
@@ -37,17 +37,21 @@ fn entries_are_found_by_principal_operation_and_time() {
     log.record(at(86_400), entry(86_400, "person/li", "repay"));
     let count = |query: AuditQuery| log.read(&query).unwrap().len();
     assert_eq!(count(AuditQuery::default()), 7);
-    assert_eq!(count(AuditQuery { who: "person/li".into(), ..AuditQuery::default() }), 4);
+    assert_eq!(count(AuditQuery { principal: "person/li".into(), ..AuditQuery::default() }), 4);
     assert_eq!(
-        count(AuditQuery { who: "person/li".into(), op: "write_off".into(), ..AuditQuery::default() }),
+        count(AuditQuery {
+            principal: "person/li".into(),
+            operation: "write_off".into(),
+            ..AuditQuery::default()
+        }),
         3
     );
     assert_eq!(
-        count(AuditQuery { to: "2024-10-04".into(), ..AuditQuery::default() }),
+        count(AuditQuery { latest_time: "2024-10-04".into(), ..AuditQuery::default() }),
         6,
         "includes the whole day"
     );
-    assert_eq!(count(AuditQuery { from: "2024-10-05".into(), ..AuditQuery::default() }), 1);
+    assert_eq!(count(AuditQuery { earliest_time: "2024-10-05".into(), ..AuditQuery::default() }), 1);
     let latest = log.read(&AuditQuery { limit: 2, ..AuditQuery::default() }).unwrap();
     assert_eq!(latest, [entry(5, "person/he", "write_off"), entry(86_400, "person/li", "repay")]);
 }
@@ -55,7 +59,7 @@ fn entries_are_found_by_principal_operation_and_time() {
 #[test]
 fn audit_search_by_customer_covers_rotated_and_active_files() {
     let dir = tempfile::tempdir().unwrap();
-    let limits = AuditFileLimits { file_bytes: 2_000, files: 100 };
+    let limits = AuditFileLimits { file_bytes_max: 2_000, retained_files_max: 100 };
     let log = AuditLog::open(dir.path(), limits).unwrap();
     let account = (1_003_u128 << 64 | 1).to_string();
     for second in 0..200 {
@@ -67,23 +71,23 @@ fn audit_search_by_customer_covers_rotated_and_active_files() {
             _ => format!("account {}", 5_000 + second),
         };
         let op = if second % 50 == 8 { "write_off" } else { "read_accounts" };
-        log.record(at(second), AuditEntry { about, ..entry(second, "person/li", op) });
+        log.record(at(second), AuditEntry { subject: about, ..entry(second, "person/li", op) });
     }
     let seconds = |query: AuditQuery| -> Vec<u64> {
         let found = log.read(&query).unwrap();
         found
             .iter()
-            .map(|line| (0..200).find(|second| line.at == format_timestamp(at(*second))).unwrap())
+            .map(|line| (0..200).find(|second| line.timestamp == format_timestamp(at(*second))).unwrap())
             .collect()
     };
-    let about = |text: &str| AuditQuery { about: text.into(), ..AuditQuery::default() };
+    let about = |text: &str| AuditQuery { subject: text.into(), ..AuditQuery::default() };
     // A customer is found by their number and by their account's. An amount is not mistaken for a customer.
     let customer_seconds = [7, 9, 57, 59, 107, 109, 157, 159];
     assert_eq!(seconds(about("1003")), customer_seconds);
     assert_eq!(seconds(about(&account)), [7, 57, 107, 157]);
     assert_eq!(seconds(AuditQuery { limit: 3, ..about("1003") }), customer_seconds[5..]);
     assert_eq!(
-        seconds(AuditQuery { from: format_timestamp(at(100)), ..about("1003") }),
+        seconds(AuditQuery { earliest_time: format_timestamp(at(100)), ..about("1003") }),
         customer_seconds[4..]
     );
     assert_eq!(seconds(about("loan 17")), [8, 58, 108, 158]);
@@ -93,9 +97,9 @@ fn audit_search_by_customer_covers_rotated_and_active_files() {
         assert_eq!(seconds(about(name)), [10, 60, 110, 160], "{name}");
     }
     assert!(seconds(about("officer")).is_empty());
-    assert_eq!(seconds(AuditQuery { changes: true, ..AuditQuery::default() }), [8, 58, 108, 158]);
+    assert_eq!(seconds(AuditQuery { excludes_reads: true, ..AuditQuery::default() }), [8, 58, 108, 158]);
     assert_eq!(
-        seconds(AuditQuery { who: "person/li".into(), limit: 2, ..AuditQuery::default() }),
+        seconds(AuditQuery { principal: "person/li".into(), limit: 2, ..AuditQuery::default() }),
         [198, 199]
     );
     // A missing index, as with logs from an earlier release, does not change the results.
@@ -124,7 +128,7 @@ fn log_continues_after_a_torn_line_and_rotates_files() {
     let first = files();
     assert_eq!(first.len(), 1);
     std::fs::OpenOptions::new().append(true).open(&first[0]).unwrap().write_all(b"{\"at\":\"2024-").unwrap();
-    let limits = AuditFileLimits { file_bytes: 300, files: 3 };
+    let limits = AuditFileLimits { file_bytes_max: 300, retained_files_max: 3 };
     let log = AuditLog::open(dir.path(), limits).unwrap();
     log.record(at(1), entry(1, "person/li", "repay"));
     assert_eq!(
@@ -137,7 +141,7 @@ fn log_continues_after_a_torn_line_and_rotates_files() {
     let found = log.read(&AuditQuery::default()).unwrap();
     assert_eq!(files().len(), 3);
     assert!(found.len() < 18 && found.last() == Some(&entry(19, "person/li", "repay")), "{found:?}");
-    let seconds: Vec<&str> = found.iter().map(|entry| entry.at.as_str()).collect();
+    let seconds: Vec<&str> = found.iter().map(|entry| entry.timestamp.as_str()).collect();
     assert!(seconds.is_sorted());
     drop(log);
     assert_eq!(read(dir.path(), &AuditQuery::default()).unwrap(), found);

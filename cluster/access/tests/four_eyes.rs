@@ -20,7 +20,7 @@ fn grant(name: &str, role: Role, scope: Scope) -> AccessCommand {
 }
 
 fn order(order: AccessCommand, by: &str, at: u64, proposal: Option<u64>) -> AccessChange {
-    AccessChange::Order { order, by: Some(principal(by)), at, proposal }
+    AccessChange::GrantOrRevokeRole { command: order, by: Some(principal(by)), at, proposal }
 }
 
 /// Applies a change to a copy first, as the cluster directory does, so that a rejection changes nothing.
@@ -34,7 +34,7 @@ fn change(access: &mut AccessControl, change: AccessChange) -> Result<(), Access
 /// Returns a cluster with enforced grants for two security officers, a teller and two loan officers.
 fn with_enforced_grants() -> AccessControl {
     let mut access = AccessControl::default();
-    assert_eq!(access.enforcement_mode(), EnforcementMode::Open);
+    assert_eq!(access.enforcement_mode(), EnforcementMode::Unrestricted);
     let roles = [
         ("sun", Role::SecurityOfficer),
         ("wu", Role::SecurityOfficer),
@@ -45,9 +45,9 @@ fn with_enforced_grants() -> AccessControl {
     for (name, role) in roles {
         change(&mut access, order(grant(name, role, Scope::default()), "sun", 1, None)).unwrap();
     }
-    assert_eq!(access.enforcement_mode(), EnforcementMode::Watched);
-    change(&mut access, AccessChange::Close { by: principal("sun"), at: 2 }).unwrap();
-    assert_eq!(access.enforcement_mode(), EnforcementMode::Closed);
+    assert_eq!(access.enforcement_mode(), EnforcementMode::LogOnly);
+    change(&mut access, AccessChange::EnforceGrants { by: principal("sun"), at: 2 }).unwrap();
+    assert_eq!(access.enforcement_mode(), EnforcementMode::Enforced);
     access
 }
 
@@ -64,14 +64,14 @@ fn approve(
     at: u64,
 ) -> Result<(), AccessChangeError> {
     let (id, hash) = (proposal.id, proposal.approval_hash());
-    change(access, AccessChange::Release { id, hash, by: principal(by), at })
+    change(access, AccessChange::ApproveProposal { id, hash, by: principal(by), at })
 }
 
 #[test]
 fn enforcement_requires_two_security_officers() {
     let mut access = AccessControl::default();
     let officer = |name: &str| grant(name, Role::SecurityOfficer, Scope::default());
-    let close = |by: &str| AccessChange::Close { by: principal(by), at: 9 };
+    let close = |by: &str| AccessChange::EnforceGrants { by: principal(by), at: 9 };
     assert_eq!(change(&mut access, close("sun")), Err(AccessChangeError::NotAnOfficer(principal("sun"))));
     change(&mut access, order(officer("sun"), "sun", 1, None)).unwrap();
     assert_eq!(
@@ -115,7 +115,7 @@ fn role_changes_need_approval_and_two_security_officers_must_remain() {
         "[permission_denied] grant: person/clerk-1 lacks the role security_officer"
     );
     approve(&mut access, &proposal, "wu", 4).unwrap();
-    let other = grant("clerk-2", Role::Releaser, Scope::default());
+    let other = grant("clerk-2", Role::PaymentFileApprover, Scope::default());
     assert!(
         change(&mut access, order(other, "sun", 5, Some(proposal.id))).is_err(),
         "an approval is bound to its content"
@@ -125,7 +125,7 @@ fn role_changes_need_approval_and_two_security_officers_must_remain() {
     }
     let granted = access.grants().last().unwrap();
     assert_eq!(
-        (&granted.granted_by, &granted.released_by),
+        (&granted.granted_by, &granted.approved_by),
         (&Some(principal("sun")), &Some(principal("wu")))
     );
     assert_eq!(access.grants().len(), 6, "a repeated request is applied once");
@@ -189,18 +189,18 @@ fn proposal_is_bound_to_content_expires_and_can_be_withdrawn() {
         "a repeated request returns the same proposal"
     );
 
-    let other = Proposal { content: "loan 18".into(), ..proposal.clone() };
+    let other = Proposal { encoded_request: "loan 18".into(), ..proposal.clone() };
     assert_ne!(other.approval_hash(), proposal.approval_hash());
     assert_eq!(approve(&mut access, &other, "he", 12), Err(ProposalError::HashMismatch(other.id).into()));
     assert!(approve(&mut access, &proposal, "clerk-1", 12).unwrap_err().to_string().contains("loan_officer"));
     let late = approve(&mut access, &proposal, "he", 10 + PROPOSAL_LIFETIME_MS);
-    assert_eq!(late, Err(ProposalError::Finished { id: proposal.id, status: "expired" }.into()));
-    let withdraw = |id, by: &str| AccessChange::Withdraw { id, by: principal(by), at: 13 };
+    assert_eq!(late, Err(ProposalError::NoLongerPending { id: proposal.id, status: "expired" }.into()));
+    let withdraw = |id, by: &str| AccessChange::WithdrawProposal { id, by: principal(by), at: 13 };
     assert!(change(&mut access, withdraw(proposal.id, "clerk-1")).is_err());
     change(&mut access, withdraw(proposal.id, "li")).unwrap();
     assert_eq!(
         approve(&mut access, &proposal, "he", 14),
-        Err(ProposalError::Finished { id: proposal.id, status: "withdrawn" }.into())
+        Err(ProposalError::NoLongerPending { id: proposal.id, status: "withdrawn" }.into())
     );
     assert_eq!(
         approve(&mut access, &Proposal { id: 99, ..proposal }, "he", 14),
@@ -227,7 +227,7 @@ fn proposal_is_bound_to_content_expires_and_can_be_withdrawn() {
 
 #[test]
 fn access_commands_have_readable_descriptions() {
-    let scope = Scope { ledgers: [156].into(), up_to: Some(5_000_000), ..Scope::default() };
+    let scope = Scope { ledgers: [156].into(), amount_limit: Some(5_000_000), ..Scope::default() };
     let description = grant("clerk-1", Role::Teller, scope).to_string();
     assert_eq!(description, "person/clerk-1 becomes teller, in CNY, alone up to 50,000.00 CNY");
     let revoke = |role| AccessCommand::Revoke { principal: principal("wu"), role }.to_string();
@@ -238,13 +238,13 @@ fn access_commands_have_readable_descriptions() {
 #[test]
 fn grant_is_limited_to_its_scope() {
     let mut access = AccessControl::default();
-    let yuan = Scope { ledgers: [156].into(), up_to: Some(5_000_000), ..Scope::default() };
+    let yuan = Scope { ledgers: [156].into(), amount_limit: Some(5_000_000), ..Scope::default() };
     change(&mut access, order(grant("clerk-1", Role::Teller, yuan.clone()), "sun", 1, None)).unwrap();
     let covers = |access: &AccessControl, ledger, amount| {
         let powers = access.authorize(Some(&principal("clerk-1")), Operation::CreateTransfers).unwrap();
         powers.covers(Permission::Pay, &EventAttributes { ledger, amount, ..EventAttributes::default() })
     };
-    assert_eq!(covers(&access, 156, 5_000_000), ScopeCheckResult::Covered);
+    assert_eq!(covers(&access, 156, 5_000_000), ScopeCheckResult::WithinScope);
     assert_eq!(covers(&access, 156, 5_000_001), ScopeCheckResult::AboveLimit(5_000_000));
     assert_eq!(covers(&access, 840, 1), ScopeCheckResult::LedgerOutOfScope);
     let events = [(156, 9_000_000), (840, 1)].map(|(ledger, amount)| EventAttributes {
@@ -270,11 +270,11 @@ fn grant_is_limited_to_its_scope() {
     );
     // A second role adds to the first. Granting the same role again replaces it.
     let dollars = Scope { ledgers: [840].into(), ..Scope::default() };
-    change(&mut access, order(grant("clerk-1", Role::Releaser, dollars), "sun", 2, None)).unwrap();
-    assert_eq!(covers(&access, 840, u128::MAX), ScopeCheckResult::Covered);
-    let more = Scope { up_to: Some(9_000_000), ..yuan };
+    change(&mut access, order(grant("clerk-1", Role::PaymentFileApprover, dollars), "sun", 2, None)).unwrap();
+    assert_eq!(covers(&access, 840, u128::MAX), ScopeCheckResult::WithinScope);
+    let more = Scope { amount_limit: Some(9_000_000), ..yuan };
     change(&mut access, order(grant("clerk-1", Role::Teller, more), "sun", 3, None)).unwrap();
-    assert_eq!(covers(&access, 156, 9_000_000), ScopeCheckResult::Covered);
+    assert_eq!(covers(&access, 156, 9_000_000), ScopeCheckResult::WithinScope);
     // Each event in a batch is authorised independently of earlier events.
     let batch = [(156, 9_000_000), (840, u128::MAX), (156, 1), (840, 1), (156, 9_000_001), (0, 1)];
     let batch =

@@ -16,7 +16,9 @@ fn access_with_role(role: Role) -> (AccessControl, Principal) {
     let (mut access, principal): (_, Principal) = (AccessControl::default(), "clerk-1".parse().unwrap());
     let order =
         AccessCommand::Grant { principal: principal.clone(), role, scope: Scope::default(), person: None };
-    access.apply_change(AccessChange::Order { order, by: None, at: 1, proposal: None }).unwrap();
+    access
+        .apply_change(AccessChange::GrantOrRevokeRole { command: order, by: None, at: 1, proposal: None })
+        .unwrap();
     (access, principal)
 }
 
@@ -48,7 +50,7 @@ fn anonymous_callers_and_nodes_get_only_cluster_status_and_helpful_errors() {
     let (access, _) = access_with_role(Role::Teller);
     let node: Principal = "node/3".parse().unwrap();
     for operation in Operation::ALL {
-        if operation.permission() == Permission::Anyone {
+        if operation.permission() == Permission::NoRoleRequired {
             assert!(
                 access.authorize(None, *operation).is_ok()
                     && access.authorize(Some(&node), *operation).is_ok()

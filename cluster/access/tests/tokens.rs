@@ -57,7 +57,7 @@ impl Signer {
 
 fn config() -> TokenConfig {
     TokenConfig {
-        services: ["payroll".to_owned()].into(),
+        service_principal_names: ["payroll".to_owned()].into(),
         ..TokenConfig::new("https://login.bank.example", "fen")
     }
 }
@@ -111,17 +111,17 @@ fn each_token_defect_gives_its_own_error() {
     let keys = json!({"keys": [one.jwk("one")]}).to_string();
     let issuer = TokenValidator::new(config(), &keys).unwrap();
     let now = get_current_timestamp();
-    let missing = |name: &str| TokenError::Claim { claim: name.into(), reason: ClaimError::Missing };
+    let missing = |name: &str| TokenError::InvalidClaim { claim: name.into(), reason: ClaimError::Missing };
     let cases = [
-        (unknown_signer.sign(&header(), &claims()), TokenError::Signature),
+        (unknown_signer.sign(&header(), &claims()), TokenError::InvalidSignature),
         (one.sign(&json!({"alg": "ES256", "kid": "three"}), &claims()), TokenError::UnknownKey),
-        (one.sign(&json!({"alg": "HS256", "kid": "one"}), &claims()), TokenError::Algorithm),
-        (one.sign(&json!({"alg": "ES384", "kid": "one"}), &claims()), TokenError::Algorithm),
+        (one.sign(&json!({"alg": "HS256", "kid": "one"}), &claims()), TokenError::AlgorithmMismatch),
+        (one.sign(&json!({"alg": "ES384", "kid": "one"}), &claims()), TokenError::AlgorithmMismatch),
         (one.sign(&json!({"alg": "none", "kid": "one"}), &claims()), TokenError::Malformed),
         (one.sign(&header(), &claims_with("exp", json!(now - 60))), TokenError::Expired),
         (one.sign(&header(), &claims_with("nbf", json!(now + 60))), TokenError::NotYetValid),
-        (one.sign(&header(), &claims_with("iss", json!("https://other.example"))), TokenError::Issuer),
-        (one.sign(&header(), &claims_with("aud", json!("other"))), TokenError::Audience),
+        (one.sign(&header(), &claims_with("iss", json!("https://other.example"))), TokenError::WrongIssuer),
+        (one.sign(&header(), &claims_with("aud", json!("other"))), TokenError::WrongAudience),
         (one.sign(&header(), &claims_with("exp", Value::Null)), missing("exp")),
         (one.sign(&header(), &claims_with("aud", Value::Null)), missing("aud")),
         (String::new(), TokenError::Malformed),
@@ -134,7 +134,7 @@ fn each_token_defect_gives_its_own_error() {
     // No token can make its holder a node or a service.
     for name in ["node/1", "service/payroll", "fen://person/x", ""] {
         let error = issuer.authenticate(&one.sign(&header(), &claims_with("sub", json!(name)))).unwrap_err();
-        assert!(matches!(error, TokenError::Claim { .. }), "{name}: {error}");
+        assert!(matches!(error, TokenError::InvalidClaim { .. }), "{name}: {error}");
     }
     let error = issuer.authenticate(&one.sign(&header(), &claims_with("sub", Value::Null))).unwrap_err();
     assert!(error.to_string().contains("sub: it is missing"), "{error}");
@@ -143,7 +143,10 @@ fn each_token_defect_gives_its_own_error() {
     let (head, rest) = token.split_once('.').unwrap();
     let (_, signature) = rest.split_once('.').unwrap();
     let other = URL_SAFE_NO_PAD.encode(claims_with("sub", json!("chief")).to_string());
-    assert_eq!(issuer.authenticate(&format!("{head}.{other}.{signature}")), Err(TokenError::Signature));
+    assert_eq!(
+        issuer.authenticate(&format!("{head}.{other}.{signature}")),
+        Err(TokenError::InvalidSignature)
+    );
 }
 
 #[test]

@@ -60,23 +60,23 @@ pub enum MergedRequestOutcome {
 /// The calls that have not been sent yet.
 #[derive(Default)]
 pub struct Batcher {
-    queue: Mutex<CallQueue>,
+    unsent_calls: Mutex<CallQueue>,
     /// Notified when the queue has as many calls as the next request expects.
-    complete: Notify,
+    batch_ready: Notify,
 }
 
 #[derive(Default)]
 struct CallQueue {
     calls: VecDeque<QueuedCall>,
     has_dispatcher: bool,
-    expected: usize,
+    expected_call_count: usize,
     batching_delay: BatchingDelay,
-    paused_until: Option<Instant>,
+    merging_paused_until: Option<Instant>,
 }
 
 struct QueuedCall {
-    events: Vec<Transfer>,
-    dispatch: oneshot::Sender<DispatchOutcome>,
+    transfers: Vec<Transfer>,
+    outcome_sender: oneshot::Sender<DispatchOutcome>,
 }
 
 /// The outcome of [`dispatch`].
@@ -84,7 +84,7 @@ pub enum DispatchOutcome {
     /// The call was part of a merged request.
     Merged(SubmissionResults),
     /// It was the only call. The caller sends it, and passes the guard to [`Batcher::record_response`] if that succeeds.
-    Only(InFlightGuard),
+    SoleCall(InFlightGuard),
     /// The caller sends it alone.
     Unmerged {
         /// Whether a merged request may have applied its events.
@@ -100,7 +100,7 @@ impl DispatchOutcome {
     pub fn is_retry(&self) -> bool {
         match self {
             Self::Merged(submitted) => submitted.was_retried,
-            Self::Only(_) => false,
+            Self::SoleCall(_) => false,
             Self::Unmerged { was_sent } => *was_sent,
         }
     }
@@ -109,17 +109,17 @@ impl DispatchOutcome {
 impl QueuedCall {
     fn finish(self, dispatch: DispatchOutcome) {
         // Fails only if the caller has dropped the call.
-        let _cancelled = self.dispatch.send(dispatch);
+        let _cancelled = self.outcome_sender.send(dispatch);
     }
 }
 
 impl CallQueue {
     /// Removes as many calls as fit in one request, and discards cancelled ones.
     fn take_batch(&mut self) -> Vec<QueuedCall> {
-        self.calls.retain(|call| !call.dispatch.is_closed());
+        self.calls.retain(|call| !call.outcome_sender.is_closed());
         let mut events = 0;
         let fits = |call: &&QueuedCall| {
-            events += call.events.len();
+            events += call.transfers.len();
             events <= EVENTS_MAX
         };
         let count = self.calls.iter().take_while(fits).count();
@@ -128,17 +128,17 @@ impl CallQueue {
 
     /// Estimates the number of calls in the next request. Must run before the callers of the last one return.
     fn update_expected_call_count(&mut self) {
-        self.expected = self.batching_delay.expected(self.calls.len());
+        self.expected_call_count = self.batching_delay.expected(self.calls.len());
     }
 
     fn has_all_expected_calls(&self) -> bool {
-        self.calls.len() >= self.expected
+        self.calls.len() >= self.expected_call_count
     }
 }
 
 impl Batcher {
     fn lock_queue(&self) -> MutexGuard<'_, CallQueue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+        self.unsent_calls.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Records that a call which was sent alone has its response, and lets the next request start.
@@ -148,7 +148,7 @@ impl Batcher {
     }
 
     fn is_merging_paused(&self) -> bool {
-        self.lock_queue().paused_until.is_some_and(|until| Instant::now() < until)
+        self.lock_queue().merging_paused_until.is_some_and(|until| Instant::now() < until)
     }
 }
 
@@ -169,12 +169,12 @@ pub async fn dispatch(sender: &impl BatchSender, transfers: &[Transfer]) -> Disp
 }
 
 fn enqueue(client: &impl BatchSender, transfers: &[Transfer]) -> oneshot::Receiver<DispatchOutcome> {
-    let (dispatch, dispatched) = oneshot::channel();
+    let (outcome_sender, dispatched) = oneshot::channel();
     let needs_dispatcher = {
         let mut queue = client.batcher().lock_queue();
-        queue.calls.push_back(QueuedCall { events: transfers.to_vec(), dispatch });
+        queue.calls.push_back(QueuedCall { transfers: transfers.to_vec(), outcome_sender });
         if queue.has_all_expected_calls() {
-            client.batcher().complete.notify_one();
+            client.batcher().batch_ready.notify_one();
         }
         !std::mem::replace(&mut queue.has_dispatcher, true)
     };
@@ -191,13 +191,13 @@ async fn run_batcher(client: impl BatchSender) {
     loop {
         let deadline = Instant::now() + BATCHING_DELAY_TIMEOUT;
         while !batcher.lock_queue().has_all_expected_calls() {
-            if tokio::time::timeout_at(deadline, batcher.complete.notified()).await.is_err() {
+            if tokio::time::timeout_at(deadline, batcher.batch_ready.notified()).await.is_err() {
                 break;
             }
         }
         let mut calls = {
             let mut queue = batcher.lock_queue();
-            let (calls, expected) = (queue.take_batch(), std::mem::take(&mut queue.expected));
+            let (calls, expected) = (queue.take_batch(), std::mem::take(&mut queue.expected_call_count));
             queue.batching_delay.record_sent(calls.len(), expected);
             if calls.is_empty() {
                 queue.has_dispatcher = false;
@@ -207,7 +207,7 @@ async fn run_batcher(client: impl BatchSender) {
         };
         let (in_flight, finished) = oneshot::channel();
         if calls.len() == 1 {
-            calls.remove(0).finish(DispatchOutcome::Only(InFlightGuard(in_flight)));
+            calls.remove(0).finish(DispatchOutcome::SoleCall(InFlightGuard(in_flight)));
         } else {
             let client = client.clone();
             tokio::spawn(async move {
@@ -220,14 +220,15 @@ async fn run_batcher(client: impl BatchSender) {
 }
 
 async fn merge(client: &impl BatchSender, calls: Vec<QueuedCall>) {
-    let events: Vec<Transfer> = calls.iter().flat_map(|call| &call.events).copied().collect();
+    let events: Vec<Transfer> = calls.iter().flat_map(|call| &call.transfers).copied().collect();
     let was_sent = match client.send_merged(&events).await {
         MergedRequestOutcome::Succeeded(submitted) if submitted.results.len() == events.len() => {
             client.batcher().lock_queue().update_expected_call_count();
             return distribute_results(calls, &submitted);
         }
         MergedRequestOutcome::Succeeded(_) | MergedRequestOutcome::Failed => {
-            client.batcher().lock_queue().paused_until = Some(Instant::now() + MERGE_BACKOFF_AFTER_FAILURE);
+            client.batcher().lock_queue().merging_paused_until =
+                Some(Instant::now() + MERGE_BACKOFF_AFTER_FAILURE);
             true
         }
         MergedRequestOutcome::NotSent => false,
@@ -241,7 +242,7 @@ async fn merge(client: &impl BatchSender, calls: Vec<QueuedCall>) {
 fn distribute_results(calls: Vec<QueuedCall>, submitted: &SubmissionResults) {
     let mut rest = submitted.results.as_slice();
     for call in calls {
-        let (own, others) = rest.split_at(call.events.len());
+        let (own, others) = rest.split_at(call.transfers.len());
         let was_retried = submitted.was_retried;
         call.finish(DispatchOutcome::Merged(SubmissionResults { results: own.to_vec(), was_retried }));
         rest = others;
@@ -254,8 +255,8 @@ mod tests {
     use fen_book::{CreateTransferStatus, Timestamp};
 
     fn sample_queued_call(events: usize) -> (QueuedCall, oneshot::Receiver<DispatchOutcome>) {
-        let (dispatch, dispatched) = oneshot::channel();
-        (QueuedCall { events: vec![Transfer::default(); events], dispatch }, dispatched)
+        let (outcome_sender, dispatched) = oneshot::channel();
+        (QueuedCall { transfers: vec![Transfer::default(); events], outcome_sender }, dispatched)
     }
 
     #[test]

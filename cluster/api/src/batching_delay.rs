@@ -17,7 +17,7 @@ const BACKOFF_EXPONENT_MAX: u32 = 10;
 #[derive(Default, Debug)]
 pub struct BatchingDelay {
     last_batch_size: usize,
-    misses: u32,
+    consecutive_short_batches: u32,
     /// The number of upcoming batches to send without waiting.
     waits_to_skip: u32,
 }
@@ -37,10 +37,10 @@ impl BatchingDelay {
     pub fn record_sent(&mut self, count: usize, expected: usize) {
         self.last_batch_size = count;
         if count < expected {
-            self.misses = (self.misses + 1).min(BACKOFF_EXPONENT_MAX);
-            self.waits_to_skip = (1 << self.misses) - 1;
+            self.consecutive_short_batches = (self.consecutive_short_batches + 1).min(BACKOFF_EXPONENT_MAX);
+            self.waits_to_skip = (1 << self.consecutive_short_batches) - 1;
         } else if expected > 0 {
-            self.misses = 0;
+            self.consecutive_short_batches = 0;
         }
     }
 }

@@ -89,14 +89,14 @@ pub struct Client {
 struct SharedClientState {
     options: ClientOptions,
     token: Option<Token>,
-    reason: Option<HeaderValue>,
-    reads_snapshots: bool,
-    is_bulk: bool,
+    approval_reason: Option<HeaderValue>,
+    uses_snapshot_reads: bool,
+    has_bulk_priority: bool,
     /// Whether the client follows a node's leader hint, or stays on the single connection that it was given.
-    follows_leader: bool,
+    follows_leader_hints: bool,
     nodes: Mutex<NodePool>,
     batcher: Batcher,
-    first_response: FirstContactTimeout,
+    first_contact_timeout: FirstContactTimeout,
     on_stale_response: Option<fn(Duration)>,
 }
 
@@ -128,21 +128,21 @@ impl Client {
         nodes: NodePool,
         options: ClientOptions,
         token: Option<Token>,
-        follows_leader: bool,
+        follows_leader_hints: bool,
     ) -> Self {
-        let (nodes, batcher, first_response) =
+        let (nodes, batcher, first_contact_timeout) =
             (Mutex::new(nodes), Batcher::default(), FirstContactTimeout::default());
-        let (reason, on_stale_response) = (None, None);
+        let (approval_reason, on_stale_response) = (None, None);
         let shared = SharedClientState {
             options,
             token,
-            reason,
-            reads_snapshots: false,
-            is_bulk: false,
-            follows_leader,
+            approval_reason,
+            uses_snapshot_reads: false,
+            has_bulk_priority: false,
+            follows_leader_hints,
             nodes,
             batcher,
-            first_response,
+            first_contact_timeout,
             on_stale_response,
         };
         Self { shared: Arc::new(shared) }
@@ -157,7 +157,7 @@ impl Client {
         let reason = HeaderValue::from_bytes(reason.as_bytes())
             .map_err(|_| ClientError::Setup("the reason must be a single line of text".to_owned()))?;
         if let Some(shared) = Arc::get_mut(&mut self.shared) {
-            shared.reason = Some(reason);
+            shared.approval_reason = Some(reason);
         }
         Ok(self)
     }
@@ -167,7 +167,7 @@ impl Client {
     #[must_use]
     pub fn with_snapshot_reads(mut self) -> Self {
         if let Some(shared) = Arc::get_mut(&mut self.shared) {
-            shared.reads_snapshots = true;
+            shared.uses_snapshot_reads = true;
         }
         self
     }
@@ -177,7 +177,7 @@ impl Client {
     #[must_use]
     pub fn with_bulk_priority(mut self) -> Self {
         if let Some(shared) = Arc::get_mut(&mut self.shared) {
-            shared.is_bulk = true;
+            shared.has_bulk_priority = true;
         }
         self
     }
@@ -187,7 +187,7 @@ impl Client {
     #[must_use]
     pub fn with_unreachable_timeout(mut self, timeout: Duration) -> Self {
         if let Some(shared) = Arc::get_mut(&mut self.shared) {
-            shared.first_response = FirstContactTimeout::with_timeout(timeout);
+            shared.first_contact_timeout = FirstContactTimeout::with_timeout(timeout);
         }
         self
     }

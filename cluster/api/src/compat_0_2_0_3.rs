@@ -18,7 +18,7 @@ pub fn rejection_code(message: &str, default: ErrorCode) -> ErrorCode {
         .split_once(PENDING_PROPOSAL_PHRASE)
         .and_then(|(_, rest)| rest.split(':').next()?.parse().ok());
     if let Some(proposal) = proposal {
-        ErrorCode::AwaitingApproval { proposal }
+        ErrorCode::AwaitingApproval { proposal_id: proposal }
     } else if message.ends_with(NEEDS_APPROVAL_SUFFIX) {
         ErrorCode::ApprovalRequired
     } else if ACCESS_DENIED_PHRASES.iter().any(|marker| message.contains(marker)) {

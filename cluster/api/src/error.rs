@@ -59,7 +59,7 @@ tokio::task_local! {
 /// ```no_run
 /// # async fn example(client: fen_api::Client, transfers: &[fen_book::Transfer]) {
 /// if let Err(error) = fen_api::with_code(client.create_transfers(transfers)).await
-///     && let fen_api::ErrorCode::AwaitingApproval { proposal } = error.code
+///     && let fen_api::ErrorCode::AwaitingApproval { proposal_id: proposal } = error.code
 /// {
 ///     println!("stored as proposal {proposal}");
 /// }
@@ -195,7 +195,7 @@ mod tests {
         for message in ["", LEGACY_NEEDS_APPROVAL_MESSAGE] {
             assert_eq!(
                 error_code_of(&permission_denied_status(message, &awaiting)),
-                ErrorCode::AwaitingApproval { proposal: 7 }
+                ErrorCode::AwaitingApproval { proposal_id: 7 }
             );
             for name in ["permission_denied", "of_a_later_release", "awaiting_approval"] {
                 assert_eq!(
@@ -210,7 +210,7 @@ mod tests {
     fn error_responses_of_earlier_releases_are_decoded() {
         assert_eq!(
             error_code_of(&permission_denied_status(LEGACY_NEEDS_APPROVAL_MESSAGE, &[])),
-            ErrorCode::AwaitingApproval { proposal: 9 }
+            ErrorCode::AwaitingApproval { proposal_id: 9 }
         );
         let invalid = |message: &str| error_code_of(&Status::invalid_argument(message));
         assert_eq!(invalid("grant: person/li lacks the role security_officer"), ErrorCode::PermissionDenied);

@@ -21,7 +21,7 @@ pub enum FindingCode {
     /// The peer in `node` rejects the reporting node.
     RejectedByPeer,
     /// The reporting node rejects the peer in `node`.
-    PeerRejected,
+    PeerRejectedByThisNode,
     /// A replica has stopped.
     ReplicaStopped,
     /// A replica did not respond.
@@ -29,11 +29,11 @@ pub enum FindingCode {
     /// Two replicas have applied the same commands but have different ledgers.
     ReplicasDiverged,
     /// A comparison could not be completed. Verify again.
-    NotCompared,
+    ComparisonIncomplete,
     /// A replica's ledger fails its own audit.
     LedgerInconsistent,
     /// The registry of payment files and standing instructions is inconsistent.
-    RegistryInconsistent,
+    FileRegistryInconsistent,
     /// Cross-shard transfers are booked on only one side.
     ClearingUnbalanced,
     /// A node that a membership change involves did not respond, so the change was rejected.
@@ -44,13 +44,13 @@ pub enum FindingCode {
 
 const FINDING_CODE_NAMES: [(FindingCode, &str); 10] = [
     (FindingCode::RejectedByPeer, "rejected_by_peer"),
-    (FindingCode::PeerRejected, "peer_rejected"),
+    (FindingCode::PeerRejectedByThisNode, "peer_rejected"),
     (FindingCode::ReplicaStopped, "replica_stopped"),
     (FindingCode::ReplicaUnresponsive, "replica_unresponsive"),
     (FindingCode::ReplicasDiverged, "replicas_diverged"),
-    (FindingCode::NotCompared, "not_compared"),
+    (FindingCode::ComparisonIncomplete, "not_compared"),
     (FindingCode::LedgerInconsistent, "ledger_inconsistent"),
-    (FindingCode::RegistryInconsistent, "registry_inconsistent"),
+    (FindingCode::FileRegistryInconsistent, "registry_inconsistent"),
     (FindingCode::ClearingUnbalanced, "clearing_unbalanced"),
     (FindingCode::NodeUnresponsive, "node_unresponsive"),
 ];
@@ -185,7 +185,7 @@ pub(crate) fn from_health_reply(reply: &wire::HealthReply, items: &str) -> Vec<F
     });
     let refused = reply.refused.iter().map(|entry| Finding {
         node: compat_0_2_0_3::rejected_node(entry),
-        ..Finding::new(FindingCode::PeerRejected, entry.clone())
+        ..Finding::new(FindingCode::PeerRejectedByThisNode, entry.clone())
     });
     apply_findings_metadata(refusals.chain(refused), items)
 }

@@ -24,7 +24,7 @@ const ATTEMPT_TIMEOUT_MIN: Duration = Duration::from_millis(200);
 pub(crate) struct FirstContactTimeout {
     pub(crate) timeout: Option<Duration>,
     /// Whether any node has ever responded.
-    has_response: AtomicBool,
+    has_any_node_responded: AtomicBool,
 }
 
 impl FirstContactTimeout {
@@ -39,14 +39,14 @@ impl FirstContactTimeout {
             Err(status) => std::error::Error::source(status).is_none(),
         });
         if has_response {
-            self.has_response.store(true, Ordering::Relaxed);
+            self.has_any_node_responded.store(true, Ordering::Relaxed);
         }
     }
 
     /// Completes if a call started at `started` has reached no node in time. A node that is still processing
     /// the call is detected by a status probe.
     pub(crate) async fn wait_for_timeout(&self, channel: &AuthChannel, started: Instant) {
-        let has_response = || self.has_response.load(Ordering::Relaxed);
+        let has_response = || self.has_any_node_responded.load(Ordering::Relaxed);
         if let Some(timeout) = self.timeout.filter(|_| !has_response()) {
             let deadline = (started + timeout).max(Instant::now() + ATTEMPT_TIMEOUT_MIN);
             let probe = async {
@@ -67,7 +67,7 @@ impl FirstContactTimeout {
     /// Returns whether a call started at `started` should be abandoned because no node was ever reached.
     pub(crate) fn is_timed_out(&self, started: Instant) -> bool {
         let is_expired = self.timeout.is_some_and(|timeout| started.elapsed() >= timeout);
-        is_expired && !self.has_response.load(Ordering::Relaxed)
+        is_expired && !self.has_any_node_responded.load(Ordering::Relaxed)
     }
 }
 

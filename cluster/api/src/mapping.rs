@@ -32,7 +32,7 @@ pub(crate) enum FieldError {
     #[error("must be {expected}")]
     WrongLength { expected: usize },
     #[error("{name} {source}")]
-    InField { name: &'static str, source: Box<Self> },
+    InNestedField { name: &'static str, source: Box<Self> },
 }
 
 /// Joins the two halves of a wire integer into a `u128`.
@@ -140,7 +140,7 @@ pub(crate) fn decode_field<T: MessageField<M>, M>(
     name: &'static str,
     wire_value: &M,
 ) -> Result<T, FieldError> {
-    T::from_wire(wire_value).map_err(|error| FieldError::InField { name, source: Box::new(error) })
+    T::from_wire(wire_value).map_err(|error| FieldError::InNestedField { name, source: Box::new(error) })
 }
 
 /// Declares values with their messages: first the fields that have the same name in both, then those that the

@@ -36,11 +36,11 @@ pub struct Network {
     /// The runtime, if this connection owns one.
     owned_runtime: Option<Arc<Runtime>>,
     clients: Vec<Client>,
-    next: AtomicUsize,
+    next_client_index: AtomicUsize,
     /// The cached number of shards, at least one.
-    shards: Mutex<Option<usize>>,
+    cached_shard_count: Mutex<Option<usize>>,
     /// In ordered mode, the signal that the previous command has completed.
-    previous_done: Option<Mutex<Option<oneshot::Receiver<()>>>>,
+    previous_command_done: Option<Mutex<Option<oneshot::Receiver<()>>>>,
 }
 
 impl From<ClientError> for ConnectionError {
@@ -53,11 +53,17 @@ impl From<CodedError> for ConnectionError {
     fn from(CodedError { code, error }: CodedError) -> Self {
         match error {
             ClientError::Refused(message) => Self::Rejected(RejectedRequest { code, message }),
-            ClientError::Setup(reason) => Self::Config(reason),
+            ClientError::Setup(reason) => Self::InvalidConfig(reason),
             ClientError::NoRoom(_) => Self::DiskFull(error.to_string()),
             ClientError::Unreachable { ref endpoints, seconds, ref last } => {
                 let (nodes, cause) = (endpoints.clone(), last.clone());
-                Self::Unavailable { code, message: error.to_string(), nodes, seconds, cause }
+                Self::Unavailable {
+                    code,
+                    message: error.to_string(),
+                    tried_addresses: nodes,
+                    elapsed_seconds: seconds,
+                    last_error: cause,
+                }
             }
             ClientError::Garbled(_) => Self::Unreachable(error.to_string()),
         }
@@ -93,20 +99,27 @@ impl Network {
     }
 
     fn from_parts(runtime: Handle, clients: Vec<Client>) -> Self {
-        let (next, shards) = (AtomicUsize::new(0), Mutex::new(None));
-        Self { runtime, owned_runtime: None, clients, next, shards, previous_done: None }
+        let (next_client_index, cached_shard_count) = (AtomicUsize::new(0), Mutex::new(None));
+        Self {
+            runtime,
+            owned_runtime: None,
+            clients,
+            next_client_index,
+            cached_shard_count,
+            previous_command_done: None,
+        }
     }
 
     /// Enables ordered mode: each command is sent only after the previous one has completed, so commands
     /// execute in submission order on any node or connection.
     #[must_use]
     pub fn with_sequential_commands(self) -> Self {
-        Self { previous_done: Some(Mutex::default()), ..self }
+        Self { previous_command_done: Some(Mutex::default()), ..self }
     }
 
     /// Returns one of the clients, round robin, for calls outside the ledger such as cluster status.
     pub fn client(&self) -> &Client {
-        let index = self.next.fetch_add(1, Ordering::Relaxed);
+        let index = self.next_client_index.fetch_add(1, Ordering::Relaxed);
         &self.clients[index % self.clients.len()]
     }
 
@@ -236,7 +249,7 @@ impl Network {
         let lines: Result<_, String> = page.lines.iter().map(export::export_line).collect();
         Ok(ExportResponse {
             lines: lines.map_err(ConnectionError::Unreachable)?,
-            next: Some(page.next).filter(|next| !next.is_empty()),
+            next_cursor: Some(page.next).filter(|next| !next.is_empty()),
             errors: page.faults,
         })
     }
@@ -264,7 +277,7 @@ impl Connection for Network {
         let is_small =
             matches!(&command, Body::Transfers(transfers) if transfers.len() <= SMALL_COMMAND_TRANSFERS_MAX);
         let client = if is_small { self.clients[0].clone() } else { self.client().clone() };
-        let ordering = self.previous_done.as_ref().map(|previous_done| {
+        let ordering = self.previous_command_done.as_ref().map(|previous_done| {
             let (done, done_rx) = oneshot::channel();
             (previous_done.lock().unwrap_or_else(PoisonError::into_inner).replace(done_rx), done)
         });
@@ -292,7 +305,7 @@ impl Connection for Network {
     }
 
     fn shard_count(&self) -> Option<usize> {
-        let mut cached = self.shards.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cached = self.cached_shard_count.lock().unwrap_or_else(PoisonError::into_inner);
         let shards = cached.or_else(|| {
             let status = self.block_on(self.client().status()).ok()?;
             *cached = Some(usize::try_from(status.shards_last).unwrap_or(1).max(1));

@@ -22,14 +22,14 @@ const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
 pub(crate) struct NodePool {
     addresses: Vec<String>,
     channels: Vec<Channel>,
-    preferred: usize,
+    preferred_node_index: usize,
     /// The nodes that have responded since they last failed.
-    responsive: BTreeSet<usize>,
+    responsive_nodes: BTreeSet<usize>,
     /// The nodes whose last response announced that they accept merged batches, with the number of shards
     /// that it gave.
-    accepting_merged: BTreeMap<usize, u32>,
+    nodes_accepting_merged: BTreeMap<usize, u32>,
     /// When each node was last found unreachable.
-    unreachable: BTreeMap<usize, Instant>,
+    last_unreachable_at: BTreeMap<usize, Instant>,
 }
 
 impl NodePool {
@@ -49,8 +49,15 @@ impl NodePool {
     }
 
     fn new(addresses: Vec<String>, channels: Vec<Channel>) -> Self {
-        let (responsive, accepting_merged, unreachable) = Default::default();
-        Self { addresses, channels, preferred: 0, responsive, accepting_merged, unreachable }
+        let (responsive_nodes, nodes_accepting_merged, last_unreachable_at) = Default::default();
+        Self {
+            addresses,
+            channels,
+            preferred_node_index: 0,
+            responsive_nodes,
+            nodes_accepting_merged,
+            last_unreachable_at,
+        }
     }
 
     pub(crate) fn addresses(&self) -> &[String] {
@@ -58,11 +65,11 @@ impl NodePool {
     }
 
     pub(crate) fn preferred_address(&self) -> Option<String> {
-        self.addresses.get(self.preferred).cloned()
+        self.addresses.get(self.preferred_node_index).cloned()
     }
 
     pub(crate) fn preferred_channel(&mut self) -> (usize, Channel) {
-        (self.preferred, self.channels[self.preferred].clone())
+        (self.preferred_node_index, self.channels[self.preferred_node_index].clone())
     }
 
     pub(crate) fn channel_after(&self, index: usize) -> Channel {
@@ -71,51 +78,55 @@ impl NodePool {
 
     /// Returns whether a node is known to be responsive. If it is the only node, it is assumed to be.
     pub(crate) fn is_responsive(&self, index: usize) -> bool {
-        self.channels.len() < 2 || self.responsive.contains(&index)
+        self.channels.len() < 2 || self.responsive_nodes.contains(&index)
     }
 
     pub(crate) fn mark_responsive(&mut self, index: usize) {
-        self.responsive.insert(index);
+        self.responsive_nodes.insert(index);
     }
 
     /// `None` unless the node accepts merged batches.
     pub(crate) fn announced_shard_count(&self, index: usize) -> Option<u32> {
-        self.accepting_merged.get(&index).copied()
+        self.nodes_accepting_merged.get(&index).copied()
     }
 
     /// Records a successful response.
     pub(crate) fn record_response(&mut self, index: usize, announced_shard_count: Option<u32>) {
-        self.unreachable.remove(&index);
+        self.last_unreachable_at.remove(&index);
         if let Some(shards) = announced_shard_count {
-            self.accepting_merged.insert(index, shards);
+            self.nodes_accepting_merged.insert(index, shards);
         } else {
-            self.accepting_merged.remove(&index);
+            self.nodes_accepting_merged.remove(&index);
         }
     }
 
     /// Records a timeout or a connection error. The node may come back as another release.
     pub(crate) fn mark_unreachable(&mut self, index: usize) {
-        self.accepting_merged.remove(&index);
-        self.unreachable.insert(index, Instant::now());
+        self.nodes_accepting_merged.remove(&index);
+        self.last_unreachable_at.insert(index, Instant::now());
     }
 
     /// Marks a node as failed and moves on to the next one, unless another call already has.
     pub(crate) fn mark_failed(&mut self, index: usize) {
-        self.responsive.remove(&index);
-        if self.preferred == index {
-            self.preferred = (index + 1) % self.channels.len();
+        self.responsive_nodes.remove(&index);
+        if self.preferred_node_index == index {
+            self.preferred_node_index = (index + 1) % self.channels.len();
         }
     }
 
     pub(crate) fn prefer_leader(&mut self, leader: &str, security: Option<&ClientSecurity>) {
         if let Some(index) = self.addresses.iter().position(|address| address == leader) {
-            if self.unreachable.get(&index).is_none_or(|since| since.elapsed() >= LEADER_HINT_IGNORE_PERIOD) {
-                self.preferred = index;
+            if self
+                .last_unreachable_at
+                .get(&index)
+                .is_none_or(|since| since.elapsed() >= LEADER_HINT_IGNORE_PERIOD)
+            {
+                self.preferred_node_index = index;
             }
         } else if let Ok(channel) = create_channel(leader, security) {
             self.addresses.push(leader.to_owned());
             self.channels.push(channel);
-            self.preferred = self.channels.len() - 1;
+            self.preferred_node_index = self.channels.len() - 1;
         }
     }
 }

@@ -78,8 +78,10 @@ impl RemittanceNodes for BlockingTextStoreClient {
             chunk.content.len() <= TEXTS_CHUNK_BYTES_MAX,
             "chunks must not exceed the nodes' size limit"
         );
-        let RemittanceChunk { key, has_loans, offset, content, size } = chunk;
-        let chunk = wire::TextsPiece { key: u128_to_wire(key), has_loans, offset, content, size };
+        let RemittanceChunk { payment_file_key, is_loan_file: has_loans, offset, content, total_bytes: size } =
+            chunk;
+        let chunk =
+            wire::TextsPiece { key: u128_to_wire(payment_file_key), has_loans, offset, content, size };
         Ok(self.runtime.block_on(crate::with_code(self.client.store_texts(&chunk)))?.missing)
     }
 

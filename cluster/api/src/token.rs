@@ -27,9 +27,9 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(30);
 pub struct Token(Arc<Mutex<TokenState>>);
 
 struct TokenState {
-    header: HeaderValue,
+    authorization_header: HeaderValue,
     /// The token file, and when it was last read.
-    file: Option<(PathBuf, Instant)>,
+    token_file_and_read_time: Option<(PathBuf, Instant)>,
 }
 
 impl fmt::Debug for Token {
@@ -70,9 +70,9 @@ impl Token {
     /// # Errors
     /// Returns an error if the text is not a token.
     pub fn new(text: &str) -> Result<Self, String> {
-        let header =
+        let authorization_header =
             build_bearer_header(text).ok_or("not a token: expected three parts separated by dots")?;
-        Ok(Self(Arc::new(Mutex::new(TokenState { header, file: None }))))
+        Ok(Self(Arc::new(Mutex::new(TokenState { authorization_header, token_file_and_read_time: None }))))
     }
 
     /// Loads a token from a file, and picks up renewals.
@@ -80,8 +80,11 @@ impl Token {
     /// # Errors
     /// Returns an error if the file cannot be read or does not contain a token.
     pub fn in_file(file: &Path) -> Result<Self, String> {
-        let header = read(file).map_err(|error| error.to_string())?;
-        let state = TokenState { header, file: Some((file.to_owned(), Instant::now())) };
+        let authorization_header = read(file).map_err(|error| error.to_string())?;
+        let state = TokenState {
+            authorization_header,
+            token_file_and_read_time: Some((file.to_owned(), Instant::now())),
+        };
         Ok(Self(Arc::new(Mutex::new(state))))
     }
 
@@ -103,16 +106,17 @@ impl Token {
 
     fn current_bearer_header(&self) -> HeaderValue {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((file, read_at)) = state.file.take() {
+        if let Some((file, read_at)) = state.token_file_and_read_time.take() {
             if read_at.elapsed() < RELOAD_INTERVAL {
-                state.file = Some((file, read_at));
+                state.token_file_and_read_time = Some((file, read_at));
             } else {
                 // Keep the previous token if the file is being rewritten.
-                state.header = read(&file).unwrap_or_else(|_| state.header.clone());
-                state.file = Some((file, Instant::now()));
+                state.authorization_header =
+                    read(&file).unwrap_or_else(|_| state.authorization_header.clone());
+                state.token_file_and_read_time = Some((file, Instant::now()));
             }
         }
-        state.header.clone()
+        state.authorization_header.clone()
     }
 }
 
@@ -150,11 +154,11 @@ pub(crate) struct AuthChannel {
     pub(crate) channel: Channel,
     pub(crate) token: Option<Token>,
     /// See [`APPROVAL_REASON_METADATA_KEY`].
-    pub(crate) reason: Option<HeaderValue>,
+    pub(crate) approval_reason: Option<HeaderValue>,
     /// See [`crate::READ_CONSISTENCY_METADATA_KEY`].
-    pub(crate) reads_snapshots: bool,
+    pub(crate) uses_snapshot_reads: bool,
     /// See [`crate::PRIORITY_KEY`].
-    pub(crate) is_bulk: bool,
+    pub(crate) has_bulk_priority: bool,
     /// See [`crate::TIMEOUT_METADATA_KEY`].
     pub(crate) server_side_timeout: Option<std::time::Duration>,
 }
@@ -172,15 +176,15 @@ impl Service<Request<Body>> for AuthChannel {
         if let Some(token) = &self.token {
             request.headers_mut().insert(AUTHORIZATION, token.current_bearer_header());
         }
-        if let Some(reason) = &self.reason {
+        if let Some(reason) = &self.approval_reason {
             request.headers_mut().insert(APPROVAL_REASON_METADATA_KEY, reason.clone());
         }
-        if self.reads_snapshots {
+        if self.uses_snapshot_reads {
             request
                 .headers_mut()
                 .insert(crate::READ_CONSISTENCY_METADATA_KEY, HeaderValue::from_static("snapshot"));
         }
-        if self.is_bulk {
+        if self.has_bulk_priority {
             request.headers_mut().insert(crate::PRIORITY_KEY, HeaderValue::from_static("bulk"));
         }
         if let Some(timeout_ms) =

@@ -73,7 +73,7 @@ fn cookie_token(headers: &HeaderMap) -> Option<&str> {
 
 impl LoginHolder {
     fn credential(&self) -> Credential<'_> {
-        Credential::Link { principal: &self.principal, certificate: self.certificate.as_deref() }
+        Credential::LoginLink { principal: &self.principal, certificate: self.certificate.as_deref() }
     }
 }
 
@@ -81,18 +81,18 @@ impl ConsoleState {
     /// Authenticates the caller by a forwarded token, then the browser's cookies, then the connection.
     fn authenticate(&self, request: &Request) -> Result<User, AuthenticationError> {
         let (headers, connection) = (request.headers(), request.extensions());
-        if let Some(token) = bearer_token(headers).filter(|_| self.host.accepts_tokens()) {
-            return self.host.authenticate(connection, Credential::Token(token));
+        if let Some(token) = bearer_token(headers).filter(|_| self.backend_host.accepts_tokens()) {
+            return self.backend_host.authenticate(connection, Credential::Token(token));
         }
         if let Some(token) = cookie_token(headers) {
-            return self.host.authenticate(connection, Credential::Token(token));
+            return self.backend_host.authenticate(connection, Credential::Token(token));
         }
         for link in login_cookie_secrets(headers) {
             if let LoginState::Active(holder) = self.logins.login_state(link) {
-                return self.host.authenticate(connection, holder.credential());
+                return self.backend_host.authenticate(connection, holder.credential());
             }
         }
-        self.host.authenticate(connection, Credential::Connection)
+        self.backend_host.authenticate(connection, Credential::ClientCertificateOrNone)
     }
 
     /// Queries the other nodes for a login that this node does not know, because it may have restarted since.
@@ -102,7 +102,7 @@ impl ConsoleState {
             return;
         }
         for link in links.into_iter().filter(|link| self.logins.login_state(link) == LoginState::Unknown) {
-            match self.host.find_login(LoginStore::session_hash(link)).await {
+            match self.backend_host.find_login(LoginStore::session_hash(link)).await {
                 Some(login) => self.logins.apply_replicated_login(&login),
                 None => self.logins.cache_as_unknown_login(link),
             }
@@ -111,7 +111,7 @@ impl ConsoleState {
 
     /// Replicates a login to the other nodes in the background.
     fn broadcast_login(&self, login: Login) {
-        let host = self.host.clone();
+        let host = self.backend_host.clone();
         tokio::spawn(async move { host.broadcast_login(login).await });
     }
 }
@@ -138,18 +138,18 @@ async fn authenticate_and_run(
     mut request: Request,
     next: Next,
 ) -> Response {
-    let (is_secure, cookie_suffix) = (site.host.is_secure(), cookie_port_suffix(request.headers()));
+    let (is_secure, cookie_suffix) = (site.backend_host.is_secure(), cookie_port_suffix(request.headers()));
     let (seed, is_new): (Arc<str>, bool) =
         match read_request_cookie(request.headers(), FORM_TOKEN_SEED_COOKIE) {
             Some(seed) => (Arc::from(seed), false),
             None => (Arc::from(Uuid::new_v4().simple().to_string()), true),
         };
     let flash = read_request_cookie(request.headers(), FLASH_COOKIE).and_then(decode_hex_text);
-    let path = request.uri().path().to_owned();
-    let is_login = path.starts_with("/console/login");
+    let request_path = request.uri().path().to_owned();
+    let is_login = request_path.starts_with("/console/login");
     site.fetch_login_from_peers(request.headers()).await;
     if let Some(token) = bearer_token(request.headers()).or_else(|| cookie_token(request.headers())) {
-        site.host.refresh_keys(token).await;
+        site.backend_host.refresh_keys(token).await;
     }
     let auth_result = site.authenticate(&request);
     let mut response = match auth_result {
@@ -161,29 +161,32 @@ async fn authenticate_and_run(
             request.extensions_mut().insert(FormTokenSeed(seed.clone()));
             next.run(request).await
         }
-        Ok(User { principal: who, permissions: may, books, customers, cluster }) => {
-            let (host, seen) = (site.host.clone(), site.recent_customers.clone());
-            let (sums, lookups, done_forms) =
-                (site.sums.clone(), site.lookups.clone(), site.done_forms.clone());
+        Ok(User { principal: who, permissions: may, ledger_connection, customer_file, cluster_client }) => {
+            let (backend_host, seen) = (site.backend_host.clone(), site.recent_customers.clone());
+            let (aggregate_cache, history_lookup_cache, processed_forms) = (
+                site.aggregate_cache.clone(),
+                site.history_lookup_cache.clone(),
+                site.processed_forms.clone(),
+            );
             let session = Session {
                 principal: who,
-                books,
-                customers,
-                cluster,
-                host,
-                sums,
-                lookups,
+                ledger_connection,
+                customer_file,
+                cluster_client,
+                backend_host,
+                aggregate_cache,
+                history_lookup_cache,
                 recent_customers: seen,
-                done_forms,
+                processed_forms,
                 permissions: may,
-                form_secret: seed.clone(),
-                flash: flash.clone(),
-                path,
-                messages: MessageCatalog::current(),
+                csrf_secret: seed.clone(),
+                flash_message: flash.clone(),
+                request_path,
+                message_catalog: MessageCatalog::current(),
             };
             request.extensions_mut().insert(FormTokenSeed(seed.clone()));
             request.extensions_mut().insert(session.clone());
-            let settings = site.settings.get_or_load(site.host.files_directory()).await;
+            let settings = site.bank_settings_cache.get_or_load(site.backend_host.files_directory()).await;
             let response =
                 settings.run_as_current(fen_api::error::with_error_code_scope(next.run(request))).await;
             names::insert_customer_names(&session, wrap_error_page(&session, response)).await
@@ -246,7 +249,7 @@ fn error_page(session: &Session, error: &Error) -> Markup {
         p.message.bad role="alert" { (error.message()) }
         p { (error.remedy_text(&words.errors)) }
         @if !error.detail().is_empty() { p.quiet { (error.detail()) } }
-        p { a href="/console/" { (words.frame.home) } }
+        p { a href="/console/" { (words.page_layout.home) } }
     };
     let title = if error.is_not_found() { words.errors.not_found } else { words.errors.title };
     layout::render_page(session, title, &body)
@@ -282,14 +285,14 @@ fn form_resubmission_page(action: &str, fields: &[(String, String)]) -> Markup {
     html! {
         (DOCTYPE)
         html lang=(words.language.tag()) {
-            (layout::render_html_head(words.frame.logged_out))
+            (layout::render_html_head(words.page_layout.logged_out))
             body { main #main {
-                h1 { (words.frame.logged_out) }
-                p.message.careful role="alert" { (words.frame.logged_out_help) }
-                p { a href="/console/login" target="_blank" { (words.frame.log_in_again) } }
+                h1 { (words.page_layout.logged_out) }
+                p.message.careful role="alert" { (words.page_layout.logged_out_help) }
+                p { a href="/console/login" target="_blank" { (words.page_layout.log_in_again) } }
                 form method="post" action=(action) {
                     @for (name, value) in fields { input type="hidden" name=(name) value=(value); }
-                    button { (words.frame.submit_now) }
+                    button { (words.page_layout.submit_now) }
                 }
             } }
         }
@@ -310,22 +313,22 @@ fn login_page(site: &ConsoleState, token: &str, reason: Option<&str>) -> Markup 
     html! {
         (DOCTYPE)
         html lang=(words.language.tag()) {
-            (layout::render_html_head(words.frame.log_in))
+            (layout::render_html_head(words.page_layout.log_in))
             body { main #main {
                 h1 { "Fen" }
                 @if let Some(reason) = reason { p.message.bad role="alert" { (reason) } }
-                p { (words.frame.log_in_help) }
+                p { (words.page_layout.log_in_help) }
                 ul {
-                    li { (words.frame.by_link) }
-                    li { (words.frame.by_certificate) }
-                    @if site.host.accepts_tokens() { li { (words.frame.by_token) } }
+                    li { (words.page_layout.by_link) }
+                    li { (words.page_layout.by_certificate) }
+                    @if site.backend_host.accepts_tokens() { li { (words.page_layout.by_token) } }
                 }
-                @if site.host.accepts_tokens() {
+                @if site.backend_host.accepts_tokens() {
                     form method="post" action="/console/login" {
                         input type="hidden" name="form" value=(token);
-                        label for="token" { (words.frame.token) }
+                        label for="token" { (words.page_layout.token) }
                         input #token name="token" type="password" autocomplete="off" required;
-                        button { (words.frame.log_in) }
+                        button { (words.page_layout.log_in) }
                     }
                 }
                 (layout::render_language_links(words))
@@ -348,7 +351,7 @@ async fn choose_language(
         &mut response,
         LANGUAGE_COOKIE,
         MessageCatalog::for_accept_language(&language).language.tag(),
-        site.host.is_secure(),
+        site.backend_host.is_secure(),
     );
     response
 }
@@ -385,18 +388,18 @@ async fn login_with_token(State(site): State<ConsoleState>, request: Request) ->
     let is_token = token.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.~+/=".contains(&byte));
     let auth_result = if token.len() > TOKEN_BYTES_MAX {
         Err(fill!(
-            MessageCatalog::current().frame.token_too_long,
+            MessageCatalog::current().page_layout.token_too_long,
             token = token.len(),
             token_bytes_max = TOKEN_BYTES_MAX
         ))
     } else if is_token {
-        site.host.refresh_keys(token).await;
-        site.host
+        site.backend_host.refresh_keys(token).await;
+        site.backend_host
             .authenticate(&connection, Credential::Token(token))
             .map(|_| ())
             .map_err(|error| error.to_string())
     } else {
-        Err(MessageCatalog::current().frame.invalid_token.to_owned())
+        Err(MessageCatalog::current().page_layout.invalid_token.to_owned())
     };
     match auth_result {
         Ok(()) => logged_in_response(&site, &format!("token.{token}")),
@@ -410,7 +413,8 @@ async fn follow_login_link(
     request: Request,
 ) -> Response {
     let holder = site.logins.login_link_holder(&secret);
-    let auth_result = holder.map(|holder| site.host.authenticate(request.extensions(), holder.credential()));
+    let auth_result =
+        holder.map(|holder| site.backend_host.authenticate(request.extensions(), holder.credential()));
     if let Some(Err(error)) = auth_result {
         return (StatusCode::UNAUTHORIZED, login_page(&site, "", Some(&error.to_string()))).into_response();
     }
@@ -418,7 +422,7 @@ async fn follow_login_link(
         site.broadcast_login(login);
         logged_in_response(&site, &format!("link.{cookie_value}"))
     } else {
-        let reason = MessageCatalog::current().frame.link_expired;
+        let reason = MessageCatalog::current().page_layout.link_expired;
         (StatusCode::UNAUTHORIZED, login_page(&site, "", Some(reason))).into_response()
     }
 }
@@ -436,11 +440,11 @@ fn logged_in_response(site: &ConsoleState, login: &str) -> Response {
                 link rel="icon" href="/console/icon.svg";
                 title { "Fen" }
             }
-            body { a href="/console/" { (words.frame.continue_to_console) } }
+            body { a href="/console/" { (words.page_layout.continue_to_console) } }
         }
     };
     let mut response = page.into_response();
-    set_cookie(&mut response, LOGIN_COOKIE, login, site.host.is_secure());
+    set_cookie(&mut response, LOGIN_COOKIE, login, site.backend_host.is_secure());
     response
 }
 
@@ -459,6 +463,6 @@ async fn logout(State(site): State<ConsoleState>, request: Request) -> Response 
         }
     }
     let mut response = Redirect::to("/console/login").into_response();
-    set_cookie(&mut response, LOGIN_COOKIE, "", site.host.is_secure());
+    set_cookie(&mut response, LOGIN_COOKIE, "", site.backend_host.is_secure());
     response
 }

@@ -30,19 +30,22 @@ enum LocalizedName {
 #[serde(default, deny_unknown_fields)]
 struct ConsoleToml {
     /// The address of the pages of `fen-interbank`.
-    interbank: Option<String>,
-    loan_products: BTreeMap<String, LocalizedName>,
-    deposit_products: BTreeMap<String, LocalizedName>,
+    #[serde(rename = "interbank")]
+    interbank_url: Option<String>,
+    #[serde(rename = "loan_products")]
+    loan_product_names: BTreeMap<String, LocalizedName>,
+    #[serde(rename = "deposit_products")]
+    deposit_product_names: BTreeMap<String, LocalizedName>,
 }
 
 /// The parsed files. See the module documentation.
 #[derive(Debug, Default)]
 pub(crate) struct BankSettings {
-    names: ConsoleToml,
+    console_toml: ConsoleToml,
     /// The chart of accounts, if the file exists and is valid.
-    pub(crate) chart: Option<Arc<Chart>>,
+    pub(crate) chart_of_accounts: Option<Arc<Chart>>,
     /// The problems in either file, each with the file's name.
-    pub(crate) errors: Vec<String>,
+    pub(crate) load_errors: Vec<String>,
 }
 
 tokio::task_local! {
@@ -74,30 +77,30 @@ impl BankSettings {
     }
 
     pub(crate) fn loan_product_name(&self, id: &str) -> Option<&str> {
-        self.names.loan_products.get(id)?.localized_text()
+        self.console_toml.loan_product_names.get(id)?.localized_text()
     }
 
     pub(crate) fn deposit_product_name(&self, id: &str) -> Option<&str> {
-        self.names.deposit_products.get(id)?.localized_text()
+        self.console_toml.deposit_product_names.get(id)?.localized_text()
     }
 
     /// Returns the address of the pages of `fen-interbank`, without a final slash.
     pub(crate) fn interbank_url(&self) -> Option<&str> {
-        self.names.interbank.as_deref().map(|url| url.trim_end_matches('/'))
+        self.console_toml.interbank_url.as_deref().map(|url| url.trim_end_matches('/'))
     }
 
     fn read(directory: &Path) -> Self {
         let mut settings = Self::default();
         if let Some(text) = settings.read_file(directory, "console.toml") {
             match parse_console_toml(&text) {
-                Ok(names) => settings.names = names,
-                Err(error) => settings.errors.push(format!("console.toml: {error}")),
+                Ok(names) => settings.console_toml = names,
+                Err(error) => settings.load_errors.push(format!("console.toml: {error}")),
             }
         }
         match settings.read_file(directory, "chart.toml").map(|text| Chart::parse(&text)) {
-            Some(Ok(chart)) => settings.chart = Some(Arc::new(chart)),
+            Some(Ok(chart)) => settings.chart_of_accounts = Some(Arc::new(chart)),
             Some(Err(errors)) => {
-                settings.errors.extend(errors.iter().map(|error| format!("chart.toml: {error}")));
+                settings.load_errors.extend(errors.iter().map(|error| format!("chart.toml: {error}")));
             }
             None => {}
         }
@@ -109,7 +112,7 @@ impl BankSettings {
             Ok(text) => Some(text),
             Err(error) => {
                 if error.kind() != ErrorKind::NotFound {
-                    self.errors.push(format!("{name}: {error}"));
+                    self.load_errors.push(format!("{name}: {error}"));
                 }
                 None
             }
@@ -123,14 +126,17 @@ enum ConsoleTomlError {
     #[error(transparent)]
     Parse(fen_tabular::TomlError),
     #[error("interbank must begin with https:// or http://")]
-    InterbankUrl,
+    InvalidInterbankUrl,
 }
 
 fn parse_console_toml(text: &str) -> Result<ConsoleToml, ConsoleTomlError> {
     let names: ConsoleToml = fen_tabular::from_toml(text).map_err(ConsoleTomlError::Parse)?;
-    if names.interbank.as_ref().is_some_and(|url| !url.starts_with("https://") && !url.starts_with("http://"))
+    if names
+        .interbank_url
+        .as_ref()
+        .is_some_and(|url| !url.starts_with("https://") && !url.starts_with("http://"))
     {
-        return Err(ConsoleTomlError::InterbankUrl);
+        return Err(ConsoleTomlError::InvalidInterbankUrl);
     }
     Ok(names)
 }

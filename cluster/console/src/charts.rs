@@ -40,13 +40,13 @@ pub(crate) struct Series {
 pub(crate) struct Chart<'a> {
     pub(crate) title: &'a str,
     /// The x-axis labels from left to right, such as days, classes or months.
-    pub(crate) labels: &'a [String],
+    pub(crate) x_axis_labels: &'a [String],
     pub(crate) series: &'a [Series],
     /// Formats a value.
     pub(crate) format_value: &'a dyn Fn(i128) -> String,
     /// Whether the page already shows the values next to the chart, in which case it needs no table of its
     /// own.
-    pub(crate) has_table: bool,
+    pub(crate) page_shows_values: bool,
 }
 
 /// The chart type.
@@ -54,7 +54,7 @@ pub(crate) struct Chart<'a> {
 enum ChartKind {
     Line,
     Bars,
-    Stacked,
+    StackedBars,
 }
 
 /// Renders a line for each series.
@@ -69,43 +69,44 @@ pub(crate) fn render_bar_chart(chart: &Chart<'_>) -> Markup {
 
 /// Renders stacked bars. No value may be negative.
 pub(crate) fn render_stacked_chart(chart: &Chart<'_>) -> Markup {
-    render_chart(chart, ChartKind::Stacked)
+    render_chart(chart, ChartKind::StackedBars)
 }
 
 /// The y-axis scale. It covers all values, and both ends lie on grid lines.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct AxisScale {
-    low: i128,
-    step: i128,
-    steps: i128,
+    min_value: i128,
+    grid_step: i128,
+    step_count: i128,
 }
 
 impl AxisScale {
-    fn covering_range(low: i128, high: i128) -> Self {
-        let (low, high) = (low.clamp(-CHART_VALUE_MAX, 0), high.clamp(0, CHART_VALUE_MAX));
-        let span = high.saturating_sub(low).max(1);
+    fn covering_range(min_value: i128, high: i128) -> Self {
+        let (min_value, high) = (min_value.clamp(-CHART_VALUE_MAX, 0), high.clamp(0, CHART_VALUE_MAX));
+        let span = high.saturating_sub(min_value).max(1);
         // Use 1, 2 or 5 times a power of ten, so that values between grid lines are easy to estimate.
-        let mut step = 1_i128;
-        while span / step >= GRID_LINES_MAX {
-            let digit = step.to_string().starts_with('2');
-            step = if digit { step / 2 * 5 } else { step.saturating_mul(2) };
+        let mut grid_step = 1_i128;
+        while span / grid_step >= GRID_LINES_MAX {
+            let digit = grid_step.to_string().starts_with('2');
+            grid_step = if digit { grid_step / 2 * 5 } else { grid_step.saturating_mul(2) };
         }
-        let low = low.div_euclid(step).saturating_mul(step);
-        let steps = high.saturating_sub(low).saturating_add(step - 1) / step;
-        Self { low, step, steps: steps.max(1) }
+        let min_value = min_value.div_euclid(grid_step).saturating_mul(grid_step);
+        let steps = high.saturating_sub(min_value).saturating_add(grid_step - 1) / grid_step;
+        Self { min_value, grid_step, step_count: steps.max(1) }
     }
 
     /// Returns the value at a grid line, counted from the bottom.
     fn value_at_grid_line(self, tick: i128) -> i128 {
-        self.low.saturating_add(self.step.saturating_mul(tick))
+        self.min_value.saturating_add(self.grid_step.saturating_mul(tick))
     }
 
     /// Returns a value's y coordinate, measured from the top.
     fn y(self, value: i128) -> i128 {
         // A thousandth of a step is too small to see.
-        let unit = (self.step / 1_000).max(1);
+        let unit = (self.grid_step / 1_000).max(1);
         let value = value.clamp(-CHART_VALUE_MAX, CHART_VALUE_MAX);
-        let up = value.saturating_sub(self.low) / unit * PLOT_HEIGHT / (self.step / unit * self.steps).max(1);
+        let up = value.saturating_sub(self.min_value) / unit * PLOT_HEIGHT
+            / (self.grid_step / unit * self.step_count).max(1);
         PLOT_HEIGHT - up
     }
 }
@@ -192,13 +193,14 @@ fn series_value_or_zero(series: &Series, index: usize) -> i128 {
 }
 
 fn render_chart(chart: &Chart<'_>, shape: ChartKind) -> Markup {
-    let (indexes, bounds) = (0..chart.labels.len(), column_bounds(chart.labels));
+    let (indexes, bounds) = (0..chart.x_axis_labels.len(), column_bounds(chart.x_axis_labels));
     // A line needs two points.
-    let shape = if shape == ChartKind::Line && chart.labels.len() == 1 { ChartKind::Bars } else { shape };
+    let shape =
+        if shape == ChartKind::Line && chart.x_axis_labels.len() == 1 { ChartKind::Bars } else { shape };
     let sum = |index| {
         chart.series.iter().map(|series| series_value_or_zero(series, index)).fold(0, i128::saturating_add)
     };
-    let all: Vec<i128> = if shape == ChartKind::Stacked {
+    let all: Vec<i128> = if shape == ChartKind::StackedBars {
         indexes.clone().map(sum).collect()
     } else {
         chart.series.iter().flat_map(|series| &series.values).copied().collect()
@@ -217,17 +219,17 @@ fn render_chart(chart: &Chart<'_>, shape: ChartKind) -> Markup {
             }
             div.plot {
                 div.scale aria-hidden="true" {
-                    @for tick in (0..=scale.steps).rev() { span { (without_zero_decimals(&(chart.format_value)(scale.value_at_grid_line(tick)))) } }
+                    @for tick in (0..=scale.step_count).rev() { span { (without_zero_decimals(&(chart.format_value)(scale.value_at_grid_line(tick)))) } }
                 }
                 svg.area viewBox=(format!("0 0 {PLOT_WIDTH} {PLOT_HEIGHT}")) preserveAspectRatio="none" role="img" aria-label=(chart.title) {
-                    @for tick in 0..=scale.steps {
+                    @for tick in 0..=scale.step_count {
                         @let y = scale.y(scale.value_at_grid_line(tick));
                         line.across x1="0" x2=(PLOT_WIDTH) y1=(y) y2=(y) {}
                     }
                     @for (index, series) in chart.series.iter().enumerate() {
                         @match shape {
                             ChartKind::Line => (render_series_line(chart, &bounds, (index, series), scale)),
-                            ChartKind::Bars | ChartKind::Stacked => (render_series_bars(chart, &bounds, index, scale, shape)),
+                            ChartKind::Bars | ChartKind::StackedBars => (render_series_bars(chart, &bounds, index, scale, shape)),
                         }
                     }
                     @for (index, (x, width)) in bounds.iter().copied().enumerate() {
@@ -238,7 +240,7 @@ fn render_chart(chart: &Chart<'_>, shape: ChartKind) -> Markup {
                 }
                 (render_x_axis(chart, &bounds))
             }
-            @if !chart.has_table { details { summary { (MessageCatalog::current().frame.as_table) } (render_data_table(chart)) } }
+            @if !chart.page_shows_values { details { summary { (MessageCatalog::current().page_layout.as_table) } (render_data_table(chart)) } }
         }
     }
 }
@@ -246,7 +248,7 @@ fn render_chart(chart: &Chart<'_>, shape: ChartKind) -> Markup {
 /// Renders the x-axis labels: a subset if there are many, or all of them on two lines if there are a few long
 /// ones.
 fn render_x_axis(chart: &Chart<'_>, bounds: &[LabelColumn]) -> Markup {
-    let labels = axis_labels(chart.labels, &non_overlapping_label_indices(bounds));
+    let labels = axis_labels(chart.x_axis_labels, &non_overlapping_label_indices(bounds));
     let char_count: usize = labels.iter().map(|(_, label)| label.chars().count()).sum();
     let uses_two_lines =
         labels.len() == bounds.len() && bounds.len() <= LABELS_MAX && char_count > LABEL_CHARS_PER_LINE_MAX;
@@ -304,12 +306,12 @@ fn render_series_bars(
     html! {
         @for (index, (x, width)) in bounds.iter().copied().enumerate() {
             @let value_here = series_value_or_zero(&chart.series[series], index);
-            @let base: i128 = if shape == ChartKind::Stacked {
+            @let base: i128 = if shape == ChartKind::StackedBars {
                 chart.series[..series].iter().map(|base| series_value_or_zero(base, index)).fold(0, i128::saturating_add)
             } else { 0 };
             @let all = (width * 7 / 10).min(BAR_GROUP_WIDTH_MAX);
             @let x = x + (width - all) / 2;
-            @let (x, width) = if shape == ChartKind::Stacked { (x, all) } else { (x + all * saturating_to_i128(series) / series_count, all / series_count) };
+            @let (x, width) = if shape == ChartKind::StackedBars { (x, all) } else { (x + all * saturating_to_i128(series) / series_count, all / series_count) };
             @let (one, other) = (scale.y(base), scale.y(base.saturating_add(value_here)));
             rect class=(class) x=(format_hundredths(x)) width=(format_hundredths(width)) y=(one.min(other)) height=((one - other).abs()) {}
         }
@@ -318,7 +320,7 @@ fn render_series_bars(
 
 /// Returns the tooltip text for a label.
 fn tooltip_text(chart: &Chart<'_>, index: usize) -> String {
-    let mut out = chart.labels[index].clone();
+    let mut out = chart.x_axis_labels[index].clone();
     for series in chart.series.iter().filter(|series| index < series.values.len()) {
         write!(out, "\n{}: {}", series.name, (chart.format_value)(series_value_or_zero(series, index)))
             .expect("writing to a string cannot fail");
@@ -329,12 +331,12 @@ fn tooltip_text(chart: &Chart<'_>, index: usize) -> String {
 fn render_data_table(chart: &Chart<'_>) -> Markup {
     let headers = chart.series.iter().map(|series| TableColumn::Number(&series.name));
     let columns: Vec<TableColumn<'_>> =
-        [TableColumn::Text(MessageCatalog::current().frame.at)].into_iter().chain(headers).collect();
+        [TableColumn::Text(MessageCatalog::current().page_layout.at)].into_iter().chain(headers).collect();
     let row = |index: usize| {
         let values = chart.series.iter().map(|series| html! { @if let Some(value) = series.values.get(index) { ((chart.format_value)(*value)) } });
-        [html! { (chart.labels[index]) }].into_iter().chain(values).collect()
+        [html! { (chart.x_axis_labels[index]) }].into_iter().chain(values).collect()
     };
-    render_scrolling_table(&columns, &(0..chart.labels.len()).map(row).collect::<Vec<_>>())
+    render_scrolling_table(&columns, &(0..chart.x_axis_labels.len()).map(row).collect::<Vec<_>>())
 }
 
 #[cfg(test)]
@@ -343,10 +345,16 @@ mod tests {
 
     #[test]
     fn scales_have_round_steps_and_hold_all_values() {
-        assert_eq!(AxisScale::covering_range(0, 4), AxisScale { low: 0, step: 1, steps: 4 });
-        assert_eq!(AxisScale::covering_range(0, 1_234), AxisScale { low: 0, step: 500, steps: 3 });
-        assert_eq!(AxisScale::covering_range(-120, 900), AxisScale { low: -500, step: 500, steps: 3 });
-        assert_eq!(AxisScale::covering_range(0, 0), AxisScale { low: 0, step: 1, steps: 1 });
+        assert_eq!(AxisScale::covering_range(0, 4), AxisScale { min_value: 0, grid_step: 1, step_count: 4 });
+        assert_eq!(
+            AxisScale::covering_range(0, 1_234),
+            AxisScale { min_value: 0, grid_step: 500, step_count: 3 }
+        );
+        assert_eq!(
+            AxisScale::covering_range(-120, 900),
+            AxisScale { min_value: -500, grid_step: 500, step_count: 3 }
+        );
+        assert_eq!(AxisScale::covering_range(0, 0), AxisScale { min_value: 0, grid_step: 1, step_count: 1 });
         let scale = AxisScale::covering_range(0, 10_000);
         assert_eq!((scale.y(0), scale.y(10_000)), (PLOT_HEIGHT, 0));
         // The largest amounts are drawn without a panic.
@@ -389,10 +397,10 @@ mod tests {
         let format_value = |value: i128| value.to_string();
         let chart = Chart {
             title: "Loans",
-            labels: &labels,
+            x_axis_labels: &labels,
             series: &series,
             format_value: &format_value,
-            has_table: false,
+            page_shows_values: false,
         };
         for markup in [render_line_chart(&chart), render_bar_chart(&chart), render_stacked_chart(&chart)] {
             let text = markup.into_string();

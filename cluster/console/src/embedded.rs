@@ -11,34 +11,44 @@ use std::sync::Arc;
 
 /// The console host for an embedded ledger. See the module documentation.
 pub struct EmbeddedHost {
-    books: Arc<dyn Connection>,
-    is_open: bool,
-    files: Option<PathBuf>,
-    customers: Option<Arc<dyn CustomerFile>>,
+    ledger_connection: Arc<dyn Connection>,
+    allows_anonymous_access: bool,
+    payment_files_directory: Option<PathBuf>,
+    customer_file: Option<Arc<dyn CustomerFile>>,
 }
 
 impl EmbeddedHost {
     /// Creates a host that requires a one-time login link, because other users of the machine can also reach
     /// its loopback address.
-    pub fn new(books: Arc<dyn Connection>) -> Self {
-        Self { books, is_open: false, files: None, customers: None }
+    pub fn new(ledger_connection: Arc<dyn Connection>) -> Self {
+        Self {
+            ledger_connection,
+            allows_anonymous_access: false,
+            payment_files_directory: None,
+            customer_file: None,
+        }
     }
 
     /// Creates a host that needs no login. For tests and examples.
-    pub fn without_login(books: Arc<dyn Connection>) -> Self {
-        Self { books, is_open: true, files: None, customers: None }
+    pub fn without_login(ledger_connection: Arc<dyn Connection>) -> Self {
+        Self {
+            ledger_connection,
+            allows_anonymous_access: true,
+            payment_files_directory: None,
+            customer_file: None,
+        }
     }
 
     /// Sets the directory for payment files.
     #[must_use]
     pub fn with_files_directory(self, dir: impl Into<PathBuf>) -> Self {
-        Self { files: Some(dir.into()), ..self }
+        Self { payment_files_directory: Some(dir.into()), ..self }
     }
 
     /// Sets the source of customer names.
     #[must_use]
     pub fn with_customer_file(self, customers: Arc<dyn CustomerFile>) -> Self {
-        Self { customers: Some(customers), ..self }
+        Self { customer_file: Some(customers), ..self }
     }
 }
 
@@ -49,18 +59,18 @@ impl Host for EmbeddedHost {
         proof: Credential<'_>,
     ) -> Result<User, AuthenticationError> {
         let principal = match proof {
-            Credential::Link { principal, .. } => principal,
-            Credential::Connection if self.is_open => "",
-            Credential::Connection => return Err(AuthenticationError::LinkRequired),
+            Credential::LoginLink { principal, .. } => principal,
+            Credential::ClientCertificateOrNone if self.allows_anonymous_access => "",
+            Credential::ClientCertificateOrNone => return Err(AuthenticationError::LoginLinkRequired),
             Credential::Token(_) => return Err(AuthenticationError::TokensUnsupported),
         };
-        let (books, customers) = (self.books.clone(), self.customers.clone());
+        let (ledger_connection, customer_file) = (self.ledger_connection.clone(), self.customer_file.clone());
         Ok(User {
             principal: principal.to_owned(),
             permissions: all_permissions(),
-            books,
-            customers,
-            cluster: None,
+            ledger_connection,
+            customer_file,
+            cluster_client: None,
         })
     }
 
@@ -77,6 +87,6 @@ impl Host for EmbeddedHost {
     }
 
     fn files_directory(&self) -> Option<PathBuf> {
-        self.files.clone()
+        self.payment_files_directory.clone()
     }
 }

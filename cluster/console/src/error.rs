@@ -12,43 +12,49 @@ use fen_connection::{ConnectionError, ErrorCode, RejectedRequest};
 /// An error message with a suggested remedy.
 #[derive(Clone, Debug)]
 pub(crate) struct Error {
-    status: StatusCode,
+    http_status: StatusCode,
     message: String,
     /// Technical detail for operators. Empty if it adds nothing.
     detail: String,
-    help: RemedyHint,
+    remedy_hint: RemedyHint,
     /// The proposal that the request was stored as, if it awaits maker-checker approval.
-    proposal: Option<u64>,
+    pending_proposal_id: Option<u64>,
 }
 
 /// The remedy, as a key into the translation table.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum RemedyHint {
     /// Go back, correct the input and resubmit.
-    Correct,
+    CorrectInput,
     /// Retry. The operation was executed at most once.
     Retry,
     /// Go to another page.
-    OtherPage,
+    GoToOtherPage,
     /// Reload the page.
     Reload,
     /// Explains which users are authorised and how to obtain the role.
-    Grants,
+    ObtainRequiredRole,
 }
 
 impl Error {
-    fn new(status: StatusCode, message: impl Into<String>, help: RemedyHint) -> Self {
-        Self { status, message: message.into(), detail: String::new(), help, proposal: None }
+    fn new(http_status: StatusCode, message: impl Into<String>, remedy_hint: RemedyHint) -> Self {
+        Self {
+            http_status,
+            message: message.into(),
+            detail: String::new(),
+            remedy_hint,
+            pending_proposal_id: None,
+        }
     }
 
     /// Creates an error for invalid input.
     pub(crate) fn bad_request(message: impl Into<String>) -> Self {
-        Self::new(StatusCode::BAD_REQUEST, message, RemedyHint::Correct)
+        Self::new(StatusCode::BAD_REQUEST, message, RemedyHint::CorrectInput)
     }
 
     /// Creates an error for an account, loan or other object that does not exist.
     pub(crate) fn not_found(message: impl Into<String>) -> Self {
-        Self::new(StatusCode::NOT_FOUND, message, RemedyHint::OtherPage)
+        Self::new(StatusCode::NOT_FOUND, message, RemedyHint::GoToOtherPage)
     }
 
     /// Creates an error for a page that does not exist.
@@ -68,7 +74,7 @@ impl Error {
 
     /// Creates an error for an operation that the user is not authorised to perform.
     pub(crate) fn forbidden(message: impl Into<String>) -> Self {
-        Self::new(StatusCode::FORBIDDEN, message, RemedyHint::Grants)
+        Self::new(StatusCode::FORBIDDEN, message, RemedyHint::ObtainRequiredRole)
     }
 
     /// Creates an error for an unresponsive ledger or cluster.
@@ -88,12 +94,12 @@ impl Error {
         if code == ErrorCode::PermissionDenied {
             return Self::forbidden(message);
         }
-        Self { proposal: code.proposal(), ..Self::bad_request(message) }
+        Self { pending_proposal_id: code.proposal(), ..Self::bad_request(message) }
     }
 
     /// Returns the id of the proposal that the request was stored as, if any.
     pub(crate) fn proposal(&self) -> Option<u64> {
-        self.proposal
+        self.pending_proposal_id
     }
 
     /// Returns the error message.
@@ -108,30 +114,30 @@ impl Error {
 
     /// Returns the suggested remedy.
     pub(crate) fn remedy_text(&self, texts: &Errors) -> &'static str {
-        self.help.localized_text(texts)
+        self.remedy_hint.localized_text(texts)
     }
 
     /// Returns whether the requested object was not found.
     pub(crate) fn is_not_found(&self) -> bool {
-        self.status == StatusCode::NOT_FOUND
+        self.http_status == StatusCode::NOT_FOUND
     }
 }
 
 impl RemedyHint {
     fn localized_text(self, text: &Errors) -> &'static str {
         match self {
-            Self::Correct => text.hint_correct,
+            Self::CorrectInput => text.hint_correct,
             Self::Retry => text.hint_retry,
-            Self::OtherPage => text.hint_check_address,
+            Self::GoToOtherPage => text.hint_check_address,
             Self::Reload => text.hint_reload,
-            Self::Grants => text.hint_grants,
+            Self::ObtainRequiredRole => text.hint_grants,
         }
     }
 }
 
 impl IntoResponse for Error {
     fn into_response(self) -> Response {
-        let mut response = self.status.into_response();
+        let mut response = self.http_status.into_response();
         response.extensions_mut().insert(self);
         response
     }
@@ -141,10 +147,10 @@ impl From<ConnectionError> for Error {
     fn from(error: ConnectionError) -> Self {
         match error {
             ConnectionError::Rejected(rejected) => Self::from_rejected_request(rejected),
-            ConnectionError::Cursor(_) => Self::bad_request(MessageCatalog::current().errors.cursor),
-            ConnectionError::Config(message)
+            ConnectionError::InvalidCursor(_) => Self::bad_request(MessageCatalog::current().errors.cursor),
+            ConnectionError::InvalidConfig(message)
             | ConnectionError::Unreachable(message)
-            | ConnectionError::Unavailable { cause: message, .. }
+            | ConnectionError::Unavailable { last_error: message, .. }
             | ConnectionError::DiskFull(message) => Self::unavailable_with_cause(&message),
             ConnectionError::Ledger(error) => Self::unavailable_with_cause(&error.to_string()),
         }
@@ -167,7 +173,10 @@ mod tests {
             ClientError::Unreachable { endpoints: "a:1".to_owned(), seconds: 1, last: "cause".to_owned() };
         assert_eq!(Error::from(timeout.clone()).detail(), "cause");
         for error in [timeout, ClientError::NoRoom("disk_full".to_owned())].map(Error::from) {
-            assert_eq!((error.status, error.help), (StatusCode::SERVICE_UNAVAILABLE, RemedyHint::Retry));
+            assert_eq!(
+                (error.http_status, error.remedy_hint),
+                (StatusCode::SERVICE_UNAVAILABLE, RemedyHint::Retry)
+            );
         }
     }
 }

@@ -16,11 +16,11 @@ use thiserror::Error;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Credential<'a> {
     /// Only the connection: a client certificate, or no credential at all.
-    Connection,
+    ClientCertificateOrNone,
     /// A bearer token from the bank's own issuer.
     Token(&'a str),
     /// A one-time login link.
-    Link {
+    LoginLink {
         /// The principal that the link was issued for; empty if anonymous.
         principal: &'a str,
         /// The certificate with which the link was requested.
@@ -33,7 +33,7 @@ pub enum Credential<'a> {
 pub enum AuthenticationError {
     /// An embedded ledger's console requires a login link.
     #[error("follow the link that `fen console` printed")]
-    LinkRequired,
+    LoginLinkRequired,
     /// A token was presented to an embedded ledger's console.
     #[error("an embedded ledger does not accept tokens")]
     TokensUnsupported,
@@ -60,11 +60,11 @@ pub struct User {
     /// where it is executed.
     pub permissions: Permissions,
     /// The ledger connection, with the user's permissions.
-    pub books: Arc<dyn Connection>,
+    pub ledger_connection: Arc<dyn Connection>,
     /// The customer file, with the user's permissions; `None` if customer names are not stored.
-    pub customers: Option<Arc<dyn CustomerFile>>,
+    pub customer_file: Option<Arc<dyn CustomerFile>>,
     /// The cluster client, with the user's permissions; `None` for an embedded ledger.
-    pub cluster: Option<Client>,
+    pub cluster_client: Option<Client>,
 }
 
 /// The process that hosts the console. See the module documentation.
@@ -111,6 +111,6 @@ pub trait Host: Send + Sync + 'static {
 
 /// Returns the union of all roles' permissions, for an unrestricted user.
 pub fn all_permissions() -> Permissions {
-    let anyone = Permissions::from_slice(&[Permission::Anyone]);
+    let anyone = Permissions::from_slice(&[Permission::NoRoleRequired]);
     Role::ALL.into_iter().fold(anyone, |all, role| all.union(role.permissions()))
 }

@@ -18,21 +18,21 @@ use std::sync::OnceLock;
 pub(crate) struct MessageCatalog {
     pub(crate) language: Language,
     /// The layout shared by all pages.
-    pub(crate) frame: Frame,
+    pub(crate) page_layout: Frame,
     /// Error pages.
     pub(crate) errors: Errors,
     /// Messages of the operators' cluster pages.
-    pub(crate) operators: Operators,
+    pub(crate) operator_pages: Operators,
     /// Banking pages for staff.
-    pub(crate) staff: Staff,
+    pub(crate) staff_pages: Staff,
     /// Customer records.
-    pub(crate) people: People,
+    pub(crate) customer_pages: People,
     /// The work list, contact notes and promises to pay.
-    pub(crate) collections: Collections,
+    pub(crate) debt_collection: Collections,
     /// The dashboard, portfolio reports and financial statements.
     pub(crate) reports: Reports,
     /// Quotes, rescheduling, settlements, security and loans repaid from takings.
-    pub(crate) servicing: Servicing,
+    pub(crate) loan_servicing: Servicing,
 }
 
 tokio::task_local! {
@@ -56,14 +56,14 @@ impl MessageCatalog {
             [const { OnceLock::new() }; Language::ALL.len()];
         LOADED_CATALOGS[language as usize].get_or_init(|| Self {
             language,
-            frame: Frame::of(language).clone(),
+            page_layout: Frame::of(language).clone(),
             errors: Errors::of(language).clone(),
-            operators: Operators::of(language).clone(),
-            staff: Staff::of(language).clone(),
-            people: People::of(language).clone(),
-            collections: Collections::of(language).clone(),
+            operator_pages: Operators::of(language).clone(),
+            staff_pages: Staff::of(language).clone(),
+            customer_pages: People::of(language).clone(),
+            debt_collection: Collections::of(language).clone(),
             reports: Reports::of(language).clone(),
-            servicing: Servicing::of(language).clone(),
+            loan_servicing: Servicing::of(language).clone(),
         })
     }
 

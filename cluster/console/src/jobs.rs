@@ -9,8 +9,8 @@ use maud::{Markup, html};
 /// A job at the bank. See the module documentation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum StaffJobFunction {
-    Operator,
-    Files,
+    ClusterOperator,
+    PaymentFileClerk,
     Teller,
     CreditOfficer,
     Accountant,
@@ -21,8 +21,8 @@ pub(crate) enum StaffJobFunction {
 impl StaffJobFunction {
     /// All jobs. A user with several starts on the first, unless they have all permissions.
     const ALL: [Self; 7] = [
-        Self::Operator,
-        Self::Files,
+        Self::ClusterOperator,
+        Self::PaymentFileClerk,
         Self::Teller,
         Self::CreditOfficer,
         Self::Accountant,
@@ -33,8 +33,8 @@ impl StaffJobFunction {
     /// Returns the name used in the URL.
     const fn name(self) -> &'static str {
         match self {
-            Self::Operator => "operator",
-            Self::Files => "files",
+            Self::ClusterOperator => "operator",
+            Self::PaymentFileClerk => "files",
             Self::Teller => "teller",
             Self::CreditOfficer => "credit",
             Self::Accountant => "accounts",
@@ -45,25 +45,27 @@ impl StaffJobFunction {
 
     fn title(self, messages: &MessageCatalog) -> &'static str {
         match self {
-            Self::Operator => messages.people.job_operator,
-            Self::Files => messages.people.job_files,
-            Self::Teller => messages.people.job_teller,
-            Self::CreditOfficer => messages.people.job_credit,
-            Self::Accountant => messages.people.job_accounts,
-            Self::Auditor => messages.people.job_audit,
-            Self::Supervisor => messages.people.job_supervision,
+            Self::ClusterOperator => messages.customer_pages.job_operator,
+            Self::PaymentFileClerk => messages.customer_pages.job_files,
+            Self::Teller => messages.customer_pages.job_teller,
+            Self::CreditOfficer => messages.customer_pages.job_credit,
+            Self::Accountant => messages.customer_pages.job_accounts,
+            Self::Auditor => messages.customer_pages.job_audit,
+            Self::Supervisor => messages.customer_pages.job_supervision,
         }
     }
 
     fn applies_to(self, session: &Session) -> bool {
         let may = |permission| session.has_permission(permission);
         match self {
-            Self::Operator => session.cluster.is_some() && may(Permission::RunNodes),
-            Self::Files => may(Permission::SubmitFiles) || may(Permission::ReleaseFiles),
+            Self::ClusterOperator => session.cluster_client.is_some() && may(Permission::OperateCluster),
+            Self::PaymentFileClerk => {
+                may(Permission::SubmitPaymentFiles) || may(Permission::ApprovePaymentFiles)
+            }
             Self::Teller => may(Permission::Pay),
             Self::CreditOfficer => may(Permission::Lend),
             Self::Accountant => may(Permission::ReadAggregates) && may(Permission::ReadCustomers),
-            Self::Auditor => session.cluster.is_some() && may(Permission::ReadAccess),
+            Self::Auditor => session.cluster_client.is_some() && may(Permission::ReadGrantsAndAuditLog),
             Self::Supervisor => may(Permission::ReadAggregates) && !may(Permission::ReadCustomers),
         }
     }
@@ -79,12 +81,12 @@ impl StaffJobFunction {
         let all = Self::all_for_user(session);
         let named = all.iter().copied().find(|job| job.name() == name);
         // An unrestricted user of an embedded ledger starts on the teller page.
-        let is_unrestricted = all.contains(&Self::Files) && all.contains(&Self::CreditOfficer);
+        let is_unrestricted = all.contains(&Self::PaymentFileClerk) && all.contains(&Self::CreditOfficer);
         named
             .or_else(|| {
                 all.iter()
                     .copied()
-                    .find(|job| *job == Self::Teller && is_unrestricted && session.cluster.is_none())
+                    .find(|job| *job == Self::Teller && is_unrestricted && session.cluster_client.is_none())
             })
             .or_else(|| all.first().copied())
     }
@@ -94,6 +96,6 @@ impl StaffJobFunction {
         let all = Self::all_for_user(session);
         let messages = session.messages();
         let tab = |job: &Self| (format!("/console/?as={}", job.name()), job.title(messages), *job == current);
-        html! { @if all.len() > 1 { (render_tabs(messages.people.jobs, &all.iter().map(tab).collect::<Vec<_>>())) } }
+        html! { @if all.len() > 1 { (render_tabs(messages.customer_pages.jobs, &all.iter().map(tab).collect::<Vec<_>>())) } }
     }
 }

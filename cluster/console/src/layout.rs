@@ -36,32 +36,32 @@ pub(crate) fn render_page(session: &Session, title: &str, body: &Markup) -> Mark
         html lang=(messages.language.tag()) {
             (render_html_head(title))
             body {
-                a.skip href="#main" { (messages.frame.skip) }
+                a.skip href="#main" { (messages.page_layout.skip) }
                 header {
                     a.name href="/console/" { "Fen" }
-                    a.menu href="#menu" { (messages.frame.menu) }
+                    a.menu href="#menu" { (messages.page_layout.menu) }
                     @if session.has_permission(Permission::ReadCustomers) {
                         form.search role="search" action="/console/search" {
-                            input type="search" name="q" aria-label=(messages.frame.search_for)
-                                placeholder=(messages.frame.search_for);
-                            button { (messages.frame.search) }
+                            input type="search" name="q" aria-label=(messages.page_layout.search_for)
+                                placeholder=(messages.page_layout.search_for);
+                            button { (messages.page_layout.search) }
                         }
                     }
                     form.who method="post" action="/console/logout" {
                         input type="hidden" name="form" value=(session.csrf_token());
                         @if !session.principal.is_empty() { span { (session.principal) } }
-                        button.plain { (messages.frame.log_out) }
+                        button.plain { (messages.page_layout.log_out) }
                     }
                 }
                 (render_menu(session))
                 main #main tabindex="-1" {
                     h1 { (title) }
-                    @if let Some(flash) = &session.flash { p.message.good role="status" { (flash) } }
+                    @if let Some(flash) = &session.flash_message { p.message.good role="status" { (flash) } }
                     (body)
                     footer {
                         // `live.js` makes this button visible.
                         @if body.0.contains("data-live") {
-                            button.plain #pause type="button" hidden data-other=(messages.frame.resume) { (messages.frame.pause) }
+                            button.plain #pause type="button" hidden data-other=(messages.page_layout.resume) { (messages.page_layout.pause) }
                         }
                         (render_language_links(messages))
                     }
@@ -146,13 +146,13 @@ pub(crate) enum TableColumn<'a> {
     /// Right-aligned numbers.
     Number(&'a str),
     /// Numbers that are hidden on narrow screens.
-    OptionalNumber(&'a str),
+    WideScreenNumber(&'a str),
 }
 
 impl<'a> TableColumn<'a> {
     fn name(&self) -> &'a str {
         match self {
-            Self::Text(name) | Self::Number(name) | Self::OptionalNumber(name) => name,
+            Self::Text(name) | Self::Number(name) | Self::WideScreenNumber(name) => name,
         }
     }
 
@@ -160,7 +160,7 @@ impl<'a> TableColumn<'a> {
         match self {
             Self::Text(_) => None,
             Self::Number(_) => Some("figure"),
-            Self::OptionalNumber(_) => Some("figure more"),
+            Self::WideScreenNumber(_) => Some("figure more"),
         }
     }
 }
@@ -178,7 +178,7 @@ pub(crate) fn render_responsive_table(columns: &[TableColumn<'_>], rows: &[Vec<M
 
 fn render_table(columns: &[TableColumn<'_>], rows: &[Vec<Markup>], class: &str) -> Markup {
     if rows.is_empty() {
-        return html! { p.quiet { (MessageCatalog::current().frame.empty_list) } };
+        return html! { p.quiet { (MessageCatalog::current().page_layout.empty_list) } };
     }
     html! {
         div.wide tabindex="0" { table class=[Some(class).filter(|class| !class.is_empty())] {

@@ -79,10 +79,19 @@ const ICON_SVG: &str = include_str!("assets/icon.svg");
 const LIVE_UPDATE_SCRIPT_JS: &str = include_str!("assets/live.js");
 
 /// Returns all pages of the console, under `/console/`.
-pub fn routes(host: Arc<dyn Host>, logins: Arc<LoginStore>) -> Router {
-    staff::clean_up_uploads(&host);
-    let (sums, lookups, recent_customers, done_forms, settings) = Default::default();
-    let site = ConsoleState { host, logins, sums, lookups, recent_customers, done_forms, settings };
+pub fn routes(backend_host: Arc<dyn Host>, logins: Arc<LoginStore>) -> Router {
+    staff::clean_up_uploads(&backend_host);
+    let (aggregate_cache, history_lookup_cache, recent_customers, processed_forms, bank_settings_cache) =
+        Default::default();
+    let site = ConsoleState {
+        backend_host,
+        logins,
+        aggregate_cache,
+        history_lookup_cache,
+        recent_customers,
+        processed_forms,
+        bank_settings_cache,
+    };
     let pages = Router::new()
         .merge(auth::routes())
         .merge(operators::routes())

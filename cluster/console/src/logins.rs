@@ -21,14 +21,17 @@ const ENTRIES_MAX: usize = 4_096;
 /// A login as replicated between nodes. It is identified by a hash, which cannot be used to log in.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Login {
-    hash: String,
+    #[serde(rename = "hash")]
+    secret_hash: String,
     /// The logged-in principal; `None` if the login has ended.
-    pub who: Option<String>,
+    #[serde(rename = "who")]
+    pub principal: Option<String>,
     /// The certificate of the link's holder. The login is valid only as long as the certificate.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate: Option<String>,
     /// The remaining lifetime in seconds.
-    seconds: u64,
+    #[serde(rename = "seconds")]
+    remaining_seconds: u64,
 }
 
 /// The local state of a login.
@@ -43,7 +46,7 @@ pub(crate) enum LoginState {
 /// The store of links and logins. See the module documentation.
 #[derive(Default)]
 pub struct LoginStore {
-    links: Mutex<StoredLogins>,
+    login_links: Mutex<StoredLogins>,
     logins: Mutex<StoredLogins>,
 }
 
@@ -85,16 +88,16 @@ impl StoredLogins {
 
     fn lookup(&self, hash: &str) -> Option<Login> {
         let (holder, expires_at) = self.0.get(hash)?;
-        let seconds = expires_at.checked_duration_since(Instant::now())?.as_secs();
+        let remaining_seconds = expires_at.checked_duration_since(Instant::now())?.as_secs();
         let (principal, certificate) =
             holder.clone().map_or((None, None), |holder| (Some(holder.principal), holder.certificate));
-        Some(Login { hash: hash.to_owned(), who: principal, certificate, seconds })
+        Some(Login { secret_hash: hash.to_owned(), principal, certificate, remaining_seconds })
     }
 }
 
 impl Login {
     fn holder(&self) -> Option<LoginHolder> {
-        Some(LoginHolder { principal: self.who.clone()?, certificate: self.certificate.clone() })
+        Some(LoginHolder { principal: self.principal.clone()?, certificate: self.certificate.clone() })
     }
 }
 
@@ -114,17 +117,17 @@ impl LoginStore {
     pub fn issue_link_for_certificate(&self, state_of: &str, certificate: Option<&str>) -> String {
         let holder =
             LoginHolder { principal: state_of.to_owned(), certificate: certificate.map(str::to_owned) };
-        format!("/console/login/{}", lock_store(&self.links).issue_secret(holder, LOGIN_LINK_LIFETIME))
+        format!("/console/login/{}", lock_store(&self.login_links).issue_secret(holder, LOGIN_LINK_LIFETIME))
     }
 
     /// Returns the holder of a link, if the link is still valid.
     pub(crate) fn login_link_holder(&self, secret: &str) -> Option<LoginHolder> {
-        lock_store(&self.links).lookup(&hash_secret(secret))?.holder()
+        lock_store(&self.login_links).lookup(&hash_secret(secret))?.holder()
     }
 
     /// Redeems a link. Returns the browser's session secret and the login to replicate to other nodes.
     pub(crate) fn redeem_login_link(&self, secret: &str) -> Option<(String, Login)> {
-        let mut links = lock_store(&self.links);
+        let mut links = lock_store(&self.login_links);
         let link = hash_secret(secret);
         let holder = links.lookup(&link)?.holder()?;
         links.0.remove(&link);
@@ -168,10 +171,10 @@ impl LoginStore {
     /// Applies a login replicated from another node. A login that has ended stays ended.
     pub fn apply_replicated_login(&self, login: &Login) {
         let mut logins = lock_store(&self.logins);
-        let has_ended = logins.lookup(&login.hash).is_some_and(|known| known.who.is_none());
-        if !has_ended || login.who.is_none() {
-            let lifetime = Duration::from_secs(login.seconds).min(LOGIN_LIFETIME);
-            logins.insert(login.hash.clone(), login.holder(), lifetime);
+        let has_ended = logins.lookup(&login.secret_hash).is_some_and(|known| known.principal.is_none());
+        if !has_ended || login.principal.is_none() {
+            let lifetime = Duration::from_secs(login.remaining_seconds).min(LOGIN_LIFETIME);
+            logins.insert(login.secret_hash.clone(), login.holder(), lifetime);
         }
     }
 }

@@ -19,50 +19,50 @@ fn menu_groups(messages: &MessageCatalog) -> [(&'static str, Vec<MenuEntry>); 6]
     const NEEDS_READ_CUSTOMERS: &[Permission] = &[Permission::ReadCustomers];
     // Statements also read individual transfers, such as backdated entries.
     const NEEDS_READ_LEDGER: &[Permission] = &[Permission::ReadAggregates, Permission::ReadCustomers];
-    const NEEDS_NO_ROLE: &[Permission] = &[Permission::Anyone];
-    const NEEDS_READ_FILES: &[Permission] = &[Permission::ReadFiles];
-    const NEEDS_READ_ACCESS: &[Permission] = &[Permission::ReadAccess];
-    const NEEDS_RUN_NODES: &[Permission] = &[Permission::RunNodes];
-    const NEEDS_VIEW_PERMISSION: &[Permission] = &[Permission::View];
-    let MessageCatalog { frame, staff, operators, reports, collections, .. } = messages;
+    const NEEDS_NO_ROLE: &[Permission] = &[Permission::NoRoleRequired];
+    const NEEDS_READ_FILES: &[Permission] = &[Permission::ReadPaymentFiles];
+    const NEEDS_READ_ACCESS: &[Permission] = &[Permission::ReadGrantsAndAuditLog];
+    const NEEDS_RUN_NODES: &[Permission] = &[Permission::OperateCluster];
+    const NEEDS_VIEW_PERMISSION: &[Permission] = &[Permission::ViewProductsAndProposals];
+    let MessageCatalog { page_layout, staff_pages, operator_pages, reports, debt_collection, .. } = messages;
     let start = vec![
-        ("/console/", frame.home, NEEDS_NO_ROLE),
+        ("/console/", page_layout.home, NEEDS_NO_ROLE),
         ("/console/dashboard", reports.dashboard, NEEDS_READ_AGGREGATES),
     ];
     let customers = vec![
-        ("/console/customers", staff.customers, NEEDS_READ_CUSTOMERS),
-        ("/console/files", staff.files, NEEDS_READ_FILES),
+        ("/console/customers", staff_pages.customers, NEEDS_READ_CUSTOMERS),
+        ("/console/files", staff_pages.files, NEEDS_READ_FILES),
     ];
     let lending = vec![
-        ("/console/collections", collections.title, NEEDS_READ_CUSTOMERS),
-        ("/console/portfolio", staff.portfolio, NEEDS_READ_AGGREGATES),
+        ("/console/collections", debt_collection.title, NEEDS_READ_CUSTOMERS),
+        ("/console/portfolio", staff_pages.portfolio, NEEDS_READ_AGGREGATES),
         ("/console/reports", reports.portfolio_reports, NEEDS_READ_AGGREGATES),
-        ("/console/products", staff.products, NEEDS_READ_AGGREGATES),
+        ("/console/products", staff_pages.products, NEEDS_READ_AGGREGATES),
     ];
     let accounting = vec![
         ("/console/balance-sheet", reports.balance_sheet, NEEDS_READ_LEDGER),
         ("/console/income-statement", reports.income_statement, NEEDS_READ_LEDGER),
-        ("/console/trial-balance", staff.trial_balance, NEEDS_READ_AGGREGATES),
+        ("/console/trial-balance", staff_pages.trial_balance, NEEDS_READ_AGGREGATES),
         ("/console/journal", reports.journal, NEEDS_READ_LEDGER),
         ("/console/vouchers", reports.vouchers, NEEDS_READ_CUSTOMERS),
-        ("/console/day-end", staff.day_end, NEEDS_VIEW_PERMISSION),
+        ("/console/day-end", staff_pages.day_end, NEEDS_VIEW_PERMISSION),
     ];
     let controls = vec![
-        ("/console/proposals", staff.proposals, NEEDS_VIEW_PERMISSION),
-        ("/console/audit", staff.audit, NEEDS_READ_ACCESS),
+        ("/console/proposals", staff_pages.proposals, NEEDS_VIEW_PERMISSION),
+        ("/console/audit", staff_pages.audit, NEEDS_READ_ACCESS),
     ];
     let operations = vec![
-        ("/console/cluster", operators.overview, NEEDS_RUN_NODES),
-        ("/console/nodes", operators.nodes, NEEDS_RUN_NODES),
-        ("/console/events", operators.events, NEEDS_RUN_NODES),
+        ("/console/cluster", operator_pages.overview, NEEDS_RUN_NODES),
+        ("/console/nodes", operator_pages.nodes, NEEDS_RUN_NODES),
+        ("/console/events", operator_pages.events, NEEDS_RUN_NODES),
     ];
     [
         ("", start),
-        (frame.customers, customers),
-        (frame.lending, lending),
-        (frame.books, accounting),
-        (frame.control, controls),
-        (frame.operations, operations),
+        (page_layout.customers, customers),
+        (page_layout.lending, lending),
+        (page_layout.books, accounting),
+        (page_layout.control, controls),
+        (page_layout.operations, operations),
     ]
 }
 
@@ -71,29 +71,29 @@ pub(crate) fn render_menu(session: &Session) -> Markup {
     let mut groups = menu_groups(messages);
     for (_, entries) in &mut groups {
         entries.retain(|(path, _, permissions)| {
-            (session.cluster.is_some() || !CLUSTER_ONLY_PATHS.contains(path))
+            (session.cluster_client.is_some() || !CLUSTER_ONLY_PATHS.contains(path))
                 && permissions.iter().all(|permission| session.has_permission(*permission))
         });
     }
     html! {
-        nav #menu aria-label=(messages.frame.menu) {
+        nav #menu aria-label=(messages.page_layout.menu) {
             @for (heading, entries) in groups.iter().filter(|(_, entries)| !entries.is_empty()) {
                 div {
                     @if !heading.is_empty() { p { (heading) } }
                     ul { @for (path, name, _) in entries {
-                        li { a href=(path) aria-current=[is_current_menu_entry(path, &session.path).then_some("page")] { (name) } }
+                        li { a href=(path) aria-current=[is_current_menu_entry(path, &session.request_path).then_some("page")] { (name) } }
                     } }
                 }
             }
             (render_interbank_menu(session))
-            a.close href="#main" { (messages.frame.close_menu) }
+            a.close href="#main" { (messages.page_layout.close_menu) }
         }
     }
 }
 
 /// Renders the links to the pages of `fen-interbank`, which checks its own roles.
 fn render_interbank_menu(session: &Session) -> Markup {
-    let (settings, frame) = (BankSettings::current(), &session.messages().frame);
+    let (settings, frame) = (BankSettings::current(), &session.messages().page_layout);
     let entries = [
         ("/", frame.interbank_payments),
         ("/new", frame.interbank_pay),

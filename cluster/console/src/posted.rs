@@ -27,7 +27,7 @@ pub(crate) struct PostedForm {
 #[derive(Clone, Debug)]
 pub(crate) struct UploadedFile {
     /// The name of the form field.
-    field: String,
+    form_field_name: String,
     /// The file name given by the client.
     pub(crate) name: String,
     pub(crate) bytes: Bytes,
@@ -63,11 +63,13 @@ impl PostedForm {
     /// Returns an error if the form has no id, or is too old for its state to be known.
     pub(crate) fn response_if_already_processed(&self, return_path: &str) -> Result<Option<Response>, Error> {
         let messages = MessageCatalog::current();
-        match self.session.done_forms.form_state(&self.session.principal, self.id()?) {
-            FormState::New => Ok(None),
-            FormState::Done => {
-                Ok(Some(redirect_with_flash(&self.session, return_path, messages.staff.already_processed)))
-            }
+        match self.session.processed_forms.form_state(&self.session.principal, self.id()?) {
+            FormState::NotYetProcessed => Ok(None),
+            FormState::AlreadyProcessed => Ok(Some(redirect_with_flash(
+                &self.session,
+                return_path,
+                messages.staff_pages.already_processed,
+            ))),
             FormState::Unknown => Err(Error::stale_form()),
         }
     }
@@ -75,7 +77,7 @@ impl PostedForm {
     /// Marks the form as processed: see [`PostedForm::response_if_already_processed`].
     pub(crate) fn mark_processed(&self) {
         if let Ok(form) = self.id() {
-            self.session.done_forms.record_processed(&self.session.principal, form);
+            self.session.processed_forms.record_processed(&self.session.principal, form);
         }
     }
 
@@ -102,7 +104,7 @@ impl PostedForm {
 
     /// Returns an uploaded file, if one was selected.
     pub(crate) fn uploaded_file(&self, name: &str) -> Option<&UploadedFile> {
-        self.files.iter().find(|file| file.field == name && !file.name.is_empty())
+        self.files.iter().find(|file| file.form_field_name == name && !file.name.is_empty())
     }
 
     /// Parses the fields of a URL-encoded form without checking the sender.
@@ -140,12 +142,12 @@ async fn read_multipart(request: Request) -> Result<(Vec<(String, String)>, Vec<
     let mut form = Multipart::from_request(request, &()).await.map_err(|error| bad_request(&error))?;
     let (mut fields, mut files) = (Vec::new(), Vec::new());
     while let Some(part) = form.next_field().await.map_err(|error| bad_request(&error.body_text()))? {
-        let field = part.name().unwrap_or_default().to_owned();
+        let form_field_name = part.name().unwrap_or_default().to_owned();
         let name = part.file_name().map(str::to_owned);
         let bytes = part.bytes().await.map_err(|error| bad_request(&error.body_text()))?;
         match name {
-            Some(name) => files.push(UploadedFile { field, name, bytes }),
-            None => fields.push((field, String::from_utf8_lossy(&bytes).into_owned())),
+            Some(name) => files.push(UploadedFile { form_field_name, name, bytes }),
+            None => fields.push((form_field_name, String::from_utf8_lossy(&bytes).into_owned())),
         }
     }
     Ok((fields, files))
@@ -162,9 +164,14 @@ impl<S: Sync> FromRequest<S> for PostedForm {
 /// Redirects after a successful action to a page that shows a flash message at the top. Reloading that page
 /// does not repeat the action.
 pub(crate) fn redirect_with_flash(session: &Session, to: &str, flash: &str) -> Response {
-    session.sums.invalidate_for_user(&session.principal);
+    session.aggregate_cache.invalidate_for_user(&session.principal);
     let mut response = Redirect::to(to).into_response();
     let end = flash.floor_char_boundary(FLASH_BYTES_MAX);
-    set_cookie(&mut response, FLASH_COOKIE, &encode_hex(&flash.as_bytes()[..end]), session.host.is_secure());
+    set_cookie(
+        &mut response,
+        FLASH_COOKIE,
+        &encode_hex(&flash.as_bytes()[..end]),
+        session.backend_host.is_secure(),
+    );
     response
 }

@@ -38,13 +38,13 @@ const LOOKUP_CACHE_TTL: Duration = Duration::from_mins(10);
 /// The console's shared state: its host and the current logins.
 #[derive(Clone)]
 pub(crate) struct ConsoleState {
-    pub(crate) host: Arc<dyn Host>,
+    pub(crate) backend_host: Arc<dyn Host>,
     pub(crate) logins: Arc<LoginStore>,
-    pub(crate) sums: Arc<AggregateCache>,
-    pub(crate) lookups: Arc<AggregateCache>,
+    pub(crate) aggregate_cache: Arc<AggregateCache>,
+    pub(crate) history_lookup_cache: Arc<AggregateCache>,
     pub(crate) recent_customers: Arc<RecentCustomers>,
-    pub(crate) done_forms: Arc<SubmittedForms>,
-    pub(crate) settings: Arc<SettingsCache>,
+    pub(crate) processed_forms: Arc<SubmittedForms>,
+    pub(crate) bank_settings_cache: Arc<SettingsCache>,
 }
 
 /// A logged-in user, for the duration of one request.
@@ -53,30 +53,30 @@ pub(crate) struct Session {
     /// The principal's name in the cluster, such as `person/clerk-1`; empty if anonymous.
     pub(crate) principal: String,
     /// The ledger connection, with the user's permissions. Calls block: see [`Session::query_ledger`].
-    pub(crate) books: Arc<dyn Connection>,
+    pub(crate) ledger_connection: Arc<dyn Connection>,
     /// The customer file, with the user's permissions; see [`Session::query_customer_file`].
-    pub(crate) customers: Option<Arc<dyn CustomerFile>>,
+    pub(crate) customer_file: Option<Arc<dyn CustomerFile>>,
     /// The cluster client, with the user's permissions; `None` for an embedded ledger.
-    pub(crate) cluster: Option<Client>,
-    pub(crate) host: Arc<dyn Host>,
+    pub(crate) cluster_client: Option<Client>,
+    pub(crate) backend_host: Arc<dyn Host>,
     /// Cached totals over all accounts: see [`Session::cached_aggregate`].
-    pub(crate) sums: Arc<AggregateCache>,
+    pub(crate) aggregate_cache: Arc<AggregateCache>,
     /// Cached lookups for individual pages: see [`Session::cached_history_lookup`].
-    pub(crate) lookups: Arc<AggregateCache>,
+    pub(crate) history_lookup_cache: Arc<AggregateCache>,
     /// Recently viewed customers.
     pub(crate) recent_customers: Arc<RecentCustomers>,
     /// See [`PostedForm::response_if_already_processed`](crate::posted::PostedForm::response_if_already_processed).
-    pub(crate) done_forms: Arc<SubmittedForms>,
+    pub(crate) processed_forms: Arc<SubmittedForms>,
     /// See [`Session::has_permission`].
     pub(crate) permissions: Permissions,
     /// The browser's secret for form tokens.
-    pub(crate) form_secret: Arc<str>,
+    pub(crate) csrf_secret: Arc<str>,
     /// The flash message from the previous page.
-    pub(crate) flash: Option<String>,
+    pub(crate) flash_message: Option<String>,
     /// The path of this page.
-    pub(crate) path: String,
+    pub(crate) request_path: String,
     /// See [`Session::messages`].
-    pub(crate) messages: &'static MessageCatalog,
+    pub(crate) message_catalog: &'static MessageCatalog,
 }
 
 impl Session {
@@ -88,7 +88,7 @@ impl Session {
 
     /// Returns the messages in the user's language.
     pub(crate) fn messages(&self) -> &'static MessageCatalog {
-        self.messages
+        self.message_catalog
     }
 
     /// Runs a ledger query on a blocking thread.
@@ -99,7 +99,9 @@ impl Session {
         &self,
         query: impl FnOnce(&dyn Connection) -> Result<T, ConnectionError> + Send + 'static,
     ) -> Result<T, Error> {
-        query::run_query(self.books.clone(), query::erase_query_type(query)).await.map(query::downcast_result)
+        query::run_query(self.ledger_connection.clone(), query::erase_query_type(query))
+            .await
+            .map(query::downcast_result)
     }
 
     /// Runs a customer file query on a blocking thread. Returns `None` if there is no customer file.
@@ -110,7 +112,7 @@ impl Session {
         &self,
         query: impl FnOnce(&dyn CustomerFile) -> Result<T, ConnectionError> + Send + 'static,
     ) -> Result<Option<T>, Error> {
-        let Some(file) = self.customers.clone() else { return Ok(None) };
+        let Some(file) = self.customer_file.clone() else { return Ok(None) };
         self.query_ledger(move |_books| query(&*file)).await.map(Some)
     }
 
@@ -126,8 +128,8 @@ impl Session {
     ) -> Result<CachedAggregate<T>, Error> {
         let compute: AggregateFn = Arc::new(move |books| Ok(Arc::new(query(books)?)));
         let key = (self.principal.clone(), name.into());
-        self.sums
-            .get_or_calculate(&self.books, key, (validity, AGGREGATE_WAIT_TIMEOUT), compute)
+        self.aggregate_cache
+            .get_or_calculate(&self.ledger_connection, key, (validity, AGGREGATE_WAIT_TIMEOUT), compute)
             .await
             .map(CachedAggregate::downcast)
     }
@@ -143,10 +145,12 @@ impl Session {
         query: impl Fn(&dyn Connection) -> Result<T, ConnectionError> + Send + Sync + 'static,
     ) -> Result<CachedAggregate<T>, Error> {
         let compute: AggregateFn = Arc::new(move |books| Ok(Arc::new(query(books)?)));
-        let validity =
-            (FreshnessPolicy::For(LOOKUP_CACHE_TTL), AGGREGATE_WAIT_TIMEOUT.max(started_at.elapsed() * 4));
-        self.lookups
-            .get_or_calculate(&self.books, (self.principal.clone(), name), validity, compute)
+        let validity = (
+            FreshnessPolicy::FixedDuration(LOOKUP_CACHE_TTL),
+            AGGREGATE_WAIT_TIMEOUT.max(started_at.elapsed() * 4),
+        );
+        self.history_lookup_cache
+            .get_or_calculate(&self.ledger_connection, (self.principal.clone(), name), validity, compute)
             .await
             .map(CachedAggregate::downcast)
     }
@@ -154,7 +158,7 @@ impl Session {
     /// Returns the CSRF token for this session's forms.
     pub(crate) fn csrf_token(&self) -> String {
         let mut hasher = Sha256::new();
-        for part in [&*self.form_secret, "\n", &self.principal] {
+        for part in [&*self.csrf_secret, "\n", &self.principal] {
             hasher.update(part.as_bytes());
         }
         encode_hex(&hasher.finalize()[..16])

@@ -17,28 +17,28 @@ type SubmittedFormKey = (String, u128);
 
 #[derive(Default)]
 struct ProcessedFormSet {
-    done: HashSet<SubmittedFormKey>,
-    order: VecDeque<SubmittedFormKey>,
+    processed_keys: HashSet<SubmittedFormKey>,
+    insertion_order: VecDeque<SubmittedFormKey>,
 }
 
 /// The set of processed forms. See the module documentation.
 pub(crate) struct SubmittedForms {
     /// A time-ordered id that marks when tracking started.
-    since: Uuid,
-    forms: Mutex<ProcessedFormSet>,
+    tracking_start_id: Uuid,
+    processed_forms: Mutex<ProcessedFormSet>,
 }
 
 impl Default for SubmittedForms {
     fn default() -> Self {
-        Self { since: Uuid::now_v7(), forms: Mutex::default() }
+        Self { tracking_start_id: Uuid::now_v7(), processed_forms: Mutex::default() }
     }
 }
 
 /// The known state of a form.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum FormState {
-    New,
-    Done,
+    NotYetProcessed,
+    AlreadyProcessed,
     /// The form's page predates tracking, so its state is unknown.
     Unknown,
 }
@@ -46,30 +46,30 @@ pub(crate) enum FormState {
 impl SubmittedForms {
     pub(crate) fn form_state(&self, principal: &str, form: u128) -> FormState {
         let is_done = {
-            let forms = self.forms.lock().unwrap_or_else(PoisonError::into_inner);
-            forms.done.contains(&(principal.to_owned(), form))
+            let forms = self.processed_forms.lock().unwrap_or_else(PoisonError::into_inner);
+            forms.processed_keys.contains(&(principal.to_owned(), form))
         };
         let page = Uuid::from_u128(form);
         // Pages issue version 7 UUIDs, which start with their timestamp.
-        let is_older = page.get_version_num() == 7 && page < self.since;
+        let is_older = page.get_version_num() == 7 && page < self.tracking_start_id;
         match (is_done, is_older) {
-            (true, _) => FormState::Done,
+            (true, _) => FormState::AlreadyProcessed,
             (false, true) => FormState::Unknown,
-            (false, false) => FormState::New,
+            (false, false) => FormState::NotYetProcessed,
         }
     }
 
     pub(crate) fn record_processed(&self, principal: &str, form: u128) {
-        let mut forms = self.forms.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut forms = self.processed_forms.lock().unwrap_or_else(PoisonError::into_inner);
         let sent = (principal.to_owned(), form);
-        if !forms.done.insert(sent.clone()) {
+        if !forms.processed_keys.insert(sent.clone()) {
             return;
         }
-        forms.order.push_back(sent);
-        if forms.order.len() > REMEMBERED_FORMS_MAX
-            && let Some(oldest) = forms.order.pop_front()
+        forms.insertion_order.push_back(sent);
+        if forms.insertion_order.len() > REMEMBERED_FORMS_MAX
+            && let Some(oldest) = forms.insertion_order.pop_front()
         {
-            forms.done.remove(&oldest);
+            forms.processed_keys.remove(&oldest);
         }
     }
 }
@@ -83,17 +83,21 @@ mod tests {
         let before = Uuid::now_v7().as_u128();
         let forms = SubmittedForms::default();
         let form = Uuid::now_v7().as_u128();
-        assert_eq!(forms.form_state("anna", form), FormState::New);
+        assert_eq!(forms.form_state("anna", form), FormState::NotYetProcessed);
         forms.record_processed("anna", form);
         assert_eq!(
             [forms.form_state("anna", form), forms.form_state("bo", form)],
-            [FormState::Done, FormState::New]
+            [FormState::AlreadyProcessed, FormState::NotYetProcessed]
         );
         assert_eq!(
             forms.form_state("anna", before),
             FormState::Unknown,
             "a form id issued before the node started has an unknown state"
         );
-        assert_eq!(forms.form_state("anna", 77), FormState::New, "an id chosen by a client program");
+        assert_eq!(
+            forms.form_state("anna", 77),
+            FormState::NotYetProcessed,
+            "an id chosen by a client program"
+        );
     }
 }

@@ -40,7 +40,7 @@ pub(crate) enum FreshnessPolicy {
     /// Until the user changes something, or the refresh interval elapses.
     UntilChanged,
     /// For a fixed duration, regardless of changes.
-    For(Duration),
+    FixedDuration(Duration),
 }
 
 /// An aggregate as returned to a page.
@@ -55,30 +55,30 @@ struct CalculatedAggregate {
     value: TypeErasedAggregate,
     /// When the calculation started. The value includes everything before that.
     started_at: Instant,
-    duration: Duration,
+    calculation_duration: Duration,
     /// The user's change count when the calculation started.
-    changes: u64,
+    user_change_count_at_start: u64,
 }
 
 #[derive(Default)]
 struct AggregateCacheEntry {
-    calculated: Option<CalculatedAggregate>,
+    cached_value: Option<CalculatedAggregate>,
     /// Closes when the running calculation finishes.
-    in_flight: Option<watch::Receiver<()>>,
+    running_calculation: Option<watch::Receiver<()>>,
     /// The error of the last calculation, if it failed.
-    error: Option<(Instant, Error)>,
+    last_error: Option<(Instant, Error)>,
 }
 
 #[derive(Default)]
 struct AggregateCacheState {
     /// The number of changes that each user has made in this console.
-    changes: HashMap<String, u64>,
+    change_count_by_user: HashMap<String, u64>,
     entries: HashMap<AggregateCacheKey, AggregateCacheEntry>,
 }
 
 impl AggregateCacheState {
     fn user_change_count(&self, user: &str) -> u64 {
-        self.changes.get(user).copied().unwrap_or(0)
+        self.change_count_by_user.get(user).copied().unwrap_or(0)
     }
 }
 
@@ -97,7 +97,7 @@ pub(crate) struct AggregateCache(Mutex<AggregateCacheState>);
 impl AggregateCache {
     /// Records that a user changed something, which makes their cached aggregates stale.
     pub(crate) fn invalidate_for_user(&self, user: &str) {
-        *self.lock().changes.entry(user.to_owned()).or_default() += 1;
+        *self.lock().change_count_by_user.entry(user.to_owned()).or_default() += 1;
     }
 
     fn lock(&self) -> MutexGuard<'_, AggregateCacheState> {
@@ -114,9 +114,9 @@ impl AggregateCache {
         let mut cache = self.lock();
         let changes = cache.user_change_count(&key.0);
         let is_live = |entry: &AggregateCacheEntry| {
-            entry.in_flight.as_ref().is_some_and(is_running)
+            entry.running_calculation.as_ref().is_some_and(is_running)
                 || entry
-                    .calculated
+                    .cached_value
                     .as_ref()
                     .is_some_and(|calculated| calculated.started_at.elapsed() <= STALE_VALUE_AGE_MAX)
         };
@@ -127,36 +127,37 @@ impl AggregateCache {
             }
         }
         let entry = cache.entries.entry(key.clone()).or_default();
-        if let Some((_, error)) = entry.error.take().filter(|(failed_at, _)| failed_at.elapsed() < ERROR_TTL)
+        if let Some((_, error)) =
+            entry.last_error.take().filter(|(failed_at, _)| failed_at.elapsed() < ERROR_TTL)
         {
             return Err(error);
         }
-        if let Some(calculated) = &entry.calculated {
+        if let Some(calculated) = &entry.cached_value {
             let age = calculated.started_at.elapsed();
             let is_fresh = calculated.started_at >= requested_at
                 || match freshness {
                     FreshnessPolicy::UntilChanged => {
-                        calculated.changes == changes
-                            && age <= calculated.duration * TTL_TO_CALCULATION_TIME_RATIO
+                        calculated.user_change_count_at_start == changes
+                            && age <= calculated.calculation_duration * TTL_TO_CALCULATION_TIME_RATIO
                     }
-                    FreshnessPolicy::For(ttl) => age <= ttl,
+                    FreshnessPolicy::FixedDuration(ttl) => age <= ttl,
                 };
             if is_fresh {
                 return Ok(AggregateCacheLookup::Hit(calculated.value.clone(), age));
             }
         }
-        if let Some(in_flight) = entry.in_flight.clone().filter(is_running) {
+        if let Some(in_flight) = entry.running_calculation.clone().filter(is_running) {
             return Ok(AggregateCacheLookup::InFlight(in_flight));
         }
         let (done, in_flight) = watch::channel(());
-        entry.in_flight = Some(in_flight);
+        entry.running_calculation = Some(in_flight);
         Ok(AggregateCacheLookup::Miss(done))
     }
 
     /// Returns the previous value, even if it is stale.
     fn stale_value(&self, key: &AggregateCacheKey) -> Option<(TypeErasedAggregate, Duration)> {
         let cache = self.lock();
-        let calculated = cache.entries.get(key)?.calculated.as_ref()?;
+        let calculated = cache.entries.get(key)?.cached_value.as_ref()?;
         Some((calculated.value.clone(), calculated.started_at.elapsed()))
             .filter(|(_, age)| *age <= STALE_VALUE_AGE_MAX)
     }
@@ -165,10 +166,10 @@ impl AggregateCache {
         let mut cache = self.lock();
         let entry = cache.entries.entry(key.clone()).or_default();
         match calculated {
-            Ok(calculated) => entry.calculated = Some(calculated),
-            Err(error) => entry.error = Some((Instant::now(), error)),
+            Ok(calculated) => entry.cached_value = Some(calculated),
+            Err(error) => entry.last_error = Some((Instant::now(), error)),
         }
-        entry.in_flight = None;
+        entry.running_calculation = None;
     }
 }
 
@@ -231,15 +232,16 @@ impl AggregateCache {
         calculation: AggregateFn,
         done: watch::Sender<()>,
     ) {
-        let (started_at, changes) = (Instant::now(), self.lock().user_change_count(&key.0));
+        let (started_at, user_change_count_at_start) =
+            (Instant::now(), self.lock().user_change_count(&key.0));
         let result =
             query::run_query(connection, query::erase_query_type(move |connection| calculation(connection)))
                 .await;
         let calculated = |result| CalculatedAggregate {
             value: query::downcast_result(result),
             started_at,
-            duration: started_at.elapsed(),
-            changes,
+            calculation_duration: started_at.elapsed(),
+            user_change_count_at_start,
         };
         self.store(&key, result.map(calculated));
         drop(done);

@@ -22,7 +22,7 @@ pub struct Page {
     headers: axum::http::HeaderMap,
     pub text: String,
     /// The redirect target, if any.
-    pub location: Option<String>,
+    pub redirect_location: Option<String>,
 }
 
 impl Browser {
@@ -53,7 +53,12 @@ impl Browser {
             response.headers().get(header::LOCATION).map(|location| location.to_str().unwrap().to_owned());
         let (status, headers) = (response.status().as_u16(), response.headers().clone());
         let bytes = axum::body::to_bytes(response.into_body(), 16 << 20).await.unwrap();
-        Page { status, headers, text: String::from_utf8_lossy(&bytes).into_owned(), location }
+        Page {
+            status,
+            headers,
+            text: String::from_utf8_lossy(&bytes).into_owned(),
+            redirect_location: location,
+        }
     }
 
     /// Opens a page, follows redirects, and reloads until its totals are calculated.
@@ -69,7 +74,7 @@ impl Browser {
     /// Opens a page and follows redirects, without waiting for its totals.
     pub async fn get(&mut self, path: &str) -> Page {
         let mut page = self.send(Request::get(path), String::new()).await;
-        while let Some(location) = page.location.clone() {
+        while let Some(location) = page.redirect_location.clone() {
             page = self.send(Request::get(location), String::new()).await;
         }
         page

@@ -152,7 +152,7 @@ async fn takings_loan_is_repaid_from_a_sale_and_collateral_can_be_pledged() {
     };
     let invalid = officer.submit(&customer, action, &terms("101")).await;
     assert_shows(&invalid, &["Share of each sale (%): must be above 0 and at most 100"]);
-    let address = officer.submit(&invalid, action, &terms("13")).await.location.unwrap();
+    let address = officer.submit(&invalid, action, &terms("13")).await.redirect_location.unwrap();
     let payer = officer.open("/console/accounts/1001").await;
     let sale = [("to", "1002"), ("amount", "100.00"), ("sure", "yes")];
     submit_and_follow(&mut officer, &payer, "/console/accounts/1001/pay", &sale).await;

@@ -51,7 +51,7 @@ async fn form_input_survives_an_expired_session() {
     teller.open(&logins.create_login_link("")).await;
     let opened = teller.submit(&preserved_form, "/console/accounts", &[]).await;
     assert_eq!(opened.status, 303, "{}", opened.visible_text());
-    assert!(teller.open(&opened.location.unwrap()).await.visible_text().contains("0.00 EUR"));
+    assert!(teller.open(&opened.redirect_location.unwrap()).await.visible_text().contains("0.00 EUR"));
 }
 
 #[tokio::test]

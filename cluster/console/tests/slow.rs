@@ -10,15 +10,15 @@ use std::sync::{Arc, Condvar, Mutex};
 /// A connection that blocks portfolio queries until the test allows them.
 struct SlowConnection {
     ledger: Arc<Ledger>,
-    is_allowed: Mutex<bool>,
-    allowed_changed: Condvar,
+    are_queries_unblocked: Mutex<bool>,
+    unblocked_condvar: Condvar,
     should_fail: AtomicBool,
 }
 
 impl SlowConnection {
     fn set_totals_unblocked(&self, is_allowed: bool) {
-        *self.is_allowed.lock().unwrap() = is_allowed;
-        self.allowed_changed.notify_all();
+        *self.are_queries_unblocked.lock().unwrap() = is_allowed;
+        self.unblocked_condvar.notify_all();
     }
 }
 
@@ -30,8 +30,8 @@ impl Connection for SlowConnection {
     fn read(&self, query: Query) -> Result<QueryResponse, ConnectionError> {
         if matches!(query, Query::Portfolio {}) {
             drop(
-                self.allowed_changed
-                    .wait_while(self.is_allowed.lock().unwrap(), |is_allowed| !*is_allowed)
+                self.unblocked_condvar
+                    .wait_while(self.are_queries_unblocked.lock().unwrap(), |is_allowed| !*is_allowed)
                     .unwrap(),
             );
             if self.should_fail.load(Ordering::Relaxed) {
@@ -52,10 +52,14 @@ impl Connection for SlowConnection {
 
 #[tokio::test]
 async fn page_shows_progress_until_totals_are_ready() {
-    let (is_allowed, allowed_changed, should_fail) =
+    let (are_queries_unblocked, unblocked_condvar, should_fail) =
         (Mutex::new(false), Condvar::new(), AtomicBool::new(false));
-    let connection =
-        Arc::new(SlowConnection { ledger: small_bank(), is_allowed, allowed_changed, should_fail });
+    let connection = Arc::new(SlowConnection {
+        ledger: small_bank(),
+        are_queries_unblocked,
+        unblocked_condvar,
+        should_fail,
+    });
     let mut manager = Browser::for_ledger(connection.clone());
     let pending_page = manager.get("/console/portfolio").await;
     assert!(

@@ -51,7 +51,7 @@ pub async fn submit_and_follow(
 ) -> Page {
     let response = teller.submit(page, action, fields).await;
     assert_eq!(response.status, 303, "{}", response.visible_text());
-    teller.open(&response.location.unwrap()).await
+    teller.open(&response.redirect_location.unwrap()).await
 }
 
 #[tokio::test]
@@ -65,11 +65,11 @@ async fn payment_is_idempotent_and_reversible() {
 
     let fields = [("to", "1002"), ("amount", "250.00"), ("sure", "yes")];
     let response = teller.submit(&account, "/console/accounts/1001/pay", &fields).await;
-    let payment = teller.open(&response.location.unwrap()).await;
+    let payment = teller.open(&response.redirect_location.unwrap()).await;
     assert_shows(&payment, &["Paid 250.00 CNY from 1001 to 1002.", "Amount 250.00 CNY"]);
     let resubmitted = teller.submit(&account, "/console/accounts/1001/pay", &fields).await;
     assert_shows(
-        &teller.open(&resubmitted.location.unwrap()).await,
+        &teller.open(&resubmitted.redirect_location.unwrap()).await,
         &["This was already processed and was not repeated."],
     );
     assert_eq!((balance(&ledger, 1001), balance(&ledger, 1002)), (75_000, 25_000));
@@ -157,7 +157,7 @@ async fn loan_is_disbursed_repaid_and_written_off() {
     ];
     let action = "/console/customers/1001/loans";
     let response = officer.submit(&customer, action, &inputs).await;
-    let loan_url = response.location.unwrap();
+    let loan_url = response.redirect_location.unwrap();
     let loan = officer.open(&loan_url).await;
     assert_shows(
         &loan,
@@ -169,7 +169,7 @@ async fn loan_is_disbursed_repaid_and_written_off() {
         ],
     );
     assert_eq!(
-        officer.submit(&customer, action, &inputs).await.location.unwrap(),
+        officer.submit(&customer, action, &inputs).await.redirect_location.unwrap(),
         loan_url,
         "submitting the form twice creates one loan"
     );
@@ -196,7 +196,7 @@ async fn loan_is_disbursed_repaid_and_written_off() {
     // Paying today's full settlement amount closes the loan, and resubmitting the form has no effect.
     let full_repayment = [("how", "amount"), ("amount", "12,000.00"), ("from", "1001")];
     let response = officer.submit(&reversed, &format!("{loan_url}/repay"), &full_repayment).await;
-    let settled = officer.open(&response.location.unwrap()).await;
+    let settled = officer.open(&response.redirect_location.unwrap()).await;
     assert_shows(&settled, &["Repaid 12,000.00 CNY of loan", "Settlement amount now: 0.00.", "closed"]);
     assert_eq!(officer.submit(&reversed, &format!("{loan_url}/repay"), &full_repayment).await.status, 303);
     assert_eq!(balance(&ledger, 1001), 100_000);

@@ -33,8 +33,8 @@ const CLOCK_SKEW_MARGIN: Duration = Duration::HOUR;
 /// A certificate authority with its signing key. See the module documentation.
 pub struct CertificateAuthority {
     issuer: Issuer<'static, KeyPair>,
-    certificate: String,
-    key: String,
+    certificate_pem: String,
+    private_key_pem: String,
 }
 
 /// The common name of every CA certificate. The key identifies a CA; the name does not.
@@ -94,17 +94,17 @@ impl CertificateAuthority {
         let key_pair = KeyPair::from_pem(key).map_err(|error| security_error("authority's key", error))?;
         let issuer = Issuer::from_ca_cert_pem(certificate, key_pair)
             .map_err(|error| security_error("authority's certificate", error))?;
-        Ok(Self { issuer, certificate: certificate.to_owned(), key: key.to_owned() })
+        Ok(Self { issuer, certificate_pem: certificate.to_owned(), private_key_pem: key.to_owned() })
     }
 
     /// Returns the CA certificate in PEM: the trust anchor of every node and client.
     pub fn certificate(&self) -> &str {
-        &self.certificate
+        &self.certificate_pem
     }
 
     /// Returns the CA's private key in PEM. Its holder can issue node certificates.
     pub fn key(&self) -> &str {
-        &self.key
+        &self.private_key_pem
     }
 
     /// Issues a certificate for `names` and returns it with its key, both in PEM. A node's names are its
@@ -162,7 +162,7 @@ impl CertificateAuthority {
     pub fn issue_crl_revoking(&self, crls: &str, certificate: &str) -> Result<String, NetError> {
         let der = CertificateDer::from_pem_slice(certificate.as_bytes())
             .map_err(|error| security_error("the certificate to revoke", error))?;
-        let ca_certificate = CertificateDer::from_pem_slice(self.certificate.as_bytes())
+        let ca_certificate = CertificateDer::from_pem_slice(self.certificate_pem.as_bytes())
             .map_err(|error| security_error("authority's certificate", error))?;
         let (_, revoked) = parse_x509_certificate(der.as_ref())
             .map_err(|error| security_error("the certificate to revoke", error))?;

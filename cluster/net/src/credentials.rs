@@ -22,7 +22,7 @@ use x509_parser::parse_x509_crl;
 use x509_parser::revocation_list::CertificateRevocationList;
 
 pub(crate) fn security_error(context: &str, cause: impl std::fmt::Display) -> NetError {
-    NetError::Security(format!("{context}: {cause}"))
+    NetError::SecurityCheckFailed(format!("{context}: {cause}"))
 }
 
 /// Whether a client certificate is required.
@@ -38,22 +38,23 @@ pub enum ClientAuth {
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct PemBundle {
     /// The cluster's CA certificate, or several during a CA rotation.
-    pub authority: String,
+    pub ca_certificates: String,
     /// The node's certificate, followed by any intermediate certificates.
-    pub certificate: String,
+    pub certificate_chain: String,
     /// The node's private key.
-    pub key: String,
+    pub private_key: String,
     /// X.509 certificate revocation lists (CRLs) of these CAs; may be empty. Only the newest CRL of each CA
     /// is used.
-    pub revoked: String,
+    pub revocation_lists: String,
 }
 
 impl PemBundle {
     /// Creates a bundle without CRLs.
-    pub fn of(authority: &str, certificate: &str, key: &str) -> Self {
+    pub fn of(ca_certificates: &str, certificate_chain: &str, private_key: &str) -> Self {
         let owned = |text: &str| text.to_owned();
-        let (authority, certificate, key) = (owned(authority), owned(certificate), owned(key));
-        Self { authority, certificate, key, revoked: String::new() }
+        let (ca_certificates, certificate_chain, private_key) =
+            (owned(ca_certificates), owned(certificate_chain), owned(private_key));
+        Self { ca_certificates, certificate_chain, private_key, revocation_lists: String::new() }
     }
 }
 
@@ -61,7 +62,7 @@ impl PemBundle {
 /// clones.
 #[derive(Clone)]
 pub struct Credentials {
-    current: Arc<watch::Sender<Arc<TlsState>>>,
+    current_tls_state: Arc<watch::Sender<Arc<TlsState>>>,
 }
 
 /// Identifies a certificate the way a CRL does: by issuer and serial number.
@@ -107,29 +108,29 @@ impl CertificateId {
 struct TlsState {
     pem: PemBundle,
     /// All certificates listed in the CRLs.
-    revoked: BTreeSet<CertificateId>,
+    revoked_certificates: BTreeSet<CertificateId>,
     peer_acceptor: TlsAcceptor,
     client_acceptor: TlsAcceptor,
     optional_auth_acceptor: TlsAcceptor,
     connector: TlsConnector,
-    verifier: Arc<dyn ClientCertVerifier>,
+    client_cert_verifier: Arc<dyn ClientCertVerifier>,
 }
 
 impl Credentials {
     /// Builds credentials from a consistent set of PEM contents.
     pub fn new(pem: PemBundle) -> Result<Self, NetError> {
         let (current, _) = watch::channel(Arc::new(TlsState::parse(pem)?));
-        Ok(Self { current: Arc::new(current) })
+        Ok(Self { current_tls_state: Arc::new(current) })
     }
 
     /// Replaces the credentials, or returns `false` if the contents are unchanged. If they are inconsistent,
     /// for example because the files are only partly copied, the current credentials stay in use.
     pub fn renew(&self, pem: PemBundle) -> Result<bool, NetError> {
-        if self.current.borrow().pem == pem {
+        if self.current_tls_state.borrow().pem == pem {
             return Ok(false);
         }
         let next = TlsState::parse(pem)?;
-        self.current.send_replace(Arc::new(next));
+        self.current_tls_state.send_replace(Arc::new(next));
         Ok(true)
     }
 
@@ -138,31 +139,31 @@ impl Credentials {
     /// # Errors
     /// Returns an error if the text contains no CRL or another CA signed it.
     pub fn check_crl(&self, crl: &str) -> Result<(), NetError> {
-        let pem = self.current.borrow().pem.clone();
-        TlsState::parse(PemBundle { revoked: crl.to_owned(), ..pem }).map(|_| ())
+        let pem = self.current_tls_state.borrow().pem.clone();
+        TlsState::parse(PemBundle { revocation_lists: crl.to_owned(), ..pem }).map(|_| ())
     }
 
     /// Returns whether a certificate is listed in a CRL. Cheap, because it runs for every call.
     pub fn is_revoked(&self, certificate: &CertificateId) -> bool {
-        self.current.borrow().revoked.contains(certificate)
+        self.current_tls_state.borrow().revoked_certificates.contains(certificate)
     }
 
     /// Returns the expiry of the node's certificate or of the CA, whichever is earlier, in Unix seconds.
     pub fn expires_at(&self) -> Option<i64> {
-        let current = self.current.borrow().clone();
-        let certificate = certificate_expiry(&current.pem.certificate)?;
+        let current = self.current_tls_state.borrow().clone();
+        let certificate = certificate_expiry(&current.pem.certificate_chain)?;
         Some(
-            latest_certificate_expiry(&current.pem.authority)
+            latest_certificate_expiry(&current.pem.ca_certificates)
                 .map_or(certificate, |authority| authority.min(certificate)),
         )
     }
 
     pub(crate) fn peer_acceptor(&self) -> TlsAcceptor {
-        self.current.borrow().peer_acceptor.clone()
+        self.current_tls_state.borrow().peer_acceptor.clone()
     }
 
     pub(crate) fn client_acceptor(&self, client_auth: ClientAuth) -> TlsAcceptor {
-        let current = self.current.borrow();
+        let current = self.current_tls_state.borrow();
         match client_auth {
             ClientAuth::Required => current.client_acceptor.clone(),
             ClientAuth::Optional => current.optional_auth_acceptor.clone(),
@@ -170,12 +171,12 @@ impl Credentials {
     }
 
     pub(crate) fn connector(&self) -> TlsConnector {
-        self.current.borrow().connector.clone()
+        self.current_tls_state.borrow().connector.clone()
     }
 
     /// Completes when the first certificate of `chain` is revoked.
     pub(crate) async fn until_revoked(&self, chain: &[CertificateDer<'static>]) {
-        let mut current = self.current.subscribe();
+        let mut current = self.current_tls_state.subscribe();
         // Verify at a fixed time, so that certificate expiry does not close an established connection.
         let connected_at = UnixTime::now();
         loop {
@@ -241,61 +242,68 @@ pub fn revoked_certificates(crls: &str) -> Result<BTreeSet<CertificateId>, NetEr
 impl TlsState {
     fn parse(pem: PemBundle) -> Result<Self, NetError> {
         let mut roots = RootCertStore::empty();
-        for root in CertificateDer::pem_slice_iter(pem.authority.as_bytes()) {
+        for root in CertificateDer::pem_slice_iter(pem.ca_certificates.as_bytes()) {
             let root = root.map_err(|error| security_error("authority's certificate", error))?;
             roots.add(root).map_err(|error| security_error("authority's certificate", error))?;
         }
-        let chain = CertificateDer::pem_slice_iter(pem.certificate.as_bytes())
+        let certificate_chain = CertificateDer::pem_slice_iter(pem.certificate_chain.as_bytes())
             .collect::<Result<_, _>>()
             .map_err(|error| security_error("node's certificate", error))?;
-        let key = PrivateKeyDer::from_pem_slice(pem.key.as_bytes())
+        let private_key = PrivateKeyDer::from_pem_slice(pem.private_key.as_bytes())
             .map_err(|error| security_error("node's key", error))?;
-        let revoked: Vec<_> =
-            CertificateRevocationListDer::pem_slice_iter(newest_crls(&pem.revoked)?.as_bytes())
+        let revocation_lists: Vec<_> =
+            CertificateRevocationListDer::pem_slice_iter(newest_crls(&pem.revocation_lists)?.as_bytes())
                 .collect::<Result<_, _>>()
                 .map_err(|error| security_error("revoked certificates", error))?;
-        if revoked.is_empty() && !pem.revoked.trim().is_empty() {
+        if revocation_lists.is_empty() && !pem.revocation_lists.trim().is_empty() {
             return Err(security_error("revoked certificates", "there is no X509 CRL in the file"));
         }
-        let listed = revoked_certificates(&newest_crls(&pem.revoked)?)?;
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let parsed = ParsedCredentials { provider, roots: Arc::new(roots), chain, key, revoked };
-        let verifier = parsed.build_client_verifier(&parsed.revoked, ClientAuth::Required)?;
-        parsed.check_crls(&*verifier)?;
-        let mut client_acceptor = parsed.server_config(&verifier, rustls::ALL_VERSIONS)?;
+        let listed = revoked_certificates(&newest_crls(&pem.revocation_lists)?)?;
+        let crypto_provider = Arc::new(rustls::crypto::ring::default_provider());
+        let parsed = ParsedCredentials {
+            crypto_provider,
+            root_certificates: Arc::new(roots),
+            certificate_chain,
+            private_key,
+            revocation_lists,
+        };
+        let client_cert_verifier =
+            parsed.build_client_verifier(&parsed.revocation_lists, ClientAuth::Required)?;
+        parsed.check_crls(&*client_cert_verifier)?;
+        let mut client_acceptor = parsed.server_config(&client_cert_verifier, rustls::ALL_VERSIONS)?;
         client_acceptor.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
         let mut optional_auth_acceptor = parsed.server_config(
-            &parsed.build_client_verifier(&parsed.revoked, ClientAuth::Optional)?,
+            &parsed.build_client_verifier(&parsed.revocation_lists, ClientAuth::Optional)?,
             rustls::ALL_VERSIONS,
         )?;
         optional_auth_acceptor.alpn_protocols.clone_from(&client_acceptor.alpn_protocols);
-        let peer_acceptor = parsed.server_config(&verifier, &[&rustls::version::TLS13])?;
+        let peer_acceptor = parsed.server_config(&client_cert_verifier, &[&rustls::version::TLS13])?;
         let connector = parsed.client_config()?;
         Ok(Self {
             pem,
-            revoked: listed,
+            revoked_certificates: listed,
             peer_acceptor: TlsAcceptor::from(Arc::new(peer_acceptor)),
             client_acceptor: TlsAcceptor::from(Arc::new(client_acceptor)),
             optional_auth_acceptor: TlsAcceptor::from(Arc::new(optional_auth_acceptor)),
             connector: TlsConnector::from(Arc::new(connector)),
-            verifier,
+            client_cert_verifier,
         })
     }
 
     fn is_chain_revoked(&self, chain: &[CertificateDer<'static>], at: UnixTime) -> bool {
         let Some((leaf, intermediates)) = chain.split_first() else { return false };
-        let verified = self.verifier.verify_client_cert(leaf, intermediates, at);
+        let verified = self.client_cert_verifier.verify_client_cert(leaf, intermediates, at);
         matches!(verified, Err(rustls::Error::InvalidCertificate(CertificateError::Revoked)))
     }
 }
 
 /// The parsed PEM contents.
 struct ParsedCredentials {
-    provider: Arc<CryptoProvider>,
-    roots: Arc<RootCertStore>,
-    chain: Vec<CertificateDer<'static>>,
-    key: PrivateKeyDer<'static>,
-    revoked: Vec<CertificateRevocationListDer<'static>>,
+    crypto_provider: Arc<CryptoProvider>,
+    root_certificates: Arc<RootCertStore>,
+    certificate_chain: Vec<CertificateDer<'static>>,
+    private_key: PrivateKeyDer<'static>,
+    revocation_lists: Vec<CertificateRevocationListDer<'static>>,
 }
 
 impl ParsedCredentials {
@@ -305,10 +313,13 @@ impl ParsedCredentials {
         revoked: &[CertificateRevocationListDer<'static>],
         client_auth: ClientAuth,
     ) -> Result<Arc<dyn ClientCertVerifier>, NetError> {
-        let verifier = WebPkiClientVerifier::builder_with_provider(self.roots.clone(), self.provider.clone())
-            .with_crls(revoked.iter().cloned())
-            .only_check_end_entity_revocation()
-            .allow_unknown_revocation_status();
+        let verifier = WebPkiClientVerifier::builder_with_provider(
+            self.root_certificates.clone(),
+            self.crypto_provider.clone(),
+        )
+        .with_crls(revoked.iter().cloned())
+        .only_check_end_entity_revocation()
+        .allow_unknown_revocation_status();
         match client_auth {
             ClientAuth::Required => verifier,
             ClientAuth::Optional => verifier.allow_unauthenticated(),
@@ -319,7 +330,8 @@ impl ParsedCredentials {
 
     /// Rejects a CRL signed by another CA, because it would make every connection fail.
     fn check_crls(&self, verifier: &dyn ClientCertVerifier) -> Result<(), NetError> {
-        let Some((leaf, intermediates)) = self.chain.split_first().filter(|_| !self.revoked.is_empty())
+        let Some((leaf, intermediates)) =
+            self.certificate_chain.split_first().filter(|_| !self.revocation_lists.is_empty())
         else {
             return Ok(());
         };
@@ -344,27 +356,30 @@ impl ParsedCredentials {
         verifier: &Arc<dyn ClientCertVerifier>,
         versions: &[&'static SupportedProtocolVersion],
     ) -> Result<ServerConfig, NetError> {
-        ServerConfig::builder_with_provider(self.provider.clone())
+        ServerConfig::builder_with_provider(self.crypto_provider.clone())
             .with_protocol_versions(versions)
             .map_err(|error| security_error("protocol", error))?
             .with_client_cert_verifier(verifier.clone())
-            .with_single_cert(self.chain.clone(), self.key.clone_key())
+            .with_single_cert(self.certificate_chain.clone(), self.private_key.clone_key())
             .map_err(|error| security_error("node's certificate", error))
     }
 
     /// Builds the TLS configuration for outbound connections.
     fn client_config(&self) -> Result<ClientConfig, NetError> {
-        let verifier = WebPkiServerVerifier::builder_with_provider(self.roots.clone(), self.provider.clone())
-            .with_crls(self.revoked.clone())
-            .only_check_end_entity_revocation()
-            .allow_unknown_revocation_status()
-            .build()
-            .map_err(|error| security_error("authority", error))?;
-        ClientConfig::builder_with_provider(self.provider.clone())
+        let verifier = WebPkiServerVerifier::builder_with_provider(
+            self.root_certificates.clone(),
+            self.crypto_provider.clone(),
+        )
+        .with_crls(self.revocation_lists.clone())
+        .only_check_end_entity_revocation()
+        .allow_unknown_revocation_status()
+        .build()
+        .map_err(|error| security_error("authority", error))?;
+        ClientConfig::builder_with_provider(self.crypto_provider.clone())
             .with_protocol_versions(&[&rustls::version::TLS13])
             .map_err(|error| security_error("protocol", error))?
             .with_webpki_verifier(verifier)
-            .with_client_auth_cert(self.chain.clone(), self.key.clone_key())
+            .with_client_auth_cert(self.certificate_chain.clone(), self.private_key.clone_key())
             .map_err(|error| security_error("node's certificate", error))
     }
 }

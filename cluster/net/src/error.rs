@@ -22,10 +22,10 @@ pub enum NetError {
     },
     /// The bytes are not a valid frame of this protocol.
     #[error("malformed frame: {0}")]
-    Malformed(&'static str),
+    MalformedFrame(&'static str),
     /// The frame exceeds the stream's size limit.
     #[error("frame of {bytes} bytes exceeds the limit of {limit}")]
-    TooLarge {
+    FrameTooLarge {
         /// The declared body length.
         bytes: usize,
         /// The maximum body length.
@@ -36,7 +36,7 @@ pub enum NetError {
     Rejected(String),
     /// A certificate or key is invalid.
     #[error("security: {0}")]
-    Security(String),
+    SecurityCheckFailed(String),
     /// An I/O error from the operating system.
     #[error(transparent)]
     Io(#[from] io::Error),
@@ -53,10 +53,10 @@ impl NetError {
         match self {
             Self::Unreachable { .. } => "unreachable",
             Self::Timeout { .. } => "late",
-            Self::Malformed(_) => "garbled",
-            Self::TooLarge { .. } => "too_large",
+            Self::MalformedFrame(_) => "garbled",
+            Self::FrameTooLarge { .. } => "too_large",
             Self::Rejected(_) => "refused",
-            Self::Security(_) => "stranger",
+            Self::SecurityCheckFailed(_) => "stranger",
             Self::Io(_) => "broken_off",
         }
     }

@@ -32,23 +32,23 @@ pub enum StreamKind {
     /// Votes, heartbeats and read barriers: small and latency-sensitive.
     Control = 1,
     /// Log entries.
-    Append = 2,
+    AppendEntries = 2,
     /// Snapshot chunks.
     Snapshot = 3,
     /// Client requests forwarded to the leader.
-    Forward = 4,
+    ForwardedRequests = 4,
 }
 
 impl StreamKind {
     /// All stream kinds.
-    pub const ALL: [Self; 4] = [Self::Control, Self::Append, Self::Snapshot, Self::Forward];
+    pub const ALL: [Self; 4] = [Self::Control, Self::AppendEntries, Self::Snapshot, Self::ForwardedRequests];
 
     /// Returns the maximum body size on this stream.
     pub const fn body_bytes_max(self) -> usize {
         match self {
             Self::Control => 1 << 20,
-            Self::Append => 12 << 20,
-            Self::Snapshot | Self::Forward => 4 << 20,
+            Self::AppendEntries => 12 << 20,
+            Self::Snapshot | Self::ForwardedRequests => 4 << 20,
         }
     }
 
@@ -56,7 +56,7 @@ impl StreamKind {
         Self::ALL
             .into_iter()
             .find(|stream_kind| *stream_kind as u8 == byte)
-            .ok_or(NetError::Malformed("unknown stream kind"))
+            .ok_or(NetError::MalformedFrame("unknown stream kind"))
     }
 }
 
@@ -131,9 +131,9 @@ pub struct Frame {
     /// The message type.
     pub kind: FrameKind,
     /// The replication group that the frame belongs to, or zero for none.
-    pub group: u32,
+    pub raft_group_id: u32,
     /// Correlates a response with its request. Chosen by the caller.
-    pub id: u64,
+    pub request_id: u64,
     /// The payload.
     pub body: FrameBody,
 }
@@ -144,9 +144,9 @@ impl Frame {
         header[0..4].copy_from_slice(&MAGIC);
         header[4..6].copy_from_slice(&self.kind.0.to_le_bytes());
         header[6] = stream_kind as u8;
-        header[8..12].copy_from_slice(&self.group.to_le_bytes());
+        header[8..12].copy_from_slice(&self.raft_group_id.to_le_bytes());
         header[12..16].copy_from_slice(&length.to_le_bytes());
-        header[16..24].copy_from_slice(&self.id.to_le_bytes());
+        header[16..24].copy_from_slice(&self.request_id.to_le_bytes());
         let header_checksum = crc32c::crc32c(&header[..24]);
         header[24..28].copy_from_slice(&header_checksum.to_le_bytes());
         header[28..32].copy_from_slice(&self.body.checksum().to_le_bytes());
@@ -170,7 +170,7 @@ impl<W: AsyncWrite + Unpin> CoalescingFrameWriter<W> {
     pub(crate) async fn write(&mut self, frame: &Frame) -> Result<(), NetError> {
         let (bytes, limit) = (frame.body.size_bytes(), self.stream_kind.body_bytes_max());
         let length = u32::try_from(bytes).ok().filter(|_| bytes <= limit);
-        let length = length.ok_or(NetError::TooLarge { bytes, limit })?;
+        let length = length.ok_or(NetError::FrameTooLarge { bytes, limit })?;
         self.buffer.extend_from_slice(&frame.encode_header(self.stream_kind, length));
         for part in &frame.body.0 {
             if part.len() >= COALESCE_BELOW_BYTES {
@@ -226,18 +226,18 @@ async fn read_rest_of_frame<R: AsyncRead + Unpin>(
         u32::from_le_bytes([header[offset], header[offset + 1], header[offset + 2], header[offset + 3]])
     };
     if header[0..4] != MAGIC {
-        return Err(NetError::Malformed("not Fen's protocol"));
+        return Err(NetError::MalformedFrame("not Fen's protocol"));
     }
     if crc32c::crc32c(&header[..24]) != u32_at(24) {
-        return Err(NetError::Malformed("header checksum mismatch"));
+        return Err(NetError::MalformedFrame("header checksum mismatch"));
     }
     if StreamKind::from_wire(header[6])? != stream_kind {
-        return Err(NetError::Malformed("the frame belongs to another stream kind"));
+        return Err(NetError::MalformedFrame("the frame belongs to another stream kind"));
     }
     let limit = stream_kind.body_bytes_max();
     let bytes = usize::try_from(u32_at(12)).unwrap_or(usize::MAX);
     if bytes > limit {
-        return Err(NetError::TooLarge { bytes, limit });
+        return Err(NetError::FrameTooLarge { bytes, limit });
     }
     let padding = bytes.next_multiple_of(BODY_END_ALIGNMENT) - bytes;
     let padded_bytes = padding + bytes;
@@ -249,19 +249,19 @@ async fn read_rest_of_frame<R: AsyncRead + Unpin>(
             body.reserve((padded_bytes - body.len()).min(body.len()));
         }
         if rest.read_buf(&mut body).await? == 0 {
-            return Err(NetError::Malformed("the stream ended in the middle of a frame"));
+            return Err(NetError::MalformedFrame("the stream ended in the middle of a frame"));
         }
     }
     body.advance(padding);
     if crc32c::crc32c(&body) != u32_at(28) {
-        return Err(NetError::Malformed("body checksum mismatch"));
+        return Err(NetError::MalformedFrame("body checksum mismatch"));
     }
     let mut id = [0; 8];
     id.copy_from_slice(&header[16..24]);
     Ok(Frame {
         kind: FrameKind(u16::from_le_bytes([header[4], header[5]])),
-        group: u32_at(8),
-        id: u64::from_le_bytes(id),
+        raft_group_id: u32_at(8),
+        request_id: u64::from_le_bytes(id),
         body: FrameBody::from(body.freeze()),
     })
 }
@@ -285,12 +285,13 @@ pub fn decode_frames(bytes: &[u8], stream_kind: StreamKind) -> (Vec<Frame>, Resu
     })
 }
 
-/// Encodes `body` as a valid frame for [`StreamKind::Forward`].
+/// Encodes `body` as a valid frame for [`StreamKind::ForwardedRequests`].
 #[cfg(feature = "fuzz")]
 pub fn encode_forward_frame(body: &Bytes) -> Vec<u8> {
     let length = u32::try_from(body.len()).unwrap_or(u32::MAX);
-    let frame = Frame { kind: FrameKind(1), group: 1, id: 1, body: FrameBody::from(body.clone()) };
-    [&frame.encode_header(StreamKind::Forward, length)[..], body].concat()
+    let frame =
+        Frame { kind: FrameKind(1), raft_group_id: 1, request_id: 1, body: FrameBody::from(body.clone()) };
+    [&frame.encode_header(StreamKind::ForwardedRequests, length)[..], body].concat()
 }
 
 #[cfg(test)]
@@ -312,13 +313,13 @@ mod tests {
     }
 
     fn comparable_fields(frame: &Frame) -> (u16, u32, u64, Bytes) {
-        (frame.kind.0, frame.group, frame.id, frame.body.clone().into_bytes())
+        (frame.kind.0, frame.raft_group_id, frame.request_id, frame.body.clone().into_bytes())
     }
 
     proptest! {
         #[test]
         fn random_bytes_are_rejected(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
-            prop_assert!(decode_frames(&bytes, StreamKind::Append).0.is_empty(), "random bytes never have a valid checksum");
+            prop_assert!(decode_frames(&bytes, StreamKind::AppendEntries).0.is_empty(), "random bytes never have a valid checksum");
         }
 
         #[test]
@@ -329,16 +330,16 @@ mod tests {
         ) {
             let sent: Vec<Frame> = bodies
                 .into_iter()
-                .map(|(kind, body)| Frame { kind: FrameKind(kind), group: 5, id: 9, body: FrameBody::from(body) })
+                .map(|(kind, body)| Frame { kind: FrameKind(kind), raft_group_id: 5, request_id: 9, body: FrameBody::from(body) })
                 .collect();
-            let bytes = encode_frames(&sent, StreamKind::Forward);
-            let (decoded, end) = decode_frames(&bytes, StreamKind::Forward);
+            let bytes = encode_frames(&sent, StreamKind::ForwardedRequests);
+            let (decoded, end) = decode_frames(&bytes, StreamKind::ForwardedRequests);
             prop_assert!(end.is_ok());
             prop_assert_eq!(decoded.iter().map(comparable_fields).collect::<Vec<_>>(), sent.iter().map(comparable_fields).collect::<Vec<_>>());
             let mut corrupted = bytes.clone();
             corrupted[at.index(bytes.len())] ^= 1 << bit;
             // The byte after the stream kind is unused, but the checksum still covers it.
-            let (good, end) = decode_frames(&corrupted, StreamKind::Forward);
+            let (good, end) = decode_frames(&corrupted, StreamKind::ForwardedRequests);
             prop_assert!(end.is_err() && good.len() < sent.len());
             let pairs = good.iter().zip(&sent);
             prop_assert!(pairs.into_iter().all(|(good, sent)| comparable_fields(good) == comparable_fields(sent)));

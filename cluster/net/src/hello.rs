@@ -5,7 +5,7 @@ use crate::compat_0_2_0_3::{decode_rejection, encode_rejection};
 use crate::frame::{self, CoalescingFrameWriter, Frame, FrameBody, FrameKind, StreamKind};
 use crate::ids::{ClusterId, NodeId};
 use crate::known_peers::Incarnation;
-use crate::release::{PeerVersions, ReleaseVersions};
+use crate::release::{HandshakeContext, ReleaseVersions};
 use crate::{NetError, SecurityMode, node_name};
 use tokio::io::{AsyncRead, AsyncWrite};
 
@@ -24,7 +24,7 @@ pub struct Hello {
     /// The kind of traffic that the connection will carry.
     pub stream_kind: StreamKind,
     /// The versions that the sender's binary supports.
-    pub release: ReleaseVersions,
+    pub supported_versions: ReleaseVersions,
 }
 
 impl Hello {
@@ -32,13 +32,13 @@ impl Hello {
     /// releases ignore.
     fn encode(self, introduction: &[u8]) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(HELLO_BYTES + introduction.len());
-        bytes.extend_from_slice(&self.release.protocol.to_le_bytes());
+        bytes.extend_from_slice(&self.supported_versions.protocol_version_max.to_le_bytes());
         bytes.extend_from_slice(&[self.stream_kind as u8, 0]);
         bytes.extend_from_slice(&self.cluster.0.to_le_bytes());
         bytes.extend_from_slice(&self.from.0.to_le_bytes());
         bytes.extend_from_slice(&self.to.0.to_le_bytes());
-        bytes.extend_from_slice(&self.release.protocol_min.to_le_bytes());
-        bytes.extend_from_slice(&self.release.behaviour.to_le_bytes());
+        bytes.extend_from_slice(&self.supported_versions.protocol_version_min.to_le_bytes());
+        bytes.extend_from_slice(&self.supported_versions.behaviour_version_max.to_le_bytes());
         assert_eq!(bytes.len(), HELLO_BYTES, "a hello has a fixed size");
         bytes.extend_from_slice(introduction);
         bytes
@@ -47,10 +47,13 @@ impl Hello {
     fn decode(bytes: &[u8]) -> Result<Self, NetError> {
         let bytes = bytes
             .first_chunk::<HELLO_BYTES>()
-            .ok_or(NetError::Malformed("the hello message is too short"))?;
+            .ok_or(NetError::MalformedFrame("the hello message is too short"))?;
         let u16_at = |offset: usize| u16::from_le_bytes([bytes[offset], bytes[offset + 1]]);
-        let release =
-            ReleaseVersions { protocol: u16_at(0), protocol_min: u16_at(36), behaviour: u16_at(38) };
+        let supported_versions = ReleaseVersions {
+            protocol_version_max: u16_at(0),
+            protocol_version_min: u16_at(36),
+            behaviour_version_max: u16_at(38),
+        };
         let (mut cluster, mut from, mut to) = ([0; 16], [0; 8], [0; 8]);
         cluster.copy_from_slice(&bytes[4..20]);
         from.copy_from_slice(&bytes[20..28]);
@@ -60,7 +63,7 @@ impl Hello {
             from: NodeId(u64::from_le_bytes(from)),
             to: NodeId(u64::from_le_bytes(to)),
             stream_kind: StreamKind::from_wire(bytes[2])?,
-            release,
+            supported_versions,
         })
     }
 }
@@ -70,23 +73,23 @@ impl Hello {
 pub(crate) async fn client_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     stream: &mut S,
     hello: Hello,
-    peer_versions: &PeerVersions,
+    peer_versions: &HandshakeContext,
 ) -> Result<u16, NetError> {
     let body = FrameBody::from(hello.encode(&peer_versions.hello_trailer(hello.to)));
-    let frame = Frame { kind: FrameKind::HELLO, group: 0, id: 0, body };
+    let frame = Frame { kind: FrameKind::HELLO, raft_group_id: 0, request_id: 0, body };
     let mut writer = CoalescingFrameWriter::new(&mut *stream, StreamKind::Control);
     writer.write(&frame).await?;
     writer.flush().await?;
     let response = frame::read(stream, StreamKind::Control)
         .await?
-        .ok_or(NetError::Malformed("no response to the hello message"))?;
+        .ok_or(NetError::MalformedFrame("no response to the hello message"))?;
     let body = response.body.into_bytes();
     if response.kind == FrameKind::REJECTED {
         let reason = String::from_utf8_lossy(&body);
         return Err(peer_versions.parse_rejection((hello.from, hello.to), &decode_rejection(&reason)));
     }
     let reply = Hello::decode(&body)?;
-    let protocol = peer_versions.negotiate_protocol(reply.release)?;
+    let protocol = peer_versions.negotiate_protocol(reply.supported_versions)?;
     if reply.from != hello.to || reply.cluster != hello.cluster {
         return Err(NetError::Rejected(format!(
             "the address belongs to {} of {}",
@@ -96,10 +99,10 @@ pub(crate) async fn client_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     let incarnation = Incarnation::decode(&body[HELLO_BYTES..]);
     // The node that responds at its own address is authoritative for its start id, so skip that check.
     let admission = peer_versions.admit(reply.from, Incarnation { start_id: 0, ..incarnation });
-    admission.map_err(|error| NetError::Security(error.to_string()))?;
+    admission.map_err(|error| NetError::SecurityCheckFailed(error.to_string()))?;
     let disk_check =
         peer_versions.check_for_stale_disks((hello.from, reply.from), &body[HELLO_BYTES..], true);
-    disk_check.map_err(|error| NetError::Security(error.to_string()))?;
+    disk_check.map_err(|error| NetError::SecurityCheckFailed(error.to_string()))?;
     peer_versions.record_response(reply.from, incarnation);
     Ok(protocol)
 }
@@ -110,33 +113,38 @@ pub(crate) async fn server_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     stream: &mut S,
     local: (ClusterId, NodeId),
     certificate: Option<&[u8]>,
-    peer_versions: &PeerVersions,
+    peer_versions: &HandshakeContext,
 ) -> Result<Hello, NetError> {
     let frame = frame::read(stream, StreamKind::Control)
         .await?
-        .ok_or(NetError::Malformed("connection closed before the hello message"))?;
+        .ok_or(NetError::MalformedFrame("connection closed before the hello message"))?;
     let result = if frame.kind == FrameKind::HELLO {
         let bytes = frame.body.into_bytes();
         Hello::decode(&bytes).and_then(|hello| {
-            peer_versions.negotiate_protocol(hello.release)?;
+            peer_versions.negotiate_protocol(hello.supported_versions)?;
             let hello = validate_hello(hello, local, certificate)?;
             peer_versions.admit(hello.from, Incarnation::decode(&bytes[HELLO_BYTES..]))?;
             peer_versions.check_for_stale_disks((local.1, hello.from), &bytes[HELLO_BYTES..], false)?;
             Ok(hello)
         })
     } else {
-        Err(NetError::Malformed("the first frame is not a hello"))
+        Err(NetError::MalformedFrame("the first frame is not a hello"))
     };
     let response = match &result {
         Ok(hello) => {
-            let reply = Hello { from: local.1, to: hello.from, release: peer_versions.release(), ..*hello };
+            let reply = Hello {
+                from: local.1,
+                to: hello.from,
+                supported_versions: peer_versions.release(),
+                ..*hello
+            };
             let body = FrameBody::from(reply.encode(&peer_versions.hello_trailer(hello.from)));
-            Frame { kind: FrameKind::HELLO, group: 0, id: 0, body }
+            Frame { kind: FrameKind::HELLO, raft_group_id: 0, request_id: 0, body }
         }
         Err(error) => Frame {
             kind: FrameKind::REJECTED,
-            group: 0,
-            id: 0,
+            raft_group_id: 0,
+            request_id: 0,
             body: FrameBody::from(encode_rejection(error).into_bytes()),
         },
     };

@@ -61,11 +61,11 @@ pub fn data_dir_mismatch_message(node: NodeId) -> String {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum PeerRejection {
     /// The peer was replaced or removed.
-    Removed,
+    NodeRemoved,
     /// The peer has a different data directory than before.
     DifferentDataDirectory,
     /// Another instance with the same node id is running.
-    Duplicate,
+    DuplicateInstance,
     /// The peer runs on an outdated copy of its disk.
     StaleDisk,
 }
@@ -76,21 +76,21 @@ enum AdmissionError {
         "{0} was replaced or removed, and node ids are never reused: give it a new id and an empty data \
          directory, then run fen cluster add-node"
     )]
-    Removed(NodeId),
+    NodeRemoved(NodeId),
     #[error("{}", data_dir_mismatch_message(*.0))]
     DifferentDataDirectory(NodeId),
     #[error(
         "another {0} is running at its address: this instance runs on a copy of its data directory. Stop it"
     )]
-    Duplicate(NodeId),
+    DuplicateInstance(NodeId),
 }
 
 impl AdmissionError {
     fn rejection(self) -> PeerRejection {
         match self {
-            Self::Removed(_) => PeerRejection::Removed,
+            Self::NodeRemoved(_) => PeerRejection::NodeRemoved,
             Self::DifferentDataDirectory(_) => PeerRejection::DifferentDataDirectory,
-            Self::Duplicate(_) => PeerRejection::Duplicate,
+            Self::DuplicateInstance(_) => PeerRejection::DuplicateInstance,
         }
     }
 }
@@ -103,7 +103,7 @@ pub struct PeerRecords {
     /// Each node's address. Also used by groups whose membership records a different address.
     pub addresses: BTreeMap<u64, String>,
     /// Nodes that were replaced or removed.
-    pub removed: BTreeSet<u64>,
+    pub removed_node_ids: BTreeSet<u64>,
 }
 
 /// A node's view of its peers.
@@ -114,25 +114,26 @@ pub(crate) struct KnownPeers {
     /// Each peer's address, according to the cluster directory.
     addresses: BTreeMap<u64, String>,
     /// Nodes that were replaced or removed.
-    removed: BTreeSet<u64>,
+    removed_node_ids: BTreeSet<u64>,
     /// The start id last observed at each peer's own address, and when.
-    observed: BTreeMap<u64, (u64, Instant)>,
+    observed_start_ids: BTreeMap<u64, (u64, Instant)>,
     /// The last connection error for each peer, and the reason if it was a rejection of this node.
-    errors: BTreeMap<u64, (Option<String>, String)>,
+    last_connection_errors: BTreeMap<u64, (Option<String>, String)>,
     /// Callers that failed the identity check, with the reason and the time of their last attempt.
-    rejected: BTreeMap<u64, (PeerRejection, String, Instant)>,
+    rejected_peers: BTreeMap<u64, (PeerRejection, String, Instant)>,
     /// Peers running on an outdated copy of their disk, with the evidence. An entry stays until the peer
     /// returns with its newest disk or is replaced.
-    stale: BTreeMap<u64, String>,
+    stale_disk_evidence: BTreeMap<u64, String>,
 }
 
 impl KnownPeers {
     pub(crate) fn update(&mut self, peers: PeerRecords) {
         // Replacing a node resolves its earlier problems.
-        self.rejected.retain(|node, _| self.removed.contains(node) || !peers.removed.contains(node));
-        self.stale.retain(|node, _| !peers.removed.contains(node));
-        (self.data_dir_ids, self.addresses, self.removed) =
-            (peers.data_dir_ids, peers.addresses, peers.removed);
+        self.rejected_peers
+            .retain(|node, _| self.removed_node_ids.contains(node) || !peers.removed_node_ids.contains(node));
+        self.stale_disk_evidence.retain(|node, _| !peers.removed_node_ids.contains(node));
+        (self.data_dir_ids, self.addresses, self.removed_node_ids) =
+            (peers.data_dir_ids, peers.addresses, peers.removed_node_ids);
     }
 
     pub(crate) fn address_of(&self, node: NodeId) -> Option<String> {
@@ -140,15 +141,15 @@ impl KnownPeers {
     }
 
     pub(crate) fn record_incarnation(&mut self, node: NodeId, incarnation: Incarnation) {
-        let previous = self.observed.insert(node.0, (incarnation.start_id, Instant::now()));
+        let previous = self.observed_start_ids.insert(node.0, (incarnation.start_id, Instant::now()));
         // The node restarted before its previous start id expired, so the rejected caller was not a copy.
         if previous.is_some_and(|(start_id, _)| start_id != incarnation.start_id) {
-            self.rejected.remove(&node.0);
+            self.rejected_peers.remove(&node.0);
         }
     }
 
     pub(crate) fn forget_start_id(&mut self, node: NodeId) {
-        self.observed.remove(&node.0);
+        self.observed_start_ids.remove(&node.0);
     }
 
     pub(crate) fn record_result(&mut self, peer: NodeId, error: Option<&NetError>) {
@@ -159,57 +160,63 @@ impl KnownPeers {
                     // A peer that is unresponsive at its address may have restarted.
                     self.forget_start_id(peer);
                 }
-                self.errors.insert(peer.0, (is_rejection.then(|| error.reason()), error.to_string()));
+                self.last_connection_errors
+                    .insert(peer.0, (is_rejection.then(|| error.reason()), error.to_string()));
             }
             None => {
-                self.errors.remove(&peer.0);
+                self.last_connection_errors.remove(&peer.0);
             }
         }
     }
 
     pub(crate) fn last_error(&self, peer: NodeId) -> Option<String> {
-        self.errors.get(&peer.0).map(|(_, reason)| reason.clone())
+        self.last_connection_errors.get(&peer.0).map(|(_, reason)| reason.clone())
     }
 
     pub(crate) fn rejections_by_peers(&self) -> Vec<(u64, String)> {
-        self.errors.iter().filter_map(|(node, (rejection, _))| Some((*node, rejection.clone()?))).collect()
+        self.last_connection_errors
+            .iter()
+            .filter_map(|(node, (rejection, _))| Some((*node, rejection.clone()?)))
+            .collect()
     }
 
     /// Returns the recently rejected peers, each with the cause and its message.
     pub(crate) fn recently_rejected_peers(&self) -> Vec<(u64, PeerRejection, String)> {
-        let recent = self.rejected.iter().filter(|(_, (_, _, at))| at.elapsed() < REJECTION_TTL);
+        let recent = self.rejected_peers.iter().filter(|(_, (_, _, at))| at.elapsed() < REJECTION_TTL);
         // For a peer with a stale disk, report only that.
-        let recent = recent.filter(|(node, _)| !self.stale.contains_key(node));
+        let recent = recent.filter(|(node, _)| !self.stale_disk_evidence.contains_key(node));
         let recent = recent.map(|(node, (cause, message, _))| (*node, *cause, message.clone()));
-        let stale =
-            self.stale.iter().map(|(node, message)| (*node, PeerRejection::StaleDisk, message.clone()));
+        let stale = self
+            .stale_disk_evidence
+            .iter()
+            .map(|(node, message)| (*node, PeerRejection::StaleDisk, message.clone()));
         recent.chain(stale).collect()
     }
 
     /// Records that a peer runs on an outdated copy of its disk.
     pub(crate) fn mark_stale(&mut self, peer: NodeId, reason: String) {
-        if !self.removed.contains(&peer.0) {
-            self.stale.insert(peer.0, reason);
+        if !self.removed_node_ids.contains(&peer.0) {
+            self.stale_disk_evidence.insert(peer.0, reason);
         }
     }
 
     /// Records that a peer runs on its newest disk.
     pub(crate) fn clear_stale(&mut self, peer: NodeId) {
-        self.stale.remove(&peer.0);
+        self.stale_disk_evidence.remove(&peer.0);
     }
 
     /// Admits the caller as `node`, or returns the rejection reason.
     pub(crate) fn admit(&mut self, node: NodeId, incarnation: Incarnation) -> Result<(), NetError> {
         self.check_admission(node, incarnation).map_err(|error| {
             let message = error.to_string();
-            self.rejected.insert(node.0, (error.rejection(), message.clone(), Instant::now()));
+            self.rejected_peers.insert(node.0, (error.rejection(), message.clone(), Instant::now()));
             NetError::Rejected(message)
         })
     }
 
     fn check_admission(&self, node: NodeId, incarnation: Incarnation) -> Result<(), AdmissionError> {
-        if self.removed.contains(&node.0) {
-            return Err(AdmissionError::Removed(node));
+        if self.removed_node_ids.contains(&node.0) {
+            return Err(AdmissionError::NodeRemoved(node));
         }
         let data_dir_id = self
             .data_dir_ids
@@ -220,13 +227,13 @@ impl KnownPeers {
             return Err(AdmissionError::DifferentDataDirectory(node));
         }
         let observed = self
-            .observed
+            .observed_start_ids
             .get(&node.0)
             .filter(|(start_id, at)| *start_id != 0 && at.elapsed() < PEER_START_ID_TTL);
         if incarnation.start_id != 0
             && observed.is_some_and(|(start_id, _)| *start_id != incarnation.start_id)
         {
-            return Err(AdmissionError::Duplicate(node));
+            return Err(AdmissionError::DuplicateInstance(node));
         }
         Ok(())
     }
@@ -240,7 +247,7 @@ mod tests {
     async fn wiped_copied_and_replaced_nodes_are_rejected() {
         let mut known = KnownPeers::default();
         let data_dir_ids = [(1, 11), (2, 22)].into();
-        known.update(PeerRecords { data_dir_ids, removed: [3].into(), ..PeerRecords::default() });
+        known.update(PeerRecords { data_dir_ids, removed_node_ids: [3].into(), ..PeerRecords::default() });
         let rejected = |known: &KnownPeers, node, data_dir_id, start_id| {
             known
                 .check_admission(NodeId(node), Incarnation { data_dir_id, start_id })
@@ -250,10 +257,10 @@ mod tests {
         assert_eq!(rejected(&known, 2, 22, 5), None);
         assert_eq!(rejected(&known, 2, 0, 0), None, "an earlier release sends no ids");
         assert_eq!(rejected(&known, 2, 23, 5), Some(PeerRejection::DifferentDataDirectory));
-        assert_eq!(rejected(&known, 3, 33, 5), Some(PeerRejection::Removed));
+        assert_eq!(rejected(&known, 3, 33, 5), Some(PeerRejection::NodeRemoved));
         assert_eq!(rejected(&known, 4, 44, 5), None, "a node that is about to join is admitted");
         known.record_incarnation(NodeId(2), Incarnation { data_dir_id: 22, start_id: 5 });
-        assert_eq!(rejected(&known, 2, 22, 6), Some(PeerRejection::Duplicate));
+        assert_eq!(rejected(&known, 2, 22, 6), Some(PeerRejection::DuplicateInstance));
         assert_eq!(rejected(&known, 2, 22, 5), None);
         tokio::time::advance(PEER_START_ID_TTL).await;
         assert_eq!(rejected(&known, 2, 22, 6), None, "the node was restarted");

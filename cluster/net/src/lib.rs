@@ -48,7 +48,7 @@ pub use known_peers::{Incarnation, PeerRecords, PeerRejection, data_dir_mismatch
 pub use links::{CallSender, Link, LinkCall, LinkPool};
 pub use listener::{ListenerHandle, PeerListener, ResponseQueue, Session, SessionFactory};
 pub use log_limiter::LogRateLimiter;
-pub use release::{INITIAL_BEHAVIOUR, PeerVersions, ReleaseVersions};
+pub use release::{HandshakeContext, INITIAL_BEHAVIOUR, ReleaseVersions};
 pub use security::{
     ClientAcceptor, RemoteIdentity, SHARED_NODE_DNS_NAME, SecurityMode, certificate_names, node_name,
 };

@@ -9,7 +9,9 @@ use crate::connection::{HANDSHAKE_TIMEOUT_SECONDS, QUEUE_FRAMES_MAX, split_buffe
 use crate::frame::{self, Frame, FrameBody, FrameKind, StreamKind};
 use crate::hello::{self, Hello};
 use crate::transport::{BoxedStream, TcpTransport, Transport};
-use crate::{ClusterId, NetError, NodeId, PeerVersions, RemoteIdentity, SecurityMode, node_name, security};
+use crate::{
+    ClusterId, HandshakeContext, NetError, NodeId, RemoteIdentity, SecurityMode, node_name, security,
+};
 use bytes::Bytes;
 use rustls::pki_types::ServerName;
 use std::collections::HashMap;
@@ -37,12 +39,12 @@ enum ResponseSender {
 /// Removes a call from the pending calls when it is dropped.
 struct PendingCallGuard<'a> {
     pending_calls: &'a PendingCalls,
-    id: u64,
+    call_id: u64,
 }
 
 impl Drop for PendingCallGuard<'_> {
     fn drop(&mut self) {
-        self.pending_calls.lock().unwrap_or_else(PoisonError::into_inner).remove(&self.id);
+        self.pending_calls.lock().unwrap_or_else(PoisonError::into_inner).remove(&self.call_id);
     }
 }
 
@@ -67,10 +69,10 @@ pub struct LinkPool {
 
 struct LinkContext {
     cluster: ClusterId,
-    local_id: NodeId,
+    local_node_id: NodeId,
     security: SecurityMode,
-    wire: Arc<dyn Transport>,
-    peer_versions: PeerVersions,
+    transport: Arc<dyn Transport>,
+    peer_versions: HandshakeContext,
     links: Mutex<HashMap<(NodeId, String, StreamKind), Link>>,
 }
 
@@ -82,27 +84,36 @@ impl LinkPool {
 
     /// Creates a pool that connects over the given transport.
     pub fn with_transport(
-        wire: Arc<dyn Transport>,
+        transport: Arc<dyn Transport>,
         cluster: ClusterId,
-        local_id: NodeId,
+        local_node_id: NodeId,
         security: SecurityMode,
     ) -> Self {
-        let (peer_versions, links) = (PeerVersions::default(), Mutex::default());
-        Self { shared: Arc::new(LinkContext { cluster, local_id, security, wire, peer_versions, links }) }
+        let (peer_versions, links) = (HandshakeContext::default(), Mutex::default());
+        Self {
+            shared: Arc::new(LinkContext {
+                cluster,
+                local_node_id,
+                security,
+                transport,
+                peer_versions,
+                links,
+            }),
+        }
     }
 
     /// Returns a new pool that announces the given versions and identity. Existing connections are not
     /// carried over.
     #[must_use]
-    pub fn with_peer_versions(&self, peer_versions: PeerVersions) -> Self {
-        let LinkContext { cluster, local_id, .. } = *self.shared;
-        let (security, wire) = (self.shared.security.clone(), self.shared.wire.clone());
+    pub fn with_peer_versions(&self, peer_versions: HandshakeContext) -> Self {
+        let LinkContext { cluster, local_node_id, .. } = *self.shared;
+        let (security, transport) = (self.shared.security.clone(), self.shared.transport.clone());
         Self {
             shared: Arc::new(LinkContext {
                 cluster,
-                local_id,
+                local_node_id,
                 security,
-                wire,
+                transport,
                 peer_versions,
                 links: Mutex::default(),
             }),
@@ -110,7 +121,7 @@ impl LinkPool {
     }
 
     /// Returns the versions and identity that this node announces.
-    pub fn peer_versions(&self) -> &PeerVersions {
+    pub fn peer_versions(&self) -> &HandshakeContext {
         &self.shared.peer_versions
     }
 
@@ -118,9 +129,14 @@ impl LinkPool {
     pub fn link_to(&self, to: NodeId, address: &str, stream_kind: StreamKind) -> Link {
         let mut links = self.shared.links.lock().unwrap_or_else(PoisonError::into_inner);
         let link = links.entry((to, address.to_owned(), stream_kind)).or_insert_with(|| {
-            let release = self.shared.peer_versions.release();
-            let hello =
-                Hello { cluster: self.shared.cluster, from: self.shared.local_id, to, stream_kind, release };
+            let supported_versions = self.shared.peer_versions.release();
+            let hello = Hello {
+                cluster: self.shared.cluster,
+                from: self.shared.local_node_id,
+                to,
+                stream_kind,
+                supported_versions,
+            };
             Link::start(hello, address.to_owned(), &self.shared, false)
         });
         link.clone()
@@ -129,9 +145,14 @@ impl LinkPool {
     /// Returns a dedicated connection to exactly this address, ignoring the node's address in the cluster
     /// directory.
     pub fn link_to_address(&self, to: NodeId, address: &str, stream_kind: StreamKind) -> Link {
-        let release = self.shared.peer_versions.release();
-        let hello =
-            Hello { cluster: self.shared.cluster, from: self.shared.local_id, to, stream_kind, release };
+        let supported_versions = self.shared.peer_versions.release();
+        let hello = Hello {
+            cluster: self.shared.cluster,
+            from: self.shared.local_node_id,
+            to,
+            stream_kind,
+            supported_versions,
+        };
         Link::start(hello, address.to_owned(), &self.shared, true)
     }
 }
@@ -139,48 +160,54 @@ impl LinkPool {
 /// A connection shared by all callers that use its stream.
 #[derive(Clone)]
 pub struct Link {
-    queue: mpsc::Sender<Frame>,
+    outgoing_frames: mpsc::Sender<Frame>,
     pending_calls: PendingCalls,
-    next_id: Arc<AtomicU64>,
-    address: Arc<str>,
-    protocol: Arc<AtomicU16>,
+    next_call_id: Arc<AtomicU64>,
+    peer_address: Arc<str>,
+    protocol_version: Arc<AtomicU16>,
 }
 
 impl Link {
-    fn start(hello: Hello, address: String, context: &LinkContext, is_address_pinned: bool) -> Self {
-        let (queue, frames) = mpsc::channel(QUEUE_FRAMES_MAX);
+    fn start(hello: Hello, peer_address: String, context: &LinkContext, is_address_pinned: bool) -> Self {
+        let (outgoing_frames, frames) = mpsc::channel(QUEUE_FRAMES_MAX);
         let pending_calls = PendingCalls::default();
-        let address: Arc<str> = address.into();
-        let protocol = Arc::new(AtomicU16::new(hello.release.protocol_min));
+        let peer_address: Arc<str> = peer_address.into();
+        let protocol_version = Arc::new(AtomicU16::new(hello.supported_versions.protocol_version_min));
         let dialler = Dialler {
             hello,
-            address: address.clone(),
+            address: peer_address.clone(),
             is_address_pinned,
             security: context.security.clone(),
-            wire: context.wire.clone(),
+            transport: context.transport.clone(),
             peer_versions: context.peer_versions.clone(),
             pending_calls: pending_calls.clone(),
-            protocol: protocol.clone(),
+            protocol_version: protocol_version.clone(),
         };
         tokio::spawn(dialler.run(frames));
-        Self { queue, pending_calls, next_id: Arc::new(AtomicU64::new(1)), address, protocol }
+        Self {
+            outgoing_frames,
+            pending_calls,
+            next_call_id: Arc::new(AtomicU64::new(1)),
+            peer_address,
+            protocol_version,
+        }
     }
 
     /// Returns the negotiated protocol version, or the oldest one that this node supports while disconnected.
     pub fn protocol_version(&self) -> u16 {
-        self.protocol.load(Ordering::Relaxed)
+        self.protocol_version.load(Ordering::Relaxed)
     }
 
     /// Starts an exchange of frames under a new id.
     pub fn open(&self) -> LinkCall {
         let (sender, responses) = mpsc::channel(BUFFERED_RESPONSES_MAX);
-        let id = self.register_call(ResponseSender::Stream(sender));
-        LinkCall { link: self.clone(), id, responses, sends_end_on_drop: false }
+        let call_id = self.register_call(ResponseSender::Stream(sender));
+        LinkCall { link: self.clone(), call_id, responses, sends_end_frame_on_drop: false }
     }
 
     /// Adds a call to the pending calls and returns its new id.
     fn register_call(&self, sender: ResponseSender) -> u64 {
-        let id = self.next_id.fetch_add(1, Ordering::Relaxed);
+        let id = self.next_call_id.fetch_add(1, Ordering::Relaxed);
         self.pending_calls.lock().unwrap_or_else(PoisonError::into_inner).insert(id, sender);
         id
     }
@@ -189,15 +216,18 @@ impl Link {
     pub async fn call(
         &self,
         kind: FrameKind,
-        group: u32,
+        raft_group_id: u32,
         body: FrameBody,
         timeout: Duration,
     ) -> Result<Bytes, NetError> {
         let (sender, response) = oneshot::channel();
         let id = self.register_call(ResponseSender::Single(sender));
-        let _guard = PendingCallGuard { pending_calls: &self.pending_calls, id };
+        let _guard = PendingCallGuard { pending_calls: &self.pending_calls, call_id: id };
         let exchange = async {
-            self.queue.send(Frame { kind, group, id, body }).await.map_err(|_| self.disconnected_error())?;
+            self.outgoing_frames
+                .send(Frame { kind, raft_group_id, request_id: id, body })
+                .await
+                .map_err(|_| self.disconnected_error())?;
             reject_failure_frame(response.await.map_err(|_| self.disconnected_error())?)
         };
         let timeout_error =
@@ -207,23 +237,26 @@ impl Link {
     }
 
     fn disconnected_error(&self) -> NetError {
-        NetError::Unreachable { peer: self.address.to_string(), reason: "the connection is down".to_owned() }
+        NetError::Unreachable {
+            peer: self.peer_address.to_string(),
+            reason: "the connection is down".to_owned(),
+        }
     }
 }
 
 /// An exchange of frames in progress.
 pub struct LinkCall {
     link: Link,
-    id: u64,
+    call_id: u64,
     responses: mpsc::Receiver<Frame>,
-    sends_end_on_drop: bool,
+    sends_end_frame_on_drop: bool,
 }
 
 impl LinkCall {
     /// Sends one frame; waits while the queue is full.
-    pub async fn send(&self, kind: FrameKind, group: u32, body: FrameBody) -> Result<(), NetError> {
-        let frame = Frame { kind, group, id: self.id, body };
-        self.link.queue.send(frame).await.map_err(|_| self.link.disconnected_error())
+    pub async fn send(&self, kind: FrameKind, raft_group_id: u32, body: FrameBody) -> Result<(), NetError> {
+        let frame = Frame { kind, raft_group_id, request_id: self.call_id, body };
+        self.link.outgoing_frames.send(frame).await.map_err(|_| self.link.disconnected_error())
     }
 
     /// Receives the next response.
@@ -234,12 +267,12 @@ impl LinkCall {
     /// Arranges to notify the peer on drop that no more responses are needed. Use it for exchanges for which
     /// the peer holds state.
     pub fn send_end_on_drop(&mut self) {
-        self.sends_end_on_drop = true;
+        self.sends_end_frame_on_drop = true;
     }
 
     /// Returns a separate sender, so that one task can send while another receives.
     pub fn sender(&self) -> CallSender {
-        CallSender { link: self.link.clone(), id: self.id }
+        CallSender { link: self.link.clone(), call_id: self.call_id }
     }
 }
 
@@ -247,27 +280,27 @@ impl LinkCall {
 #[derive(Clone)]
 pub struct CallSender {
     link: Link,
-    id: u64,
+    call_id: u64,
 }
 
 impl CallSender {
     /// Same as [`LinkCall::send`].
-    pub async fn send(&self, kind: FrameKind, group: u32, body: FrameBody) -> Result<(), NetError> {
-        let frame = Frame { kind, group, id: self.id, body };
-        self.link.queue.send(frame).await.map_err(|_| self.link.disconnected_error())
+    pub async fn send(&self, kind: FrameKind, raft_group_id: u32, body: FrameBody) -> Result<(), NetError> {
+        let frame = Frame { kind, raft_group_id, request_id: self.call_id, body };
+        self.link.outgoing_frames.send(frame).await.map_err(|_| self.link.disconnected_error())
     }
 }
 
 impl Drop for LinkCall {
     fn drop(&mut self) {
-        self.link.pending_calls.lock().unwrap_or_else(PoisonError::into_inner).remove(&self.id);
-        if self.sends_end_on_drop {
+        self.link.pending_calls.lock().unwrap_or_else(PoisonError::into_inner).remove(&self.call_id);
+        if self.sends_end_frame_on_drop {
             // If the queue is full, the end frame is dropped and the peer retains a little state until the
             // connection closes.
-            let _lost = self.link.queue.try_send(Frame {
+            let _lost = self.link.outgoing_frames.try_send(Frame {
                 kind: FrameKind::END,
-                group: 0,
-                id: self.id,
+                raft_group_id: 0,
+                request_id: self.call_id,
                 body: FrameBody::EMPTY,
             });
         }
@@ -280,10 +313,10 @@ struct Dialler {
     /// Whether to dial only `address`, ignoring the cluster directory.
     is_address_pinned: bool,
     security: SecurityMode,
-    wire: Arc<dyn Transport>,
-    peer_versions: PeerVersions,
+    transport: Arc<dyn Transport>,
+    peer_versions: HandshakeContext,
     pending_calls: PendingCalls,
-    protocol: Arc<AtomicU16>,
+    protocol_version: Arc<AtomicU16>,
 }
 
 impl Dialler {
@@ -294,7 +327,7 @@ impl Dialler {
             if Instant::now() >= not_before {
                 match self.dial().await {
                     Ok((pipe, peer, protocol)) => {
-                        self.protocol.store(protocol, Ordering::Relaxed);
+                        self.protocol_version.store(protocol, Ordering::Relaxed);
                         backoff = BACKOFF_INITIAL;
                         self.peer_versions.record_connect_result(self.hello.to, None);
                         let end_reason = tokio::select! {
@@ -302,7 +335,8 @@ impl Dialler {
                             error = security::wait_for_revocation(peer.as_ref()) => error.to_string(),
                         };
                         // The peer may run a different release on the next connection.
-                        self.protocol.store(self.hello.release.protocol_min, Ordering::Relaxed);
+                        self.protocol_version
+                            .store(self.hello.supported_versions.protocol_version_min, Ordering::Relaxed);
                         tracing::debug!(peer = %self.address, stream_kind = ?self.hello.stream_kind, end = end_reason, "connection ended");
                     }
                     Err(error) => {
@@ -352,12 +386,12 @@ impl Dialler {
         // The node's address may have changed since the group's membership was recorded.
         let current_address =
             if self.is_address_pinned { None } else { self.peer_versions.address_of(self.hello.to) };
-        let stream = self.wire.dial(current_address.as_deref().unwrap_or(&self.address)).await?;
+        let stream = self.transport.dial(current_address.as_deref().unwrap_or(&self.address)).await?;
         match &self.security {
-            SecurityMode::Plain => Ok((stream, None)),
-            SecurityMode::Mutual(credentials) => {
+            SecurityMode::Plaintext => Ok((stream, None)),
+            SecurityMode::MutualTls(credentials) => {
                 let name = ServerName::try_from(node_name(self.hello.to))
-                    .map_err(|error| NetError::Security(error.to_string()))?;
+                    .map_err(|error| NetError::SecurityCheckFailed(error.to_string()))?;
                 let connected = credentials.connector().connect(name, stream).await;
                 let tls = connected.map_err(|error| security::handshake_error("the peer", error))?;
                 let peer = RemoteIdentity::new(credentials, tls.get_ref().1.peer_certificates());
@@ -411,8 +445,8 @@ impl Dialler {
 
     fn deliver_response(&self, frame: Frame) -> Result<(), TooManyResponses> {
         let mut pending_calls = self.pending_calls.lock().unwrap_or_else(PoisonError::into_inner);
-        let Some(ResponseSender::Stream(sender)) = pending_calls.get(&frame.id) else {
-            if let Some(ResponseSender::Single(sender)) = pending_calls.remove(&frame.id) {
+        let Some(ResponseSender::Stream(sender)) = pending_calls.get(&frame.request_id) else {
+            if let Some(ResponseSender::Single(sender)) = pending_calls.remove(&frame.request_id) {
                 drop(sender.send(frame));
             }
             return Ok(());

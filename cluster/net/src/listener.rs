@@ -5,7 +5,7 @@ use crate::frame::{self, Frame, FrameBody, FrameKind, StreamKind};
 use crate::hello::{self, Hello};
 use crate::log_limiter::LogRateLimiter;
 use crate::transport::{Acceptor, BoxedStream, TcpTransport, Transport};
-use crate::{ClusterId, NetError, NodeId, PeerVersions, RemoteIdentity, SecurityMode, security};
+use crate::{ClusterId, HandshakeContext, NetError, NodeId, RemoteIdentity, SecurityMode, security};
 use std::future::Future;
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -42,11 +42,11 @@ impl ResponseQueue {
     }
 
     /// Responds to a request with the reason why it cannot be served.
-    pub async fn send_failure(&self, group: u32, id: u64, reason: &str) -> bool {
+    pub async fn send_failure(&self, raft_group_id: u32, request_id: u64, reason: &str) -> bool {
         self.send(Frame {
             kind: FrameKind::FAILED,
-            group,
-            id,
+            raft_group_id,
+            request_id,
             body: FrameBody::from(reason.as_bytes().to_vec()),
         })
         .await
@@ -55,7 +55,7 @@ impl ResponseQueue {
 
 /// Handle that stops the listener and all its accepted connections when dropped.
 pub struct ListenerHandle {
-    _signal: watch::Sender<()>,
+    _shutdown_on_drop: watch::Sender<()>,
     address: SocketAddr,
     rejected_connections: Arc<AtomicU64>,
 }
@@ -76,9 +76,9 @@ impl ListenerHandle {
 /// Listener for peer connections. See the module documentation.
 pub struct PeerListener {
     acceptor: Box<dyn Acceptor>,
-    local: (ClusterId, NodeId),
+    local_cluster_and_node_id: (ClusterId, NodeId),
     security: SecurityMode,
-    versions: PeerVersions,
+    versions: HandshakeContext,
 }
 
 impl PeerListener {
@@ -100,18 +100,23 @@ impl PeerListener {
         local: NodeId,
         security: SecurityMode,
     ) -> Result<Self, NetError> {
-        if matches!(security, SecurityMode::Plain) && !address.ip().is_loopback() {
-            return Err(NetError::Security(format!(
+        if matches!(security, SecurityMode::Plaintext) && !address.ip().is_loopback() {
+            return Err(NetError::SecurityCheckFailed(format!(
                 "cannot listen on {address} without TLS: plaintext is allowed on loopback only"
             )));
         }
         let acceptor = wire.listen(address).await?;
-        Ok(Self { acceptor, local: (cluster, local), security, versions: PeerVersions::default() })
+        Ok(Self {
+            acceptor,
+            local_cluster_and_node_id: (cluster, local),
+            security,
+            versions: HandshakeContext::default(),
+        })
     }
 
     /// Sets the versions and identity that this node advertises.
     #[must_use]
-    pub fn with_versions(self, versions: PeerVersions) -> Self {
+    pub fn with_versions(self, versions: HandshakeContext) -> Self {
         Self { versions, ..self }
     }
 
@@ -120,7 +125,7 @@ impl PeerListener {
         let (signal, stopped) = watch::channel(());
         let rejected_connections = Arc::new(AtomicU64::new(0));
         let handle = ListenerHandle {
-            _signal: signal,
+            _shutdown_on_drop: signal,
             address: self.acceptor.address(),
             rejected_connections: rejected_connections.clone(),
         };
@@ -151,7 +156,8 @@ impl PeerListener {
                 count_rejected("too_many");
                 continue;
             };
-            let (local, security, versions) = (self.local, self.security.clone(), self.versions.clone());
+            let (local, security, versions) =
+                (self.local_cluster_and_node_id, self.security.clone(), self.versions.clone());
             let (sessions, mut stopped, rejected_connections) =
                 (sessions.clone(), stopped.clone(), rejected_connections.clone());
             let log_limiter = log_limiter.clone();
@@ -184,7 +190,7 @@ fn count_rejected(reason: &'static str) {
 async fn handle_connection(
     stream: BoxedStream,
     local: (ClusterId, NodeId),
-    (security, versions): (SecurityMode, &PeerVersions),
+    (security, versions): (SecurityMode, &HandshakeContext),
     sessions: &dyn SessionFactory,
 ) -> Result<(), NetError> {
     let timeout = Duration::from_secs(HANDSHAKE_TIMEOUT_SECONDS);
@@ -227,12 +233,12 @@ async fn tls_handshake(
     security: SecurityMode,
 ) -> Result<(BoxedStream, Option<RemoteIdentity>), NetError> {
     match security {
-        SecurityMode::Plain => Ok((stream, None)),
-        SecurityMode::Mutual(credentials) => {
+        SecurityMode::Plaintext => Ok((stream, None)),
+        SecurityMode::MutualTls(credentials) => {
             let tls = credentials.peer_acceptor().accept(stream).await;
             let tls = tls.map_err(|error| security::handshake_error("the caller", error))?;
             let caller = RemoteIdentity::new(&credentials, tls.get_ref().1.peer_certificates());
-            caller.certificate().ok_or(NetError::Malformed("no certificate"))?;
+            caller.certificate().ok_or(NetError::MalformedFrame("no certificate"))?;
             Ok((Box::new(tls), Some(caller)))
         }
     }

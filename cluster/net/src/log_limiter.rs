@@ -13,14 +13,14 @@ const DISTINCT_ERRORS_MAX: usize = 1_000;
 /// Rate limiter for recurring errors.
 #[derive(Default)]
 pub struct LogRateLimiter {
-    reported: Mutex<HashMap<String, (Instant, u64)>>,
+    last_report_by_error: Mutex<HashMap<String, (Instant, u64)>>,
 }
 
 impl LogRateLimiter {
     /// Records an occurrence. If the error is due to be reported, returns the number of occurrences since its
     /// last report.
     pub fn record_occurrence(&self, kind: String) -> Option<u64> {
-        let mut reported = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut reported = self.last_report_by_error.lock().unwrap_or_else(PoisonError::into_inner);
         if reported.len() >= DISTINCT_ERRORS_MAX {
             reported.retain(|_, (reported_at, _)| reported_at.elapsed() < REPEATED_ERROR_LOG_INTERVAL);
         }

@@ -39,22 +39,23 @@ use tokio::sync::watch;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ReleaseVersions {
     /// The oldest supported protocol version.
-    pub protocol_min: u16,
+    pub protocol_version_min: u16,
     /// The newest supported protocol version.
-    pub protocol: u16,
+    pub protocol_version_max: u16,
     /// The newest supported behaviour version. All earlier ones are supported too.
-    pub behaviour: u16,
+    pub behaviour_version_max: u16,
 }
 
 impl ReleaseVersions {
     /// The current release.
-    pub const CURRENT: Self = Self { protocol_min: 3, protocol: 5, behaviour: 6 };
+    pub const CURRENT: Self =
+        Self { protocol_version_min: 3, protocol_version_max: 5, behaviour_version_max: 6 };
 
     /// The versions that the next release will advertise, for rolling upgrade tests.
     pub const NEXT_RELEASE: Self = Self {
-        protocol_min: Self::CURRENT.protocol,
-        protocol: Self::CURRENT.protocol + 1,
-        behaviour: Self::CURRENT.behaviour + 1,
+        protocol_version_min: Self::CURRENT.protocol_version_max,
+        protocol_version_max: Self::CURRENT.protocol_version_max + 1,
+        behaviour_version_max: Self::CURRENT.behaviour_version_max + 1,
     };
 }
 
@@ -63,48 +64,54 @@ pub const INITIAL_BEHAVIOUR: u16 = 1;
 
 /// The versions and identity that a node advertises in every hello and checks in its peers. Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct PeerVersions {
-    release: ReleaseVersions,
-    active_behaviour: Arc<AtomicU16>,
-    identity: Incarnation,
-    disk: LocalDisk,
-    peers: Arc<Mutex<KnownPeers>>,
+pub struct HandshakeContext {
+    supported_versions: ReleaseVersions,
+    active_behaviour_version: Arc<AtomicU16>,
+    local_incarnation: Incarnation,
+    local_disk_state: LocalDisk,
+    known_peers: Arc<Mutex<KnownPeers>>,
 }
 
-impl Default for PeerVersions {
+impl Default for HandshakeContext {
     fn default() -> Self {
         Self::new(ReleaseVersions::CURRENT)
     }
 }
 
-impl PeerVersions {
+impl HandshakeContext {
     /// Creates the state for a node running the given release.
-    pub fn new(release: ReleaseVersions) -> Self {
-        let (identity, disk, peers) = Default::default();
-        Self { release, active_behaviour: Arc::new(AtomicU16::new(INITIAL_BEHAVIOUR)), identity, disk, peers }
+    pub fn new(supported_versions: ReleaseVersions) -> Self {
+        let (local_incarnation, local_disk_state, known_peers) = Default::default();
+        Self {
+            supported_versions,
+            active_behaviour_version: Arc::new(AtomicU16::new(INITIAL_BEHAVIOUR)),
+            local_incarnation,
+            local_disk_state,
+            known_peers,
+        }
     }
 
     /// Sets the node's identity: its data directory and current start.
     #[must_use]
-    pub fn with_identity(self, identity: Incarnation) -> Self {
-        Self { identity, ..self }
+    pub fn with_identity(self, local_incarnation: Incarnation) -> Self {
+        Self { local_incarnation, ..self }
     }
 
     /// Sets the store that records the known state of this node's disk and its peers' disks.
     #[must_use]
     pub fn with_disk_history(self, history: Arc<dyn DiskHistory>) -> Self {
-        Self { disk: LocalDisk::new(history), ..self }
+        Self { local_disk_state: LocalDisk::new(history), ..self }
     }
 
     /// Returns this node's identity.
     pub fn identity(&self) -> Incarnation {
-        self.identity
+        self.local_incarnation
     }
 
     /// Returns a receiver that yields the reason once a peer detects that this node runs on a stale copy of
     /// its disk.
     pub fn subscribe_to_stale_disk(&self) -> watch::Receiver<Option<StaleDiskError>> {
-        self.disk.stale()
+        self.local_disk_state.stale()
     }
 
     /// Marks this node as participating: from now on it votes and accepts entries.
@@ -112,12 +119,12 @@ impl PeerVersions {
     /// # Errors
     /// Returns the reason if the node is known to run on a stale copy of its disk.
     pub fn start_raft_participation(&self) -> Result<(), StaleDiskError> {
-        self.disk.start_raft_participation()
+        self.local_disk_state.start_raft_participation()
     }
 
     /// Encodes the trailer of a hello to the given peer.
     pub(crate) fn hello_trailer(&self, to: NodeId) -> Vec<u8> {
-        [&self.identity.encode()[..], &self.disk.hello_trailer(to)].concat()
+        [&self.local_incarnation.encode()[..], &self.local_disk_state.hello_trailer(to)].concat()
     }
 
     /// Uses the trailer of a peer's hello to check that neither node runs on a stale disk. A peer that has
@@ -130,27 +137,27 @@ impl PeerVersions {
     ) -> Result<(), NetError> {
         let disk = trailer.get(Incarnation::ENCODED_BYTES..).unwrap_or_default();
         let start = self
-            .disk
+            .local_disk_state
             .check_peer(local, peer, Incarnation::decode(trailer), disk)
             .map_err(|stale| self.reject_stale_disk(peer, stale))?;
         self.lock_peers().clear_stale(peer);
-        if let Some(reason) = self.disk.data_dir_mismatch((local, self.identity), disk) {
+        if let Some(reason) = self.local_disk_state.data_dir_mismatch((local, self.local_incarnation), disk) {
             self.lock_peers().record_result(peer, Some(&NetError::Rejected(reason)));
         }
         if has_responded {
-            self.disk.record_start(peer, start);
+            self.local_disk_state.record_start(peer, start);
         }
         Ok(())
     }
 
     /// Interprets a peer's rejection of this node's hello.
     pub(crate) fn parse_rejection(&self, nodes: (NodeId, NodeId), reason: &str) -> NetError {
-        match self.disk.parse_rejection(nodes, reason) {
+        match self.local_disk_state.parse_rejection(nodes, reason) {
             // The rejection is not specific to this node: the peer would reject any node.
             Some(StaleDisk::Peer(error)) => {
                 let reason = error.to_string();
                 self.lock_peers().mark_stale(nodes.1, reason.clone());
-                NetError::Security(reason)
+                NetError::SecurityCheckFailed(reason)
             }
             Some(StaleDisk::Local(_)) | None => NetError::Rejected(reason.to_owned()),
         }
@@ -168,7 +175,7 @@ impl PeerVersions {
     }
 
     fn lock_peers(&self) -> MutexGuard<'_, KnownPeers> {
-        self.peers.lock().unwrap_or_else(PoisonError::into_inner)
+        self.known_peers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Replaces the list of known peers.
@@ -218,29 +225,32 @@ impl PeerVersions {
 
     /// Returns the versions that this node supports.
     pub fn release(&self) -> ReleaseVersions {
-        self.release
+        self.supported_versions
     }
 
     /// Raises the cluster's active behaviour version to `behaviour`.
     pub fn activate_behaviour(&self, behaviour: u16) {
-        self.active_behaviour.fetch_max(behaviour, Ordering::Relaxed);
+        self.active_behaviour_version.fetch_max(behaviour, Ordering::Relaxed);
     }
 
     /// Checks that a peer is compatible with this node and returns the protocol version to use.
     pub(crate) fn negotiate_protocol(&self, peer: ReleaseVersions) -> Result<u16, NetError> {
-        let protocol = self.release.protocol.min(peer.protocol);
-        if protocol < self.release.protocol_min.max(peer.protocol_min) {
+        let protocol = self.supported_versions.protocol_version_max.min(peer.protocol_version_max);
+        if protocol < self.supported_versions.protocol_version_min.max(peer.protocol_version_min) {
             return Err(NetError::Rejected(format!(
                 "incompatible protocol versions {} to {}; this node supports {} to {}",
-                peer.protocol_min, peer.protocol, self.release.protocol_min, self.release.protocol
+                peer.protocol_version_min,
+                peer.protocol_version_max,
+                self.supported_versions.protocol_version_min,
+                self.supported_versions.protocol_version_max
             )));
         }
-        let active_behaviour = self.active_behaviour.load(Ordering::Relaxed);
-        if peer.behaviour < active_behaviour {
+        let active_behaviour = self.active_behaviour_version.load(Ordering::Relaxed);
+        if peer.behaviour_version_max < active_behaviour {
             return Err(NetError::Rejected(format!(
                 "the cluster runs behaviour version {active_behaviour}, but the caller supports at \
                  most {}: install the newer release on the caller",
-                peer.behaviour
+                peer.behaviour_version_max
             )));
         }
         Ok(protocol)
@@ -253,20 +263,21 @@ mod tests {
 
     #[test]
     fn adjacent_releases_are_compatible_until_behaviour_is_raised() {
-        let (current, next) = (PeerVersions::default(), PeerVersions::new(ReleaseVersions::NEXT_RELEASE));
+        let (current, next) =
+            (HandshakeContext::default(), HandshakeContext::new(ReleaseVersions::NEXT_RELEASE));
         assert_eq!(
             current.negotiate_protocol(ReleaseVersions::NEXT_RELEASE).unwrap(),
-            ReleaseVersions::CURRENT.protocol
+            ReleaseVersions::CURRENT.protocol_version_max
         );
         assert_eq!(
             next.negotiate_protocol(ReleaseVersions::CURRENT).unwrap(),
-            ReleaseVersions::CURRENT.protocol
+            ReleaseVersions::CURRENT.protocol_version_max
         );
         assert_eq!(
             next.negotiate_protocol(ReleaseVersions::NEXT_RELEASE).unwrap(),
-            ReleaseVersions::NEXT_RELEASE.protocol
+            ReleaseVersions::NEXT_RELEASE.protocol_version_max
         );
-        next.activate_behaviour(ReleaseVersions::NEXT_RELEASE.behaviour);
+        next.activate_behaviour(ReleaseVersions::NEXT_RELEASE.behaviour_version_max);
         assert!(
             next.negotiate_protocol(ReleaseVersions::CURRENT)
                 .unwrap_err()
@@ -274,7 +285,7 @@ mod tests {
                 .contains("install the newer release")
         );
         let later_release = ReleaseVersions {
-            protocol_min: ReleaseVersions::NEXT_RELEASE.protocol,
+            protocol_version_min: ReleaseVersions::NEXT_RELEASE.protocol_version_max,
             ..ReleaseVersions::NEXT_RELEASE
         };
         assert!(

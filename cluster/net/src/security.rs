@@ -22,31 +22,31 @@ pub const SHARED_NODE_DNS_NAME: &str = "nodes.fen";
 #[derive(Clone)]
 pub enum SecurityMode {
     /// No encryption or authentication. Loopback only, and only when explicitly requested.
-    Plain,
+    Plaintext,
     /// Mutual TLS.
-    Mutual(Credentials),
+    MutualTls(Credentials),
 }
 
 /// The identity of the remote end of a connection, as given by its certificate.
 pub struct RemoteIdentity {
-    credentials: Credentials,
-    chain: Vec<CertificateDer<'static>>,
+    local_credentials: Credentials,
+    certificate_chain: Vec<CertificateDer<'static>>,
 }
 
 impl RemoteIdentity {
     pub(crate) fn new(credentials: &Credentials, chain: Option<&[CertificateDer<'static>]>) -> Self {
-        Self { credentials: credentials.clone(), chain: chain.unwrap_or_default().to_vec() }
+        Self { local_credentials: credentials.clone(), certificate_chain: chain.unwrap_or_default().to_vec() }
     }
 
     /// Returns the DER-encoded certificate, or `None` if none was requested.
     pub fn certificate(&self) -> Option<&[u8]> {
-        self.chain.first().map(AsRef::as_ref)
+        self.certificate_chain.first().map(AsRef::as_ref)
     }
 
     /// Resolves once the certificate is revoked. The connection must then be closed.
     pub async fn wait_until_revoked(&self) -> NetError {
-        self.credentials.until_revoked(&self.chain).await;
-        NetError::Security("the remote certificate has been revoked".to_owned())
+        self.local_credentials.until_revoked(&self.certificate_chain).await;
+        NetError::SecurityCheckFailed("the remote certificate has been revoked".to_owned())
     }
 }
 
@@ -91,10 +91,10 @@ pub(crate) fn map_handshake_error(error: NetError) -> NetError {
         NetError::Io(error) => handshake_error("the peer", error),
         NetError::Unreachable { .. }
         | NetError::Timeout { .. }
-        | NetError::Malformed(_)
-        | NetError::TooLarge { .. }
+        | NetError::MalformedFrame(_)
+        | NetError::FrameTooLarge { .. }
         | NetError::Rejected(_)
-        | NetError::Security(_) => error,
+        | NetError::SecurityCheckFailed(_) => error,
     }
 }
 
@@ -105,7 +105,7 @@ pub(crate) fn handshake_error(other: &str, error: io::Error) -> NetError {
     }
     let reason = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
     match reason.and_then(|reason| describe_certificate_error(other, reason)) {
-        Some(message) => NetError::Security(message),
+        Some(message) => NetError::SecurityCheckFailed(message),
         None => security_error("handshake", error),
     }
 }
@@ -159,7 +159,7 @@ fn describe_certificate_error(other: &str, error: &rustls::Error) -> Option<Stri
 impl SecurityMode {
     /// Configures mutual TLS from the CA certificate and this node's certificate and key, all PEM-encoded.
     pub fn mutual_tls(ca: &str, certificate: &str, key: &str) -> Result<Self, NetError> {
-        Ok(Self::Mutual(Credentials::new(PemBundle::of(ca, certificate, key))?))
+        Ok(Self::MutualTls(Credentials::new(PemBundle::of(ca, certificate, key))?))
     }
 
     pub(crate) fn check_certificate_name(certificate: &[u8], name: &str) -> Result<(), NetError> {
@@ -243,16 +243,20 @@ mod tests {
             "{wrong_name:?}"
         );
         let lost = issue(&ca, 2, 90);
-        let revoked = ca.issue_crl_revoking("", &lost.certificate).unwrap();
-        let outcomes =
-            handshake_outcomes(PemBundle { revoked: revoked.clone(), ..valid() }, lost.clone(), 1).await;
+        let revocation_lists = ca.issue_crl_revoking("", &lost.certificate_chain).unwrap();
+        let outcomes = handshake_outcomes(
+            PemBundle { revocation_lists: revocation_lists.clone(), ..valid() },
+            lost.clone(),
+            1,
+        )
+        .await;
         assert!(outcomes[0].contains("certificate of the caller has been revoked"), "{outcomes:?}");
         assert!(
             outcomes[1].contains("the peer reports that this certificate has been revoked"),
             "{outcomes:?}"
         );
         assert_eq!(
-            handshake_outcomes(PemBundle { revoked, ..valid() }, issue(&ca, 2, 90), 1).await,
+            handshake_outcomes(PemBundle { revocation_lists, ..valid() }, issue(&ca, 2, 90), 1).await,
             ["well", "well"]
         );
     }
@@ -282,7 +286,7 @@ mod tests {
         }
         let (certificate, key) = ca.issue(&[node_name(NodeId(1))]).unwrap();
         let pem = PemBundle::of(ca.certificate(), &certificate, &key);
-        let credentials = Credentials::new(PemBundle { revoked: one, ..pem }).unwrap();
+        let credentials = Credentials::new(PemBundle { revocation_lists: one, ..pem }).unwrap();
         assert!(credentials.is_revoked(&id(&first)) && !credentials.is_revoked(&id(&second)));
     }
 
@@ -303,7 +307,7 @@ mod tests {
         let credentials = Credentials::new(first.clone()).unwrap();
         let expiry = credentials.expires_at().unwrap();
         assert!(!credentials.renew(first.clone()).unwrap(), "the credentials are unchanged");
-        let mismatched = PemBundle { certificate: second.certificate.clone(), ..first.clone() };
+        let mismatched = PemBundle { certificate_chain: second.certificate_chain.clone(), ..first.clone() };
         assert!(credentials.renew(mismatched).is_err(), "the old key does not match the new certificate");
         assert_eq!(credentials.expires_at(), Some(expiry));
         assert!(credentials.renew(second.clone()).unwrap());
@@ -311,7 +315,7 @@ mod tests {
         let drift_seconds = credentials.expires_at().unwrap() - expiry - 85 * 86_400;
         assert!((0..60).contains(&drift_seconds), "{drift_seconds}");
 
-        let [lost, other] = [2, 3].map(|node| issue(node, 90).certificate);
+        let [lost, other] = [2, 3].map(|node| issue(node, 90).certificate_chain);
         let remote_for = |pem: &str| {
             let der = CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
             Arc::new(RemoteIdentity::new(&credentials, Some(&[der])))
@@ -322,8 +326,8 @@ mod tests {
         let foreign = CertificateAuthority::create().unwrap();
         let foreign_list =
             foreign.issue_crl_revoking("", &foreign.issue(&["x".to_owned()]).unwrap().0).unwrap();
-        assert!(credentials.renew(PemBundle { revoked: foreign_list, ..second.clone() }).is_err());
-        credentials.renew(PemBundle { revoked: list.clone(), ..second.clone() }).unwrap();
+        assert!(credentials.renew(PemBundle { revocation_lists: foreign_list, ..second.clone() }).is_err());
+        credentials.renew(PemBundle { revocation_lists: list.clone(), ..second.clone() }).unwrap();
         assert!(closed.await.unwrap().contains("revoked"));
         let wait_result =
             tokio::time::timeout(std::time::Duration::from_millis(50), unaffected.wait_until_revoked()).await;
@@ -337,7 +341,7 @@ mod tests {
             );
         }
         assert_eq!(crate::newest_crls("no list").unwrap(), "");
-        credentials.renew(PemBundle { revoked: both, ..second }).unwrap();
+        credentials.renew(PemBundle { revocation_lists: both, ..second }).unwrap();
         unaffected.wait_until_revoked().await;
         remote_for(&lost).wait_until_revoked().await;
     }

@@ -30,7 +30,7 @@ pub struct NodeStart {
     /// The id of the data directory that the node runs on.
     pub data_dir_id: u64,
     /// The start counter of that data directory, from 1. Zero if the start was not counted.
-    pub number: u64,
+    pub start_counter: u64,
     /// A random value generated at this start.
     pub nonce: u64,
 }
@@ -41,9 +41,9 @@ pub struct ObservedLogState {
     /// The group id.
     pub group: u32,
     /// The term of the latest committed entry that the node has acknowledged.
-    pub term: u64,
+    pub last_acked_term: u64,
     /// The index of that entry.
-    pub index: u64,
+    pub last_acked_index: u64,
     /// The latest term in which the node voted for the observing node.
     pub voted_term: u64,
 }
@@ -52,9 +52,9 @@ pub struct ObservedLogState {
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct ObservedDiskState {
     /// The latest start.
-    pub start: NodeStart,
+    pub latest_node_start: NodeStart,
     /// The observed state of each log on the disk.
-    pub logs: Vec<ObservedLogState>,
+    pub raft_log_states: Vec<ObservedLogState>,
 }
 
 /// A node's record of the state of its own disk and its peers' disks.
@@ -85,7 +85,7 @@ pub enum StaleDiskError {
     },
     /// The node presented an earlier start than another node has observed.
     #[error("{}", rejection_message(*.node, &format!("{observer} has seen a later start of that node, number {start_number}")))]
-    EarlierStart {
+    LaterStartObserved {
         /// The node with the stale disk.
         node: NodeId,
         /// The node that observed the later start.
@@ -95,7 +95,7 @@ pub enum StaleDiskError {
     },
     /// The node's own hello declares that its disk is stale.
     #[error("{}", rejection_message(*.0, "a peer has reported this to it"))]
-    Declared(NodeId),
+    DeclaredByNodeItself(NodeId),
     /// A peer rejected a hello because of a stale disk.
     #[error("{reason}")]
     HelloRejected {
@@ -125,54 +125,59 @@ fn rejection_message(node: NodeId, cause: &str) -> String {
 /// The state of this node's disk, as advertised in its hellos.
 #[derive(Clone, Debug)]
 pub(crate) struct LocalDisk {
-    history: Option<Arc<dyn DiskHistory>>,
+    start_and_log_history: Option<Arc<dyn DiskHistory>>,
     /// The reason why the disk is stale, once that is known.
-    stale: Arc<watch::Sender<Option<StaleDiskError>>>,
+    stale_reason: Arc<watch::Sender<Option<StaleDiskError>>>,
     /// Whether the node may have voted or accepted entries since this start.
-    is_participating: Arc<AtomicBool>,
-    peers: Arc<Mutex<BTreeMap<NodeId, PeerStartRollbackState>>>,
+    has_participated_in_raft: Arc<AtomicBool>,
+    rollback_state_by_peer: Arc<Mutex<BTreeMap<NodeId, PeerStartRollbackState>>>,
 }
 
 /// The state needed to discard a peer's latest start.
 #[derive(Clone, Copy, Default, Debug)]
 struct PeerStartRollbackState {
     /// The previously observed start.
-    previous: Option<NodeStart>,
+    previous_start: Option<NodeStart>,
     /// A start that never participated.
-    voided: NodeStart,
+    discarded_start: NodeStart,
 }
 
 impl Default for LocalDisk {
     fn default() -> Self {
-        let (is_participating, peers) = Default::default();
-        Self { history: None, stale: Arc::new(watch::channel(None).0), is_participating, peers }
+        let (has_participated_in_raft, rollback_state_by_peer) = Default::default();
+        Self {
+            start_and_log_history: None,
+            stale_reason: Arc::new(watch::channel(None).0),
+            has_participated_in_raft,
+            rollback_state_by_peer,
+        }
     }
 }
 
 impl LocalDisk {
     pub(crate) fn new(history: Arc<dyn DiskHistory>) -> Self {
-        Self { history: Some(history), ..Self::default() }
+        Self { start_and_log_history: Some(history), ..Self::default() }
     }
 
     pub(crate) fn stale(&self) -> watch::Receiver<Option<StaleDiskError>> {
-        self.stale.subscribe()
+        self.stale_reason.subscribe()
     }
 
     /// Marks this start as participating, or returns the reason if its disk is known to be stale.
     pub(crate) fn start_raft_participation(&self) -> Result<(), StaleDiskError> {
-        let stale = self.stale.borrow();
+        let stale = self.stale_reason.borrow();
         if stale.is_none() {
-            self.is_participating.store(true, Ordering::SeqCst);
+            self.has_participated_in_raft.store(true, Ordering::SeqCst);
         }
         stale.clone().map_or(Ok(()), Err)
     }
 
     fn lock_peers(&self) -> MutexGuard<'_, BTreeMap<NodeId, PeerStartRollbackState>> {
-        self.peers.lock().unwrap_or_else(PoisonError::into_inner)
+        self.rollback_state_by_peer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn mark_stale(&self, reason: StaleDiskError) -> StaleDisk {
-        self.stale.send_if_modified(|known| {
+        self.stale_reason.send_if_modified(|known| {
             let is_new = known.is_none();
             known.get_or_insert_with(|| reason.clone());
             is_new
@@ -182,14 +187,15 @@ impl LocalDisk {
 
     /// Encodes the data that follows [`Incarnation`] in a hello to this peer.
     pub(crate) fn hello_trailer(&self, to: NodeId) -> Vec<u8> {
-        let Some(history) = &self.history else { return Vec::new() };
-        let is_stale = self.stale.borrow().is_some();
-        let is_void = is_stale && !self.is_participating.load(Ordering::SeqCst);
+        let Some(history) = &self.start_and_log_history else { return Vec::new() };
+        let is_disk_stale = self.stale_reason.borrow().is_some();
+        let stale_before_participating =
+            is_disk_stale && !self.has_participated_in_raft.load(Ordering::SeqCst);
         DiskStateHelloTrailer {
-            number: history.start_number(),
-            is_stale,
-            is_void,
-            observed: history.observed(to),
+            node_start_counter: history.start_number(),
+            is_disk_stale,
+            stale_before_participating,
+            observed_peer_disk: history.observed(to),
         }
         .encode()
     }
@@ -203,37 +209,45 @@ impl LocalDisk {
         identity: Incarnation,
         trailer: &[u8],
     ) -> Result<NodeStart, StaleDisk> {
-        if let Some(reason) = &*self.stale.borrow() {
+        if let Some(reason) = &*self.stale_reason.borrow() {
             return Err(StaleDisk::Local(reason.clone()));
         }
         let trailer = DiskStateHelloTrailer::decode(trailer);
-        let start =
-            NodeStart { data_dir_id: identity.data_dir_id, number: trailer.number, nonce: identity.start_id };
-        let Some(history) = &self.history else { return Ok(start) };
-        if let Some(missing) = history.describe_state_missing_from_disk(&trailer.observed) {
+        let start = NodeStart {
+            data_dir_id: identity.data_dir_id,
+            start_counter: trailer.node_start_counter,
+            nonce: identity.start_id,
+        };
+        let Some(history) = &self.start_and_log_history else { return Ok(start) };
+        if let Some(missing) = history.describe_state_missing_from_disk(&trailer.observed_peer_disk) {
             return Err(self.mark_stale(StaleDiskError::MissingState {
                 node: local,
                 observer: peer,
                 missing,
             }));
         }
-        if trailer.is_void {
+        if trailer.stale_before_participating {
             let mut peers = self.lock_peers();
             let starts = peers.entry(peer).or_default();
-            starts.voided = start;
-            if let Some(previous) = starts.previous.take_if(|_| history.observed(peer).start == start) {
+            starts.discarded_start = start;
+            if let Some(previous) =
+                starts.previous_start.take_if(|_| history.observed(peer).latest_node_start == start)
+            {
                 history.record_start(peer, previous);
             }
         }
-        if trailer.is_stale {
-            return Err(StaleDisk::Peer(StaleDiskError::Declared(peer)));
+        if trailer.is_disk_stale {
+            return Err(StaleDisk::Peer(StaleDiskError::DeclaredByNodeItself(peer)));
         }
-        let observed = history.observed(peer).start;
-        let is_older = start.number < observed.number
-            || start.number == observed.number && start.nonce != observed.nonce;
-        if start.number != 0 && start.data_dir_id == observed.data_dir_id && is_older {
-            let error =
-                StaleDiskError::EarlierStart { node: peer, observer: local, start_number: observed.number };
+        let observed = history.observed(peer).latest_node_start;
+        let is_older = start.start_counter < observed.start_counter
+            || start.start_counter == observed.start_counter && start.nonce != observed.nonce;
+        if start.start_counter != 0 && start.data_dir_id == observed.data_dir_id && is_older {
+            let error = StaleDiskError::LaterStartObserved {
+                node: peer,
+                observer: local,
+                start_number: observed.start_counter,
+            };
             return Err(StaleDisk::Peer(error));
         }
         Ok(start)
@@ -246,19 +260,23 @@ impl LocalDisk {
         (local, identity): (NodeId, Incarnation),
         trailer: &[u8],
     ) -> Option<String> {
-        let observed = DiskStateHelloTrailer::decode(trailer).observed.start.data_dir_id;
-        let is_other = self.history.is_some() && observed != 0 && observed != identity.data_dir_id;
+        let observed =
+            DiskStateHelloTrailer::decode(trailer).observed_peer_disk.latest_node_start.data_dir_id;
+        let is_other =
+            self.start_and_log_history.is_some() && observed != 0 && observed != identity.data_dir_id;
         is_other.then(|| data_dir_mismatch_message(local))
     }
 
     /// Records a peer's start after it has responded to a hello containing this node's observations, which
     /// proves that it is aware of all its earlier starts.
     pub(crate) fn record_start(&self, peer: NodeId, start: NodeStart) {
-        let Some(history) = self.history.as_ref().filter(|_| start.number != 0) else { return };
+        let Some(history) = self.start_and_log_history.as_ref().filter(|_| start.start_counter != 0) else {
+            return;
+        };
         let mut peers = self.lock_peers();
-        let (starts, latest) = (peers.entry(peer).or_default(), history.observed(peer).start);
-        if start != latest && start != starts.voided {
-            starts.previous = Some(latest);
+        let (starts, latest) = (peers.entry(peer).or_default(), history.observed(peer).latest_node_start);
+        if start != latest && start != starts.discarded_start {
+            starts.previous_start = Some(latest);
             history.record_start(peer, start);
         }
     }
@@ -276,22 +294,30 @@ impl LocalDisk {
 /// The data that follows [`Incarnation`] in a hello. Later releases may append more.
 #[derive(Default, PartialEq, Eq, Debug)]
 struct DiskStateHelloTrailer {
-    number: u64,
-    is_stale: bool,
+    node_start_counter: u64,
+    is_disk_stale: bool,
     /// Whether the node is stale and detected this before it participated.
-    is_void: bool,
-    observed: ObservedDiskState,
+    stale_before_participating: bool,
+    observed_peer_disk: ObservedDiskState,
 }
 
 impl DiskStateHelloTrailer {
     fn encode(&self) -> Vec<u8> {
-        let ObservedDiskState { start, logs } = &self.observed;
-        let logs = &logs[..logs.len().min(OBSERVED_LOGS_MAX)];
-        let flags = u64::from(self.is_stale) | u64::from(self.is_void) << 1;
-        let words = [self.number, flags, start.data_dir_id, start.number, start.nonce];
-        let words = words.into_iter().chain([logs.len() as u64]);
-        let logs = logs.iter().flat_map(|log| [u64::from(log.group), log.term, log.index, log.voted_term]);
-        words.chain(logs).flat_map(u64::to_le_bytes).collect()
+        let ObservedDiskState { latest_node_start, raft_log_states } = &self.observed_peer_disk;
+        let raft_log_states = &raft_log_states[..raft_log_states.len().min(OBSERVED_LOGS_MAX)];
+        let flags = u64::from(self.is_disk_stale) | u64::from(self.stale_before_participating) << 1;
+        let words = [
+            self.node_start_counter,
+            flags,
+            latest_node_start.data_dir_id,
+            latest_node_start.start_counter,
+            latest_node_start.nonce,
+        ];
+        let words = words.into_iter().chain([raft_log_states.len() as u64]);
+        let raft_log_states = raft_log_states.iter().flat_map(|log| {
+            [u64::from(log.group), log.last_acked_term, log.last_acked_index, log.voted_term]
+        });
+        words.chain(raft_log_states).flat_map(u64::to_le_bytes).collect()
     }
 
     /// Decodes the trailer. Returns the default if it is absent (an earlier release) or truncated.
@@ -300,19 +326,25 @@ impl DiskStateHelloTrailer {
             bytes.chunks_exact(8).filter_map(|word| word.first_chunk().copied().map(u64::from_le_bytes));
         let mut read = || {
             let mut next = || words.next();
-            let (number, flags) = (next()?, next()?);
-            let start = NodeStart { data_dir_id: next()?, number: next()?, nonce: next()? };
+            let (node_start_counter, flags) = (next()?, next()?);
+            let latest_node_start =
+                NodeStart { data_dir_id: next()?, start_counter: next()?, nonce: next()? };
             let count = usize::try_from(next()?).ok().filter(|count| *count <= OBSERVED_LOGS_MAX)?;
-            let mut logs = Vec::new();
+            let mut raft_log_states = Vec::new();
             for _log in 0..count {
                 let group = u32::try_from(next()?).ok()?;
-                logs.push(ObservedLogState { group, term: next()?, index: next()?, voted_term: next()? });
+                raft_log_states.push(ObservedLogState {
+                    group,
+                    last_acked_term: next()?,
+                    last_acked_index: next()?,
+                    voted_term: next()?,
+                });
             }
             Some(Self {
-                number,
-                is_stale: flags & 1 != 0,
-                is_void: flags & 2 != 0,
-                observed: ObservedDiskState { start, logs },
+                node_start_counter,
+                is_disk_stale: flags & 1 != 0,
+                stale_before_participating: flags & 2 != 0,
+                observed_peer_disk: ObservedDiskState { latest_node_start, raft_log_states },
             })
         };
         read().unwrap_or_default()
@@ -329,23 +361,24 @@ mod tests {
 
     impl DiskHistory for TestHistory {
         fn start_number(&self) -> u64 {
-            self.0.number
+            self.0.start_counter
         }
         fn observed(&self, _peer: NodeId) -> ObservedDiskState {
-            ObservedDiskState { start: *self.1.lock().unwrap(), logs: Vec::new() }
+            ObservedDiskState { latest_node_start: *self.1.lock().unwrap(), raft_log_states: Vec::new() }
         }
         fn record_start(&self, _peer: NodeId, start: NodeStart) {
             *self.1.lock().unwrap() = start;
         }
         fn describe_state_missing_from_disk(&self, observed: &ObservedDiskState) -> Option<String> {
-            (observed.start.number > self.0.number).then(|| format!("start {}", observed.start.number))
+            (observed.latest_node_start.start_counter > self.0.start_counter)
+                .then(|| format!("start {}", observed.latest_node_start.start_counter))
         }
     }
 
     const DATA_DIR_ID: u64 = 11;
 
-    fn start(number: u64, start: u64) -> NodeStart {
-        NodeStart { data_dir_id: DATA_DIR_ID, number, nonce: start }
+    fn start(start_counter: u64, start: u64) -> NodeStart {
+        NodeStart { data_dir_id: DATA_DIR_ID, start_counter, nonce: start }
     }
 
     /// Creates a node that runs as `local` and has observed `observed` of its peer.
@@ -429,12 +462,14 @@ mod tests {
 
     #[test]
     fn trailer_round_trips_and_truncated_input_is_ignored() {
-        let logs = (1..4).map(|group| ObservedLogState { group, term: 2, index: 9, voted_term: 3 }).collect();
+        let raft_log_states = (1..4)
+            .map(|group| ObservedLogState { group, last_acked_term: 2, last_acked_index: 9, voted_term: 3 })
+            .collect();
         let trailer = DiskStateHelloTrailer {
-            number: 5,
-            is_stale: true,
-            is_void: true,
-            observed: ObservedDiskState { start: start(6, 60), logs },
+            node_start_counter: 5,
+            is_disk_stale: true,
+            stale_before_participating: true,
+            observed_peer_disk: ObservedDiskState { latest_node_start: start(6, 60), raft_log_states },
         };
         let bytes = trailer.encode();
         assert_eq!(DiskStateHelloTrailer::decode(&bytes), trailer);

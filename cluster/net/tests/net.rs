@@ -4,8 +4,8 @@
 
 use bytes::Bytes;
 use fen_net::{
-    CertificateAuthority, ClusterId, Frame, FrameBody, FrameKind, Hello, LinkPool, ListenerHandle, NetError,
-    NodeId, PeerListener, PeerVersions, ReleaseVersions, ResponseQueue, SecurityMode, Session,
+    CertificateAuthority, ClusterId, Frame, FrameBody, FrameKind, HandshakeContext, Hello, LinkPool,
+    ListenerHandle, NetError, NodeId, PeerListener, ReleaseVersions, ResponseQueue, SecurityMode, Session,
     SessionFactory, StreamKind, node_name,
 };
 use std::future::Future;
@@ -34,7 +34,7 @@ impl Session for ReverseEchoSession {
         Box::pin(async move {
             let body: Vec<u8> = frame.body.clone().into_bytes().iter().rev().copied().collect();
             if body == b"!on" {
-                self.0.send_failure(frame.group, frame.id, "not that one").await;
+                self.0.send_failure(frame.raft_group_id, frame.request_id, "not that one").await;
             } else if frame.kind != FrameKind::END {
                 self.0.send(Frame { body: FrameBody::from(body), ..frame }).await;
             }
@@ -63,7 +63,7 @@ async fn frames_of_all_sizes_round_trip_in_order_over_tls() {
     let (_ca, one, two) = test_ca_and_node_security();
     let server = start_echo_server(one).await;
     let links = LinkPool::new(CLUSTER, NodeId(2), two);
-    let link = links.link_to(NodeId(1), &server.address().to_string(), StreamKind::Append);
+    let link = links.link_to(NodeId(1), &server.address().to_string(), StreamKind::AppendEntries);
     let mut call = link.open();
     for size in [0_usize, 1, 31, 70_000, 3_000_000] {
         let mut body = FrameBody::EMPTY;
@@ -74,15 +74,15 @@ async fn frames_of_all_sizes_round_trip_in_order_over_tls() {
     for size in [0_usize, 1, 31, 70_000, 3_000_000] {
         let frame = call.next().await.unwrap();
         let body = frame.body.into_bytes();
-        assert_eq!((frame.group, body.len()), (9, size + 4));
+        assert_eq!((frame.raft_group_id, body.len()), (9, size + 4));
         assert!(body.ends_with(b"daeh") && body[..size].iter().all(|byte| *byte == 5));
     }
 }
 
 #[tokio::test]
 async fn rejection_carries_reason_and_oversized_frame_is_not_sent() {
-    let server = start_echo_server(SecurityMode::Plain).await;
-    let links = LinkPool::new(CLUSTER, NodeId(2), SecurityMode::Plain);
+    let server = start_echo_server(SecurityMode::Plaintext).await;
+    let links = LinkPool::new(CLUSTER, NodeId(2), SecurityMode::Plaintext);
     let link = links.link_to(NodeId(1), &server.address().to_string(), StreamKind::Control);
     let rejected = link.call(REQUEST, 0, FrameBody::from(b"no!".to_vec()), TIMEOUT).await;
     assert!(matches!(rejected, Err(NetError::Rejected(reason)) if reason == "not that one"));
@@ -110,14 +110,14 @@ async fn wrong_cluster_node_or_name_is_rejected() {
     assert!(request(CLUSTER, NodeId(2), NodeId(4), two.clone()).await.is_err());
     let (_other, _one, untrusted) = test_ca_and_node_security();
     assert!(request(CLUSTER, NodeId(2), NodeId(1), untrusted).await.is_err(), "signed by a different CA");
-    assert!(request(CLUSTER, NodeId(2), NodeId(1), SecurityMode::Plain).await.is_err());
+    assert!(request(CLUSTER, NodeId(2), NodeId(1), SecurityMode::Plaintext).await.is_err());
     assert_eq!(request(CLUSTER, NodeId(2), NodeId(1), two).await.unwrap(), Bytes::from_static(b"cba"));
     assert!(server.rejected_connections() >= 3);
 }
 
 #[tokio::test]
 async fn malformed_input_closes_only_its_connection() {
-    let server = start_echo_server(SecurityMode::Plain).await;
+    let server = start_echo_server(SecurityMode::Plaintext).await;
     for garbage in [&b"GET / HTTP/1.1\r\n\r\n................"[..], &[0; 64], b"FEN1"] {
         let mut stream = tokio::net::TcpStream::connect(server.address()).await.unwrap();
         stream.write_all(garbage).await.unwrap();
@@ -126,7 +126,7 @@ async fn malformed_input_closes_only_its_connection() {
         // Either a clean rejection or a reset. Both close the connection.
         let _result = stream.read_to_end(&mut rest).await;
     }
-    let link = LinkPool::new(CLUSTER, NodeId(2), SecurityMode::Plain).link_to(
+    let link = LinkPool::new(CLUSTER, NodeId(2), SecurityMode::Plaintext).link_to(
         NodeId(1),
         &server.address().to_string(),
         StreamKind::Control,
@@ -136,35 +136,37 @@ async fn malformed_input_closes_only_its_connection() {
 
 #[tokio::test]
 async fn calls_fail_while_peer_is_down_and_succeed_after_restart() {
-    let server = start_echo_server(SecurityMode::Plain).await;
+    let server = start_echo_server(SecurityMode::Plaintext).await;
     let address = server.address();
-    let link = LinkPool::new(CLUSTER, NodeId(2), SecurityMode::Plain).link_to(
+    let link = LinkPool::new(CLUSTER, NodeId(2), SecurityMode::Plaintext).link_to(
         NodeId(1),
         &address.to_string(),
         StreamKind::Control,
     );
-    assert_eq!(link.protocol_version(), ReleaseVersions::CURRENT.protocol_min);
+    assert_eq!(link.protocol_version(), ReleaseVersions::CURRENT.protocol_version_min);
     assert!(link.call(REQUEST, 0, FrameBody::from(b"abc".to_vec()), TIMEOUT).await.is_ok());
-    assert_eq!(link.protocol_version(), ReleaseVersions::CURRENT.protocol);
+    assert_eq!(link.protocol_version(), ReleaseVersions::CURRENT.protocol_version_max);
     drop(server);
     while link.call(REQUEST, 0, FrameBody::from(b"abc".to_vec()), TIMEOUT).await.is_ok() {}
-    let listener = PeerListener::bind(address, CLUSTER, NodeId(1), SecurityMode::Plain).await.unwrap();
-    let earlier =
-        ReleaseVersions { protocol: ReleaseVersions::CURRENT.protocol_min, ..ReleaseVersions::CURRENT };
+    let listener = PeerListener::bind(address, CLUSTER, NodeId(1), SecurityMode::Plaintext).await.unwrap();
+    let earlier = ReleaseVersions {
+        protocol_version_max: ReleaseVersions::CURRENT.protocol_version_min,
+        ..ReleaseVersions::CURRENT
+    };
     let _server =
-        listener.with_versions(PeerVersions::new(earlier)).serve(Arc::new(ReverseEchoServer)).unwrap();
+        listener.with_versions(HandshakeContext::new(earlier)).serve(Arc::new(ReverseEchoServer)).unwrap();
     let retry = async {
         while link.call(REQUEST, 0, FrameBody::from(b"abc".to_vec()), TIMEOUT).await.is_err() {
             tokio::task::yield_now().await;
         }
     };
     tokio::time::timeout(TIMEOUT, retry).await.unwrap();
-    assert_eq!(link.protocol_version(), earlier.protocol);
+    assert_eq!(link.protocol_version(), earlier.protocol_version_max);
 }
 
 #[tokio::test]
 async fn plaintext_is_for_loopback_only() {
     let bound =
-        PeerListener::bind("0.0.0.0:0".parse().unwrap(), CLUSTER, NodeId(1), SecurityMode::Plain).await;
-    assert!(matches!(bound, Err(NetError::Security(_))));
+        PeerListener::bind("0.0.0.0:0".parse().unwrap(), CLUSTER, NodeId(1), SecurityMode::Plaintext).await;
+    assert!(matches!(bound, Err(NetError::SecurityCheckFailed(_))));
 }

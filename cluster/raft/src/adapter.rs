@@ -29,9 +29,9 @@ const ENTRY_OVERHEAD_BYTES: u64 = 4 << 10;
 /// The state machine adapter. See the module documentation.
 pub(crate) struct StateMachineAdapter {
     worker: StateMachineHandle,
-    last: Option<LogId>,
+    last_applied_log_id: Option<LogId>,
     membership: StoredMembership,
-    replay: Arc<ReplayBacklog>,
+    replay_backlog: Arc<ReplayBacklog>,
 }
 
 impl StateMachineAdapter {
@@ -40,17 +40,17 @@ impl StateMachineAdapter {
         executor: &Executor,
         name: &str,
         machine: Box<dyn StateMachine>,
-        replay: Arc<ReplayBacklog>,
+        replay_backlog: Arc<ReplayBacklog>,
     ) -> io::Result<(Self, StateMachineHandle)> {
         let mark = machine.meta();
-        let (last, membership) = decode_snapshot_metadata(&mark)?;
-        let worker = StateMachineHandle::start(executor, name, machine, replay.clone())?;
-        Ok((Self { worker: worker.clone(), last, membership, replay }, worker))
+        let (last_applied_log_id, membership) = decode_snapshot_metadata(&mark)?;
+        let worker = StateMachineHandle::start(executor, name, machine, replay_backlog.clone())?;
+        Ok((Self { worker: worker.clone(), last_applied_log_id, membership, replay_backlog }, worker))
     }
 
     fn snapshot_metadata(&self) -> SnapshotMetadata {
         let membership = BytesWriter::default().stored_membership(&self.membership).finish().into();
-        SnapshotMetadata { position: self.last.map(LogPosition::from_log_id), membership }
+        SnapshotMetadata { position: self.last_applied_log_id.map(LogPosition::from_log_id), membership }
     }
 }
 
@@ -98,7 +98,7 @@ impl RaftStateMachine<RaftTypes> for StateMachineAdapter {
     type SnapshotBuilder = PendingSnapshotBuilder;
 
     async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership), io::Error> {
-        Ok((self.last, self.membership.clone()))
+        Ok((self.last_applied_log_id, self.membership.clone()))
     }
 
     async fn apply<S>(&mut self, mut entries: S) -> Result<(), io::Error>
@@ -107,10 +107,10 @@ impl RaftStateMachine<RaftTypes> for StateMachineAdapter {
     {
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;
-            self.last = Some(entry.log_id);
+            self.last_applied_log_id = Some(entry.log_id);
             match entry.payload {
                 EntryPayload::Normal(entry_batch) => {
-                    self.replay.add_bytes(ENTRY_OVERHEAD_BYTES + entry_batch.body.len() as u64);
+                    self.replay_backlog.add_bytes(ENTRY_OVERHEAD_BYTES + entry_batch.body.len() as u64);
                     let position = LogPosition::from_log_id(entry.log_id);
                     self.worker.send(StateMachineJob::Apply { position, entry_batch, responder }).await?;
                 }
@@ -134,7 +134,7 @@ impl RaftStateMachine<RaftTypes> for StateMachineAdapter {
         // Queue the job here so that it precedes every entry applied later.
         let (sender, state_snapshot) = oneshot::channel();
         let queued = self.worker.send(StateMachineJob::Checkpoint(self.snapshot_metadata(), sender)).await;
-        self.replay.reset();
+        self.replay_backlog.reset();
         PendingSnapshotBuilder { state_snapshot: Some(queued.map(|()| state_snapshot)) }
     }
 
@@ -144,10 +144,10 @@ impl RaftStateMachine<RaftTypes> for StateMachineAdapter {
         snapshot: Arc<dyn StateSnapshotContent>,
     ) -> Result<(), io::Error> {
         let state_snapshot = StateSnapshot { meta: to_snapshot_metadata(meta), content: snapshot };
-        self.worker.call(|done| StateMachineJob::Install(state_snapshot, done)).await?;
-        self.last = meta.last_log_id;
+        self.worker.call(|done| StateMachineJob::InstallSnapshot(state_snapshot, done)).await?;
+        self.last_applied_log_id = meta.last_log_id;
         self.membership = meta.last_membership.clone();
-        self.replay.reset();
+        self.replay_backlog.reset();
         Ok(())
     }
 
@@ -155,7 +155,7 @@ impl RaftStateMachine<RaftTypes> for StateMachineAdapter {
         // State that predates any log is not a snapshot of this log.
         let state_snapshot = self
             .worker
-            .call(StateMachineJob::StateSnapshot)
+            .call(StateMachineJob::GetCurrentSnapshot)
             .await?
             .filter(|state_snapshot| state_snapshot.meta.position.is_some());
         state_snapshot.map(to_raft_snapshot).transpose()

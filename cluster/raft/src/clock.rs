@@ -40,9 +40,9 @@ pub(crate) struct HeartbeatTimer {
     pub(crate) group: GroupId,
     pub(crate) raft: Raft<RaftTypes, StateMachineAdapter>,
     pub(crate) leader_contact: LeaderContact,
-    pub(crate) activity: HeartbeatActivity,
+    pub(crate) heartbeat_activity: HeartbeatActivity,
     pub(crate) idle_groups: Arc<IdleGroups>,
-    pub(crate) links: LinkPool,
+    pub(crate) peer_connections: LinkPool,
     pub(crate) timing: RaftTiming,
     pub(crate) disk_stalled: watch::Receiver<bool>,
 }
@@ -51,17 +51,17 @@ impl HeartbeatTimer {
     /// Runs the group's timer on this node until the group stops.
     pub(crate) async fn run_until_stopped(mut self) {
         self.run().await;
-        self.activity.wake();
-        self.activity.finish_waking();
+        self.heartbeat_activity.wake();
+        self.heartbeat_activity.finish_waking();
     }
 
     async fn run(&mut self) {
         let active_interval = Duration::from_millis(self.timing.heartbeat_ms);
         // The library measures the minimum election timeout from the end of the leader's lease, which equals
         // the maximum election timeout.
-        let lease = self.leader_contact.lease;
-        let election_timeouts =
-            [self.timing.election_ms_min, self.timing.election_ms_max].map(Duration::from_millis);
+        let lease = self.leader_contact.lease_duration;
+        let election_timeouts = [self.timing.election_timeout_ms_min, self.timing.election_timeout_ms_max]
+            .map(Duration::from_millis);
         let idle_interval = (active_interval * 2).min(lease / 2).max(active_interval);
         let (mut server, metrics) = (self.raft.server_metrics(), self.raft.metrics());
         let (mut last_seen_index, mut written_at) = (None, Instant::now());
@@ -80,7 +80,7 @@ impl HeartbeatTimer {
             }
             let is_idle = written_at.elapsed() >= GROUP_IDLE_TIMEOUT;
             let schedule = HeartbeatSchedule {
-                origin: self.leader_contact.origin,
+                start_time: self.leader_contact.node_start_time,
                 interval: if is_idle { idle_interval } else { active_interval },
             };
             let is_disk_stalled = *self.disk_stalled.borrow_and_update();
@@ -109,7 +109,7 @@ impl HeartbeatTimer {
                 }
             } else {
                 awake_since = None;
-                self.activity.finish_waking();
+                self.heartbeat_activity.finish_waking();
             }
             let now = Instant::now();
             let pause = match since_contact {
@@ -134,7 +134,7 @@ impl HeartbeatTimer {
     /// was sent within `ack_age_max`. Returns whether the Raft instance is still running.
     async fn send_heartbeat(&self, awake_since: Instant, ack_age_max: Duration) -> bool {
         let (lease, active_interval) =
-            (self.leader_contact.lease, Duration::from_millis(self.timing.heartbeat_ms));
+            (self.leader_contact.lease_duration, Duration::from_millis(self.timing.heartbeat_ms));
         let metrics = self.raft.metrics();
         let (can_respond_without_waiting, since_ack, is_recently_acked) = {
             let metrics = metrics.borrow_watched();
@@ -145,13 +145,13 @@ impl HeartbeatTimer {
             )
         };
         if can_respond_without_waiting || awake_since.elapsed() >= lease {
-            self.activity.finish_waking();
+            self.heartbeat_activity.finish_waking();
         }
         let since_ack = since_ack.unwrap_or(Duration::MAX).min(awake_since.elapsed());
         let should_pause_heartbeats =
             lease::should_pause_heartbeats(since_ack, lease, 2 * lease + active_interval);
-        self.activity.set_heartbeats_paused(should_pause_heartbeats);
-        let is_redundant = !self.activity.take_deferred_commit() && is_recently_acked;
+        self.heartbeat_activity.set_heartbeats_paused(should_pause_heartbeats);
+        let is_redundant = !self.heartbeat_activity.take_deferred_commit() && is_recently_acked;
         should_pause_heartbeats || is_redundant || self.raft.trigger().heartbeat().await.is_ok()
     }
 
@@ -167,8 +167,8 @@ impl HeartbeatTimer {
         let is_follower = |node: u64| node != local_id && membership.voter_ids().any(|voter| voter == node);
         let is_caught_up =
             |(node, matching): (&u64, &Option<LogId>)| !is_follower(*node) || *matching == Some(committed);
-        let is_acked =
-            time_since_quorum_ack(&metrics).is_some_and(|elapsed| elapsed < self.leader_contact.lease);
+        let is_acked = time_since_quorum_ack(&metrics)
+            .is_some_and(|elapsed| elapsed < self.leader_contact.lease_duration);
         if !is_acked
             || !membership.voter_ids().any(|voter| voter == local_id)
             || !metrics.replication.iter().flatten().all(is_caught_up)
@@ -177,14 +177,17 @@ impl HeartbeatTimer {
         }
         let follower = |(node, peer): (&u64, &Peer)| {
             let node = NodeId(*node);
-            ((node, peer.address.clone()), self.links.link_to(node, &peer.address, StreamKind::Control))
+            (
+                (node, peer.address.clone()),
+                self.peer_connections.link_to(node, &peer.address, StreamKind::Control),
+            )
         };
         let followers: Vec<_> =
             membership.nodes().filter(|(node, _)| is_follower(**node)).map(follower).collect();
         let idle = IdleGroup {
             group: self.group,
             term: metrics.current_term,
-            end: LogPosition::from_log_id(committed),
+            last_log_position: LogPosition::from_log_id(committed),
         };
         followers
             .iter()
@@ -204,8 +207,8 @@ impl HeartbeatTimer {
         if server.borrow_and_update().state != ServerState::Leader {
             return true;
         }
-        self.activity.enter_idle();
-        let entry = self.idle_groups.register_group(idle, &self.activity, followers, schedule);
+        self.heartbeat_activity.enter_idle();
+        let entry = self.idle_groups.register_group(idle, &self.heartbeat_activity, followers, schedule);
         let is_running = loop {
             let sent_at = Instant::now();
             if self.raft.trigger().heartbeat().await.is_err() {
@@ -214,7 +217,7 @@ impl HeartbeatTimer {
             tokio::select! {
                 changed = server.changed() => break changed.is_ok(),
                 changed = self.disk_stalled.changed() => break changed.is_ok(),
-                () = self.activity.wait_until_woken() => break true,
+                () = self.heartbeat_activity.wait_until_woken() => break true,
                 () = tokio::time::sleep(IDLE_RAFT_HEARTBEAT_INTERVAL) => {}
             }
             let since_ack = time_since_quorum_ack(&metrics.borrow_watched());
@@ -223,7 +226,7 @@ impl HeartbeatTimer {
             }
         };
         drop(entry);
-        self.activity.wake();
+        self.heartbeat_activity.wake();
         tracing::debug!(group = self.group.0, "idle group became active");
         is_running
     }

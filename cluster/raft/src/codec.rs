@@ -189,7 +189,7 @@ pub(crate) fn encode_snapshot_parts(parts: &[SnapshotPart]) -> FrameBody {
     writer.count(parts.len());
     for part in parts {
         writer.0.extend_from_slice(&part.hash);
-        writer.u64(part.bytes);
+        writer.u64(part.size_bytes);
     }
     FrameBody::from(writer.finish())
 }
@@ -201,7 +201,7 @@ pub(crate) fn decode_snapshot_parts(message: Bytes) -> io::Result<Vec<SnapshotPa
     for _part in 0..count {
         let mut hash = [0; 16];
         hash.copy_from_slice(&reader.take_bytes(16)?);
-        parts.push(SnapshotPart { hash, bytes: reader.u64()? });
+        parts.push(SnapshotPart { hash, size_bytes: reader.u64()? });
     }
     reader.expect_end()?;
     Ok(parts)
@@ -316,8 +316,8 @@ pub(crate) fn decode_append_result(message: Bytes) -> io::Result<StreamAppendRes
 pub(crate) fn encode_idle_groups(groups: &[IdleGroup]) -> FrameBody {
     let mut writer = BytesWriter::default();
     writer.count(groups.len());
-    for IdleGroup { group, term, end } in groups {
-        writer.u32(group.0).u64(*term).u64(end.term).u64(end.index);
+    for IdleGroup { group, term, last_log_position } in groups {
+        writer.u32(group.0).u64(*term).u64(last_log_position.term).u64(last_log_position.index);
     }
     FrameBody::from(writer.finish())
 }
@@ -330,7 +330,7 @@ pub(crate) fn decode_idle_groups(message: Bytes) -> io::Result<Vec<IdleGroup>> {
         groups.push(IdleGroup {
             group,
             term,
-            end: LogPosition { term: reader.u64()?, index: reader.u64()? },
+            last_log_position: LogPosition { term: reader.u64()?, index: reader.u64()? },
         });
     }
     reader.expect_end()?;
@@ -476,8 +476,8 @@ mod tests {
     #[test]
     fn idle_groups_round_trip() {
         let group = |id| {
-            let end = LogPosition { term: 2, index: u64::from(id) << 40 };
-            IdleGroup { group: GroupId(id), term: 7, end }
+            let last_log_position = LogPosition { term: 2, index: u64::from(id) << 40 };
+            IdleGroup { group: GroupId(id), term: 7, last_log_position }
         };
         for count in 0..4 {
             let groups: Vec<IdleGroup> = (0..count).map(group).collect();

@@ -45,44 +45,45 @@ pub(crate) fn commit_notification_delay(group: GroupId, last_entry_bytes: usize)
 #[derive(Default)]
 pub(crate) struct CommitNotificationState {
     /// The last entry whose commit must be announced promptly.
-    last_urgent: Option<u64>,
+    last_urgent_entry_index: Option<u64>,
     /// The last entry that this stream has carried.
-    last_sent: Option<u64>,
+    last_sent_entry_index: Option<u64>,
     /// The commit index that this stream has carried.
-    announced: Option<u64>,
+    announced_commit: Option<u64>,
 }
 
 impl CommitNotificationState {
     /// Records an entry of the request that is about to be sent.
     pub(crate) fn record_entry(&mut self, index: u64, is_deferrable: bool) {
         if !is_deferrable {
-            self.last_urgent = Some(index);
-        } else if self.last_sent.is_none() {
+            self.last_urgent_entry_index = Some(index);
+        } else if self.last_sent_entry_index.is_none() {
             // The entries before this stream's first are unknown.
-            self.last_urgent = index.checked_sub(1);
+            self.last_urgent_entry_index = index.checked_sub(1);
         }
-        self.last_sent = Some(index);
+        self.last_sent_entry_index = Some(index);
     }
 
     pub(crate) fn has_sent_entries(&self) -> bool {
-        self.last_sent.is_some()
+        self.last_sent_entry_index.is_some()
     }
 
     /// Returns whether the follower lacks only the commits of deferrable entries.
     fn is_deferring(&self) -> bool {
-        self.last_sent > self.last_urgent && self.announced >= self.last_urgent
+        self.last_sent_entry_index > self.last_urgent_entry_index
+            && self.announced_commit >= self.last_urgent_entry_index
     }
 
     /// Returns whether a learner's stream may pause: it has carried all committed entries, and nothing is urgent.
     pub(crate) fn allows_pause(&self, committed: Option<u64>) -> bool {
-        self.is_deferring() && self.last_sent >= committed
+        self.is_deferring() && self.last_sent_entry_index >= committed
     }
 
     /// Returns whether the request must carry this commit index, and if so records it.
     pub(crate) fn announce_commit_if_due(&mut self, committed: Option<u64>) -> bool {
         let is_deferred = self.is_deferring();
         if !is_deferred {
-            self.announced = self.announced.max(committed);
+            self.announced_commit = self.announced_commit.max(committed);
         }
         !is_deferred
     }

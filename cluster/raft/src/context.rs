@@ -11,15 +11,15 @@ pub struct RaftTiming {
     pub heartbeat_ms: u64,
     /// Minimum time that a follower waits before starting an election, after the failed leader's lease has
     /// expired. The lease equals the maximum election timeout.
-    pub election_ms_min: u64,
+    pub election_timeout_ms_min: u64,
     /// Maximum election timeout. A new leader is elected between the sum of both timeouts and twice this
     /// value after the last contact with the old one.
-    pub election_ms_max: u64,
+    pub election_timeout_ms_max: u64,
 }
 
 impl Default for RaftTiming {
     fn default() -> Self {
-        Self { heartbeat_ms: 25, election_ms_min: 60, election_ms_max: 130 }
+        Self { heartbeat_ms: 25, election_timeout_ms_min: 60, election_timeout_ms_max: 130 }
     }
 }
 
@@ -30,13 +30,13 @@ pub struct GroupContext<'a> {
     /// The node's log writer.
     pub log_writer: &'a LogWriter,
     /// Connections to peers.
-    pub links: LinkPool,
+    pub peer_connections: LinkPool,
     /// Receives snapshots from peers.
-    pub inbox: SnapshotInbox,
+    pub snapshot_inbox: SnapshotInbox,
     /// Heartbeat and election timing.
     pub timing: RaftTiming,
     /// A new snapshot is taken after this many bytes of entries, which roughly bounds what a restart replays.
     pub replay_bytes_max: u64,
     /// Number of entries retained before a snapshot, for replicas that lag slightly.
-    pub retained_entries: u64,
+    pub retained_log_entries: u64,
 }

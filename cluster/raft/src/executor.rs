@@ -33,7 +33,7 @@ pub enum Executor {
     #[default]
     Threads,
     /// Workers are tasks on the runtime that spawns them.
-    Tasks(Arc<dyn LatencyModel>),
+    AsyncRuntimeTasks(Arc<dyn LatencyModel>),
 }
 
 /// The job handler of a background worker.
@@ -81,7 +81,7 @@ impl Executor {
             Self::Threads => {
                 std::thread::Builder::new().name(name.to_owned()).spawn(move || block_on(work))?;
             }
-            Self::Tasks(_) => drop(tokio::spawn(work)),
+            Self::AsyncRuntimeTasks(_) => drop(tokio::spawn(work)),
         }
         Ok(())
     }
@@ -103,7 +103,7 @@ impl Executor {
                 std::thread::Builder::new().name(name.to_owned()).spawn(run)?;
                 Ok(BackgroundWorker::Thread(jobs))
             }
-            Self::Tasks(_) => Ok(BackgroundWorker::Inline(Box::new(work))),
+            Self::AsyncRuntimeTasks(_) => Ok(BackgroundWorker::Inline(Box::new(work))),
         }
     }
 
@@ -121,7 +121,7 @@ impl Executor {
     ) -> io::Result<AnyResult> {
         match self {
             Self::Threads => tokio::task::spawn_blocking(work).await.map_err(io::Error::other),
-            Self::Tasks(latency) => {
+            Self::AsyncRuntimeTasks(latency) => {
                 tokio::time::sleep(latency.job_delay("aside")).await;
                 Ok(work())
             }
@@ -138,7 +138,7 @@ impl Executor {
     pub async fn simulate_delay(&self, worker: &str) {
         match self {
             Self::Threads => {}
-            Self::Tasks(latency) => {
+            Self::AsyncRuntimeTasks(latency) => {
                 let delay = latency.job_delay(worker);
                 if !delay.is_zero() {
                     tokio::time::sleep(delay).await;
@@ -151,7 +151,7 @@ impl Executor {
     pub(crate) async fn sleep(&self, duration: Duration) {
         match self {
             Self::Threads => std::thread::sleep(duration),
-            Self::Tasks(_) => tokio::time::sleep(duration).await,
+            Self::AsyncRuntimeTasks(_) => tokio::time::sleep(duration).await,
         }
     }
 
@@ -160,7 +160,7 @@ impl Executor {
     pub(crate) fn create_job_queue<T>(&self, capacity: usize) -> (JobSender<T>, JobReceiver<T>) {
         let ((sender, jobs), notify) = match self {
             Self::Threads => (crossbeam_channel::bounded(capacity), None),
-            Self::Tasks(_) => (crossbeam_channel::unbounded(), Some(Arc::new(Notify::new()))),
+            Self::AsyncRuntimeTasks(_) => (crossbeam_channel::unbounded(), Some(Arc::new(Notify::new()))),
         };
         (JobSender { jobs: Some(sender), notify: notify.clone() }, JobReceiver { jobs, notify })
     }
@@ -309,6 +309,6 @@ mod tests {
     #[test]
     fn worker_behaves_the_same_on_thread_and_as_task() {
         assert_jobs_run_in_order(&Executor::Threads);
-        assert_jobs_run_in_order(&Executor::Tasks(Arc::new(FixedLatencyModel)));
+        assert_jobs_run_in_order(&Executor::AsyncRuntimeTasks(Arc::new(FixedLatencyModel)));
     }
 }

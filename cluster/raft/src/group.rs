@@ -15,12 +15,12 @@ use std::time::Duration;
 /// A handle to this node's replica of a Raft group. Cheap to clone.
 pub struct ReplicationGroup<M: StateMachine> {
     replica: Replica,
-    machine: PhantomData<fn(M)>,
+    state_machine_type: PhantomData<fn(M)>,
 }
 
 impl<M: StateMachine> Clone for ReplicationGroup<M> {
     fn clone(&self) -> Self {
-        Self { replica: self.replica.clone(), machine: PhantomData }
+        Self { replica: self.replica.clone(), state_machine_type: PhantomData }
     }
 }
 
@@ -28,12 +28,12 @@ impl<M: StateMachine> ReplicationGroup<M> {
     /// Starts the group from its persisted state, or with an empty membership if it is new.
     pub async fn start(site: &GroupContext<'_>, id: GroupId, machine: M) -> Result<Self, GroupError> {
         let replica = Replica::start(site, id, Box::new(machine)).await?;
-        Ok(Self { replica, machine: PhantomData })
+        Ok(Self { replica, state_machine_type: PhantomData })
     }
 
     /// Returns the group's id.
     pub fn id(&self) -> GroupId {
-        self.replica.id
+        self.replica.group_id
     }
 
     pub(crate) fn into_replica(self) -> Replica {
@@ -126,7 +126,7 @@ impl<M: StateMachine> ReplicationGroup<M> {
     /// Returns whether this node leads the group and the group has no traffic, so its heartbeats are
     /// coalesced with those of other groups.
     pub fn is_idle(&self) -> bool {
-        self.replica.activity.is_idle()
+        self.replica.heartbeat_activity.is_idle()
     }
 
     /// Triggers a snapshot immediately.

@@ -30,20 +30,20 @@ pub(crate) const IDLE_HEARTBEAT_PROTOCOL_MIN: u16 = 5;
 enum HeartbeatSource {
     /// The Raft library.
     #[default]
-    Awake,
+    RaftLibrary,
     /// The node, coalesced with other idle groups.
-    Idle,
+    CoalescedByNode,
     /// The Raft library again, but a quorum may not have responded to it yet.
-    Waking,
+    RaftLibraryAwaitingQuorum,
 }
 
 /// The heartbeat state of a group on its leader. On other replicas the group is always awake.
 #[derive(Clone, Default)]
-pub(crate) struct HeartbeatActivity(Arc<ActivityState>);
+pub(crate) struct HeartbeatActivity(Arc<HeartbeatActivityState>);
 
 #[derive(Default)]
-struct ActivityState {
-    state: watch::Sender<HeartbeatSource>,
+struct HeartbeatActivityState {
+    heartbeat_source: watch::Sender<HeartbeatSource>,
     should_pause_heartbeats: AtomicBool,
     has_deferred_commit: AtomicBool,
 }
@@ -51,32 +51,38 @@ struct ActivityState {
 impl HeartbeatActivity {
     /// Returns whether the Raft library has a current view of its followers' acknowledgements.
     pub(crate) fn is_awake(&self) -> bool {
-        *self.0.state.borrow() == HeartbeatSource::Awake
+        *self.0.heartbeat_source.borrow() == HeartbeatSource::RaftLibrary
     }
 
     /// Returns whether the node sends the group's heartbeats.
     pub(crate) fn is_idle(&self) -> bool {
-        *self.0.state.borrow() == HeartbeatSource::Idle
+        *self.0.heartbeat_source.borrow() == HeartbeatSource::CoalescedByNode
     }
 
     /// Switches the group to coalesced heartbeats sent by the node.
     pub(crate) fn enter_idle(&self) {
-        self.0.state.send_replace(HeartbeatSource::Idle);
+        self.0.heartbeat_source.send_replace(HeartbeatSource::CoalescedByNode);
     }
 
     /// Switches heartbeats back to the Raft library. Returns whether the group was idle.
     pub(crate) fn wake(&self) -> bool {
-        self.try_transition(HeartbeatSource::Idle, HeartbeatSource::Waking)
+        self.try_transition(HeartbeatSource::CoalescedByNode, HeartbeatSource::RaftLibraryAwaitingQuorum)
     }
 
     /// Marks the group as awake once the Raft library's view of its followers is current again.
     pub(crate) fn finish_waking(&self) {
-        self.try_transition(HeartbeatSource::Waking, HeartbeatSource::Awake);
+        self.try_transition(HeartbeatSource::RaftLibraryAwaitingQuorum, HeartbeatSource::RaftLibrary);
     }
 
     /// Waits until the group is no longer idle.
     pub(crate) async fn wait_until_woken(&self) {
-        drop(self.0.state.subscribe().wait_for(|state| *state != HeartbeatSource::Idle).await);
+        drop(
+            self.0
+                .heartbeat_source
+                .subscribe()
+                .wait_for(|state| *state != HeartbeatSource::CoalescedByNode)
+                .await,
+        );
     }
 
     /// Returns whether this leader has currently paused its heartbeats; see [`crate::lease::should_pause_heartbeats`].
@@ -99,7 +105,7 @@ impl HeartbeatActivity {
     }
 
     fn try_transition(&self, from: HeartbeatSource, to: HeartbeatSource) -> bool {
-        self.0.state.send_if_modified(|state| {
+        self.0.heartbeat_source.send_if_modified(|state| {
             let matches = *state == from;
             if matches {
                 *state = to;
@@ -112,7 +118,7 @@ impl HeartbeatActivity {
 /// The heartbeat schedule, which is aligned across all groups of a node.
 #[derive(Clone, Copy)]
 pub(crate) struct HeartbeatSchedule {
-    pub(crate) origin: Instant,
+    pub(crate) start_time: Instant,
     pub(crate) interval: Duration,
 }
 
@@ -120,7 +126,7 @@ impl HeartbeatSchedule {
     /// Returns the time until the next heartbeat.
     pub(crate) fn time_until_next_heartbeat(&self, from: Instant) -> Duration {
         let elapsed_ns =
-            from.saturating_duration_since(self.origin).as_nanos() % self.interval.as_nanos().max(1);
+            from.saturating_duration_since(self.start_time).as_nanos() % self.interval.as_nanos().max(1);
         self.interval.saturating_sub(Duration::from_nanos(u64::try_from(elapsed_ns).unwrap_or(0)))
     }
 }
@@ -153,7 +159,7 @@ impl IdleGroups {
         }
         drop(by_follower);
         let followers = followers.into_iter().map(|(follower, _)| follower).collect();
-        IdleGroupRegistration { groups: self.clone(), group: idle.group, followers }
+        IdleGroupRegistration { idle_groups: self.clone(), group: idle.group, followers }
     }
 
     /// Sends heartbeats to a follower for as long as it belongs to any idle group.
@@ -198,14 +204,14 @@ impl IdleGroups {
 
 /// A guard that removes its group from the idle groups when dropped.
 pub(crate) struct IdleGroupRegistration {
-    groups: Arc<IdleGroups>,
+    idle_groups: Arc<IdleGroups>,
     group: GroupId,
     followers: Vec<FollowerEndpoint>,
 }
 
 impl Drop for IdleGroupRegistration {
     fn drop(&mut self) {
-        let mut by_follower = self.groups.lock();
+        let mut by_follower = self.idle_groups.lock();
         for follower in &self.followers {
             if let Some(groups) = by_follower.get_mut(follower) {
                 groups.remove(&self.group);

@@ -44,8 +44,8 @@ struct ReceivedSnapshotPartStore {
     disk: Arc<dyn Disk>,
     directory: PathBuf,
     /// A counter that distinguishes temporary files for the same part.
-    temp_counter: AtomicU64,
-    guards: Mutex<HashMap<GroupId, Weak<SnapshotPartsCleanupGuard>>>,
+    temp_file_counter: AtomicU64,
+    cleanup_guards_by_group: Mutex<HashMap<GroupId, Weak<SnapshotPartsCleanupGuard>>>,
 }
 
 /// A guard shared by all users of a group's parts. Dropping the last reference removes the parts if they are
@@ -58,7 +58,7 @@ struct SnapshotPartsCleanupGuard {
 
 impl Drop for SnapshotPartsCleanupGuard {
     fn drop(&mut self) {
-        let guards = self.store.guards.lock().unwrap_or_else(PoisonError::into_inner);
+        let guards = self.store.cleanup_guards_by_group.lock().unwrap_or_else(PoisonError::into_inner);
         let has_successor = guards.get(&self.group).is_some_and(|guard| guard.strong_count() > 0);
         if self.is_obsolete.load(Ordering::Relaxed) && !has_successor {
             // Files that cannot be removed now are removed before the next snapshot.
@@ -87,20 +87,20 @@ impl ReceivedSnapshotPartStore {
     fn has_intact_part(&self, group: GroupId, part: &SnapshotPart) -> bool {
         let verify = || -> io::Result<bool> {
             let file = self.disk.open(&self.directory.join(part_file_name(group, part.hash)))?;
-            if file.size()? != part.bytes + CHECKSUM_BYTES as u64 {
+            if file.size()? != part.size_bytes + CHECKSUM_BYTES as u64 {
                 return Ok(false);
             }
             let mut checksum = 0;
             let mut start = 0;
-            while start < part.bytes {
-                let bytes = (part.bytes - start).min(VERIFY_CHUNK_BYTES);
+            while start < part.size_bytes {
+                let bytes = (part.size_bytes - start).min(VERIFY_CHUNK_BYTES);
                 let mut chunk = vec![0; usize::try_from(bytes).map_err(io::Error::other)?];
                 file.read_at(&mut chunk, start)?;
                 checksum = crc32c::crc32c_append(checksum, &chunk);
                 start += bytes;
             }
             let mut stored = [0; CHECKSUM_BYTES];
-            file.read_at(&mut stored, part.bytes)?;
+            file.read_at(&mut stored, part.size_bytes)?;
             Ok(u32::from_le_bytes(stored) == checksum)
         };
         verify().unwrap_or(false)
@@ -117,13 +117,13 @@ impl SnapshotInbox {
                 disk.remove(&directory.join(name))?;
             }
         }
-        let (temp_counter, guards) = Default::default();
+        let (temp_file_counter, cleanup_guards_by_group) = Default::default();
         Ok(Self {
             store: Arc::new(ReceivedSnapshotPartStore {
                 disk,
                 directory: directory.to_owned(),
-                temp_counter,
-                guards,
+                temp_file_counter,
+                cleanup_guards_by_group,
             }),
             executor,
         })
@@ -165,7 +165,7 @@ impl SnapshotInbox {
 
 impl SnapshotPartsCleanupGuard {
     fn acquire(store: &Arc<ReceivedSnapshotPartStore>, group: GroupId) -> Arc<Self> {
-        let mut guards = store.guards.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut guards = store.cleanup_guards_by_group.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(guard) = guards.get(&group).and_then(Weak::upgrade) {
             return guard;
         }
@@ -179,69 +179,79 @@ impl SnapshotPartsCleanupGuard {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum SnapshotPartSource {
     /// The replica's own snapshot, at this offset.
-    Local(u64),
-    Inbox,
+    LocalSnapshot(u64),
+    ReceivedFromPeer,
 }
 
 /// A part and its start offset in the snapshot.
 struct SnapshotPartWithOffset {
-    start: u64,
+    start_offset: u64,
     part: SnapshotPart,
     source: SnapshotPartSource,
 }
 
 /// The temporary file of a part that is being written.
-struct PartialFile {
+struct PartialSnapshotPartFile {
     part_index: usize,
     path: PathBuf,
     file: Arc<dyn File>,
-    written: u64,
+    bytes_written: u64,
     checksum: u32,
 }
 
 /// A snapshot that is being received.
 pub struct IncomingSnapshot {
-    store: Arc<ReceivedSnapshotPartStore>,
-    guard: Arc<SnapshotPartsCleanupGuard>,
+    part_store: Arc<ReceivedSnapshotPartStore>,
+    cleanup_guard: Arc<SnapshotPartsCleanupGuard>,
     parts: Vec<SnapshotPartWithOffset>,
     missing_parts: Vec<bool>,
-    local: Option<Arc<dyn StateSnapshotContent>>,
-    partial: Option<PartialFile>,
+    local_snapshot: Option<Arc<dyn StateSnapshotContent>>,
+    partial_file: Option<PartialSnapshotPartFile>,
 }
 
 impl IncomingSnapshot {
     fn plan_snapshot_transfer(
-        store: Arc<ReceivedSnapshotPartStore>,
+        part_store: Arc<ReceivedSnapshotPartStore>,
         group: GroupId,
         parts: Vec<SnapshotPart>,
-        local: Option<Arc<dyn StateSnapshotContent>>,
+        local_snapshot: Option<Arc<dyn StateSnapshotContent>>,
     ) -> io::Result<Self> {
-        let guard = SnapshotPartsCleanupGuard::acquire(&store, group);
-        if Arc::strong_count(&guard) == 1 {
+        let cleanup_guard = SnapshotPartsCleanupGuard::acquire(&part_store, group);
+        if Arc::strong_count(&cleanup_guard) == 1 {
             let needed: HashSet<String> = parts.iter().map(|part| part_file_name(group, part.hash)).collect();
-            store.remove(group, |name| !needed.contains(name))?;
+            part_store.remove(group, |name| !needed.contains(name))?;
         }
         let mut offset = 0;
         let mut local_offsets = HashMap::new();
         // If the local snapshot's parts cannot be listed, none is reused and all are transferred again.
-        for part in local.as_ref().and_then(|local| local.parts().ok()).unwrap_or_default() {
+        for part in
+            local_snapshot.as_ref().and_then(|local_snapshot| local_snapshot.parts().ok()).unwrap_or_default()
+        {
             local_offsets.insert(part, offset);
-            offset += part.bytes;
+            offset += part.size_bytes;
         }
-        let (mut start, mut seen) = (0, HashSet::new());
+        let (mut start_offset, mut seen) = (0, HashSet::new());
         let (mut placed, mut missing_parts) =
             (Vec::with_capacity(parts.len()), Vec::with_capacity(parts.len()));
         for part in parts {
-            let source = local_offsets
-                .get(&part)
-                .map_or(SnapshotPartSource::Inbox, |offset| SnapshotPartSource::Local(*offset));
+            let source = local_offsets.get(&part).map_or(SnapshotPartSource::ReceivedFromPeer, |offset| {
+                SnapshotPartSource::LocalSnapshot(*offset)
+            });
             // A part that occurs twice in the snapshot is transferred once.
-            let is_needed = source == SnapshotPartSource::Inbox && part.bytes > 0 && seen.insert(part);
-            missing_parts.push(is_needed && !store.has_intact_part(group, &part));
-            placed.push(SnapshotPartWithOffset { start, part, source });
-            start += part.bytes;
+            let is_needed =
+                source == SnapshotPartSource::ReceivedFromPeer && part.size_bytes > 0 && seen.insert(part);
+            missing_parts.push(is_needed && !part_store.has_intact_part(group, &part));
+            placed.push(SnapshotPartWithOffset { start_offset, part, source });
+            start_offset += part.size_bytes;
         }
-        Ok(Self { store, guard, parts: placed, missing_parts, local, partial: None })
+        Ok(Self {
+            part_store,
+            cleanup_guard,
+            parts: placed,
+            missing_parts,
+            local_snapshot,
+            partial_file: None,
+        })
     }
 
     /// Returns, for each part, whether it must be transferred.
@@ -251,19 +261,22 @@ impl IncomingSnapshot {
 
     /// Returns the byte ranges of the snapshot that must be transferred, in order.
     pub fn missing_ranges(&self) -> Vec<Range<u64>> {
-        byte_ranges(self.parts.iter().map(|placed| placed.part.bytes).zip(self.missing_parts.iter().copied()))
+        byte_ranges(
+            self.parts.iter().map(|placed| placed.part.size_bytes).zip(self.missing_parts.iter().copied()),
+        )
     }
 
     /// Writes a chunk at `offset`, which must be the next missing bytes.
     pub fn write_chunk(&mut self, mut offset: u64, mut bytes: Bytes) -> io::Result<()> {
         while !bytes.is_empty() {
-            let part_index = self.parts.partition_point(|placed| placed.start <= offset).wrapping_sub(1);
+            let part_index =
+                self.parts.partition_point(|placed| placed.start_offset <= offset).wrapping_sub(1);
             let placed = self.parts.get(part_index).filter(|_| self.missing_parts[part_index]);
             let placed = placed
                 .ok_or_else(|| malformed_message_error("snapshot chunk does not belong to a missing part"))?;
-            let (part_offset, length) = (offset - placed.start, placed.part.bytes);
-            let mut partial = match self.partial.take() {
-                Some(partial) if partial.part_index == part_index && partial.written == part_offset => {
+            let (part_offset, length) = (offset - placed.start_offset, placed.part.size_bytes);
+            let mut partial = match self.partial_file.take() {
+                Some(partial) if partial.part_index == part_index && partial.bytes_written == part_offset => {
                     partial
                 }
                 Some(_) | None if part_offset == 0 => self.begin_part(part_index)?,
@@ -273,26 +286,29 @@ impl IncomingSnapshot {
             let chunk = bytes.split_to(remaining.min(bytes.len()));
             partial.file.write_at(&chunk, part_offset)?;
             partial.checksum = crc32c::crc32c_append(partial.checksum, &chunk);
-            partial.written += chunk.len() as u64;
+            partial.bytes_written += chunk.len() as u64;
             offset += chunk.len() as u64;
-            if partial.written < length {
-                self.partial = Some(partial);
+            if partial.bytes_written < length {
+                self.partial_file = Some(partial);
                 continue;
             }
             partial.file.write_at(&partial.checksum.to_le_bytes(), length)?;
-            let name = part_file_name(self.guard.group, self.parts[part_index].part.hash);
-            self.store.disk.rename(&partial.path, &self.store.directory.join(name))?;
+            let name = part_file_name(self.cleanup_guard.group, self.parts[part_index].part.hash);
+            self.part_store.disk.rename(&partial.path, &self.part_store.directory.join(name))?;
             self.missing_parts[part_index] = false;
         }
         Ok(())
     }
 
-    fn begin_part(&self, part_index: usize) -> io::Result<PartialFile> {
-        let number = self.store.temp_counter.fetch_add(1, Ordering::Relaxed);
-        let name = format!("{}.{number}", part_file_name(self.guard.group, self.parts[part_index].part.hash));
-        let path = self.store.directory.join(name);
-        let file = self.store.disk.create(&path)?;
-        Ok(PartialFile { part_index, path, file, written: 0, checksum: 0 })
+    fn begin_part(&self, part_index: usize) -> io::Result<PartialSnapshotPartFile> {
+        let number = self.part_store.temp_file_counter.fetch_add(1, Ordering::Relaxed);
+        let name = format!(
+            "{}.{number}",
+            part_file_name(self.cleanup_guard.group, self.parts[part_index].part.hash)
+        );
+        let path = self.part_store.directory.join(name);
+        let file = self.part_store.disk.create(&path)?;
+        Ok(PartialSnapshotPartFile { part_index, path, file, bytes_written: 0, checksum: 0 })
     }
 
     /// Returns the snapshot if it is complete. Its parts are read from wherever they are stored.
@@ -300,8 +316,14 @@ impl IncomingSnapshot {
         if self.missing_parts.contains(&true) {
             return Err(malformed_message_error("snapshot is missing a part"));
         }
-        let Self { store, guard, parts, local, .. } = self;
-        Ok(Arc::new(AssembledSnapshot { store, guard, parts, local, open: Mutex::default() }))
+        let Self { part_store, cleanup_guard, parts, local_snapshot, .. } = self;
+        Ok(Arc::new(AssembledSnapshot {
+            part_store,
+            cleanup_guard,
+            parts,
+            local_snapshot,
+            open_part_file: Mutex::default(),
+        }))
     }
 }
 
@@ -323,22 +345,22 @@ pub(crate) fn byte_ranges(parts: impl Iterator<Item = (u64, bool)>) -> Vec<Range
 
 /// A snapshot whose parts are all available locally.
 struct AssembledSnapshot {
-    store: Arc<ReceivedSnapshotPartStore>,
-    guard: Arc<SnapshotPartsCleanupGuard>,
+    part_store: Arc<ReceivedSnapshotPartStore>,
+    cleanup_guard: Arc<SnapshotPartsCleanupGuard>,
     parts: Vec<SnapshotPartWithOffset>,
-    local: Option<Arc<dyn StateSnapshotContent>>,
+    local_snapshot: Option<Arc<dyn StateSnapshotContent>>,
     /// The open file of the most recently read part.
-    open: Mutex<Option<(usize, Arc<dyn File>)>>,
+    open_part_file: Mutex<Option<(usize, Arc<dyn File>)>>,
 }
 
 impl AssembledSnapshot {
     fn open_part_file(&self, part_index: usize) -> io::Result<Arc<dyn File>> {
-        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut open = self.open_part_file.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((_, file)) = open.as_ref().filter(|(open_index, _)| *open_index == part_index) {
             return Ok(file.clone());
         }
-        let name = part_file_name(self.guard.group, self.parts[part_index].part.hash);
-        let file = self.store.disk.open(&self.store.directory.join(name))?;
+        let name = part_file_name(self.cleanup_guard.group, self.parts[part_index].part.hash);
+        let file = self.part_store.disk.open(&self.part_store.directory.join(name))?;
         *open = Some((part_index, file.clone()));
         Ok(file)
     }
@@ -352,20 +374,25 @@ impl StateSnapshotContent for AssembledSnapshot {
     fn read(&self, mut offset: u64, mut buffer: &mut [u8]) -> io::Result<()> {
         while !buffer.is_empty() {
             let eof = || io::Error::from(io::ErrorKind::UnexpectedEof);
-            let part_index =
-                self.parts.partition_point(|placed| placed.start <= offset).checked_sub(1).ok_or_else(eof)?;
+            let part_index = self
+                .parts
+                .partition_point(|placed| placed.start_offset <= offset)
+                .checked_sub(1)
+                .ok_or_else(eof)?;
             let placed = &self.parts[part_index];
-            let part_offset = offset - placed.start;
-            let remaining =
-                usize::try_from(placed.part.bytes.saturating_sub(part_offset)).map_err(io::Error::other)?;
+            let part_offset = offset - placed.start_offset;
+            let remaining = usize::try_from(placed.part.size_bytes.saturating_sub(part_offset))
+                .map_err(io::Error::other)?;
             if remaining == 0 {
                 return Err(eof());
             }
             let length = remaining.min(buffer.len());
             let (head, tail) = std::mem::take(&mut buffer).split_at_mut(length);
-            match (placed.source, &self.local) {
-                (SnapshotPartSource::Local(offset), Some(local)) => local.read(offset + part_offset, head)?,
-                (SnapshotPartSource::Local(_) | SnapshotPartSource::Inbox, _) => {
+            match (placed.source, &self.local_snapshot) {
+                (SnapshotPartSource::LocalSnapshot(offset), Some(local)) => {
+                    local.read(offset + part_offset, head)?;
+                }
+                (SnapshotPartSource::LocalSnapshot(_) | SnapshotPartSource::ReceivedFromPeer, _) => {
                     self.open_part_file(part_index)?.read_at(head, part_offset)?;
                 }
             }
@@ -378,7 +405,7 @@ impl StateSnapshotContent for AssembledSnapshot {
 
 /// Returns whether the sizes that a peer announced add up to more than the limit.
 fn is_too_large(parts: &[SnapshotPart]) -> bool {
-    parts.iter().fold(0_u64, |sum, part| sum.saturating_add(part.bytes)) > STATE_SNAPSHOT_BYTES_MAX
+    parts.iter().fold(0_u64, |sum, part| sum.saturating_add(part.size_bytes)) > STATE_SNAPSHOT_BYTES_MAX
 }
 
 #[cfg(test)]
@@ -387,7 +414,7 @@ mod tests {
 
     #[test]
     fn sizes_that_overflow_are_too_large() {
-        let parts = |sizes: [u64; 2]| sizes.map(|bytes| SnapshotPart { hash: [0; 16], bytes });
+        let parts = |sizes: [u64; 2]| sizes.map(|size_bytes| SnapshotPart { hash: [0; 16], size_bytes });
         assert!(!is_too_large(&parts([STATE_SNAPSHOT_BYTES_MAX - 1, 1])));
         assert!(is_too_large(&parts([STATE_SNAPSHOT_BYTES_MAX, 1])));
         assert!(is_too_large(&parts([u64::MAX, 2])));

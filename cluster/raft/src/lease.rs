@@ -11,17 +11,17 @@ use tokio::time::Instant;
 #[derive(Clone)]
 pub(crate) struct LeaderContact {
     /// The node's start time, which is also the origin of the heartbeat schedule.
-    pub(crate) origin: Instant,
+    pub(crate) node_start_time: Instant,
     /// How long after contact with its leader a replica rejects other candidates.
-    pub(crate) lease: Duration,
+    pub(crate) lease_duration: Duration,
     /// Microseconds since the start time, followed by one low bit that is set if the contact bypassed the
     /// Raft library. 0 means no contact yet.
     last_contact: Arc<AtomicU64>,
 }
 
 impl LeaderContact {
-    pub(crate) fn new(origin: Instant, lease: Duration) -> Self {
-        Self { origin, lease, last_contact: Arc::default() }
+    pub(crate) fn new(node_start_time: Instant, lease_duration: Duration) -> Self {
+        Self { node_start_time, lease_duration, last_contact: Arc::default() }
     }
 
     /// Records that the Raft library received a message from a leader.
@@ -33,7 +33,7 @@ impl LeaderContact {
     /// valid: after that the library may be about to start an election, which only a message through the
     /// library can prevent.
     pub(crate) fn record_idle_heartbeat(&self) -> bool {
-        let is_lease_valid = self.time_since_contact().is_some_and(|elapsed| elapsed < self.lease);
+        let is_lease_valid = self.time_since_contact().is_some_and(|elapsed| elapsed < self.lease_duration);
         if is_lease_valid {
             self.record_contact(1);
         }
@@ -43,14 +43,14 @@ impl LeaderContact {
     /// Returns the time since the last contact with a leader, if there was one.
     pub(crate) fn time_since_contact(&self) -> Option<Duration> {
         let encoded = Some(self.last_contact.load(Ordering::Relaxed)).filter(|encoded| *encoded > 0)?;
-        Some(self.origin.elapsed().saturating_sub(Duration::from_micros(encoded >> 1)))
+        Some(self.node_start_time.elapsed().saturating_sub(Duration::from_micros(encoded >> 1)))
     }
 
     /// Returns whether this replica must reject other candidates although the Raft library would grant its
     /// vote.
     pub(crate) fn withholds_vote(&self) -> bool {
         self.last_contact_bypassed_raft()
-            && self.time_since_contact().is_some_and(|elapsed| elapsed < self.lease)
+            && self.time_since_contact().is_some_and(|elapsed| elapsed < self.lease_duration)
     }
 
     /// Returns how long after the last leader contact to tick this replica's Raft library. The library
@@ -58,11 +58,11 @@ impl LeaderContact {
     /// here, so that replicas do not all start elections at once.
     pub(crate) fn election_tick_delay(&self, wait_min: Duration, wait_max: Duration) -> Duration {
         if !self.last_contact_bypassed_raft() {
-            return self.lease;
+            return self.lease_duration;
         }
         let span = u64::try_from(wait_max.saturating_sub(wait_min).as_micros()).unwrap_or(u64::MAX);
         let jitter = RandomState::new().hash_one(0) % span.max(1);
-        self.lease + wait_min + Duration::from_micros(jitter)
+        self.lease_duration + wait_min + Duration::from_micros(jitter)
     }
 
     fn last_contact_bypassed_raft(&self) -> bool {
@@ -70,7 +70,7 @@ impl LeaderContact {
     }
 
     fn record_contact(&self, out_of_band: u64) {
-        let micros = u64::try_from(self.origin.elapsed().as_micros()).unwrap_or(u64::MAX >> 1);
+        let micros = u64::try_from(self.node_start_time.elapsed().as_micros()).unwrap_or(u64::MAX >> 1);
         self.last_contact.store((micros.max(1) << 1) | out_of_band, Ordering::Relaxed);
     }
 }

@@ -80,4 +80,4 @@ pub use types::{
     CommittedEntry, ENTRY_BATCH_BYTES_MAX, EntryBatch, GroupId, LogPosition, MachineResponse, Members, Peer,
     SnapshotPart,
 };
-pub use witness::LogWitness;
+pub use witness::LocalLogsView;

@@ -28,31 +28,38 @@ const STALL_THRESHOLD: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub(crate) struct GroupLog {
     group: GroupId,
-    tail: Arc<SharedLogTail>,
-    commands: JobSender<LogCommand>,
-    reader: WalReader,
+    in_memory_tail: Arc<SharedLogTail>,
+    writer_queue: JobSender<LogCommand>,
+    wal_reader: WalReader,
     executor: Executor,
-    stalled: Arc<watch::Sender<bool>>,
+    disk_stalled: Arc<watch::Sender<bool>>,
 }
 
 impl GroupLog {
     pub(crate) fn new(
         group: GroupId,
-        tail: Arc<SharedLogTail>,
-        commands: JobSender<LogCommand>,
-        reader: WalReader,
+        in_memory_tail: Arc<SharedLogTail>,
+        writer_queue: JobSender<LogCommand>,
+        wal_reader: WalReader,
         executor: Executor,
     ) -> Self {
-        Self { group, tail, commands, reader, executor, stalled: Arc::new(watch::channel(false).0) }
+        Self {
+            group,
+            in_memory_tail,
+            writer_queue,
+            wal_reader,
+            executor,
+            disk_stalled: Arc::new(watch::channel(false).0),
+        }
     }
 
     fn send(&self, command: LogCommand) -> io::Result<()> {
-        self.commands.send(command).map_err(|_| io::Error::other("the write-ahead log is closed"))
+        self.writer_queue.send(command).map_err(|_| io::Error::other("the write-ahead log is closed"))
     }
 
     /// Watches whether the group is stalled because a full disk blocks a write that it needs to proceed.
     pub(crate) fn stalled(&self) -> watch::Receiver<bool> {
-        self.stalled.subscribe()
+        self.disk_stalled.subscribe()
     }
 
     async fn send_and_wait(
@@ -60,13 +67,13 @@ impl GroupLog {
         make_command: impl FnOnce(CompletionNotifier) -> LogCommand,
     ) -> io::Result<()> {
         let (sender, mut receiver) = oneshot::channel();
-        self.send(make_command(CompletionNotifier::Waiting(sender)))?;
+        self.send(make_command(CompletionNotifier::CallerChannel(sender)))?;
         let result = if let Ok(result) = tokio::time::timeout(STALL_THRESHOLD, &mut receiver).await {
             result
         } else {
-            self.stalled.send_replace(true);
+            self.disk_stalled.send_replace(true);
             let result = receiver.await;
-            self.stalled.send_replace(false);
+            self.disk_stalled.send_replace(false);
             result
         };
         result.map_err(|_| io::Error::other("the write-ahead log is closed"))?
@@ -74,31 +81,31 @@ impl GroupLog {
 
     /// Returns the in-memory state of the group's log.
     pub(crate) fn tail(&self) -> Arc<SharedLogTail> {
-        self.tail.clone()
+        self.in_memory_tail.clone()
     }
 
     /// Returns the index of the first retained entry, or of the next entry if the log is empty.
     pub(crate) fn first_index(&self) -> u64 {
-        self.tail.purged_and_last_positions().0.map_or(0, |purged| purged.index + 1)
+        self.in_memory_tail.purged_and_last_positions().0.map_or(0, |purged| purged.index + 1)
     }
 
     /// Returns the last entry known to be committed.
     pub(crate) fn last_committed(&self) -> Option<LogPosition> {
-        self.tail.last_committed()
+        self.in_memory_tail.last_committed()
     }
 
     /// Releases the hold on entries up to `through`, which no other consumer needs.
     pub(crate) fn release_retention_through(&self, through: u64) {
-        self.tail.lock_state().release_retention_through(through);
+        self.in_memory_tail.lock_state().release_retention_through(through);
     }
 
     /// Reads entries in `start..end`, up to the size limit of one read.
     pub(crate) async fn read(&self, start: u64, end: u64) -> io::Result<Vec<RaftEntry>> {
-        let contents = self.tail.entry_contents(start, end, READ_BYTES_MAX);
+        let contents = self.in_memory_tail.entry_contents(start, end, READ_BYTES_MAX);
         if contents.iter().all(|content| matches!(content, EntryContent::Cached { .. })) {
-            return contents.into_iter().map(|content| load_entry(&self.reader, content)).collect();
+            return contents.into_iter().map(|content| load_entry(&self.wal_reader, content)).collect();
         }
-        let reader = self.reader.clone();
+        let reader = self.wal_reader.clone();
         let entries = move || {
             contents.into_iter().map(|content| load_entry(&reader, content)).collect::<io::Result<Vec<_>>>()
         };
@@ -196,7 +203,7 @@ impl RaftLogReader<RaftTypes> for GroupLog {
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
-        Ok(self.tail.vote())
+        Ok(self.in_memory_tail.vote())
     }
 }
 
@@ -204,7 +211,7 @@ impl RaftLogStorage<RaftTypes> for GroupLog {
     type LogReader = Self;
 
     async fn get_log_state(&mut self) -> Result<LogState<RaftTypes>, io::Error> {
-        let (purged, last) = self.tail.purged_and_last_positions();
+        let (purged, last) = self.in_memory_tail.purged_and_last_positions();
         Ok(LogState {
             last_purged_log_id: purged.map(LogPosition::log_id),
             last_log_id: last.map(LogPosition::log_id),
@@ -216,9 +223,9 @@ impl RaftLogStorage<RaftTypes> for GroupLog {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
-        self.tail.lock_state().set_vote(*vote);
-        let freed = self.tail.lock_state().purged_terms.clone();
-        self.send_and_wait(|done| LogCommand::Vote {
+        self.in_memory_tail.lock_state().set_vote(*vote);
+        let freed = self.in_memory_tail.lock_state().purged_term_starts.clone();
+        self.send_and_wait(|done| LogCommand::SaveVote {
             group: self.group,
             vote: *vote,
             purged_terms: freed,
@@ -229,12 +236,12 @@ impl RaftLogStorage<RaftTypes> for GroupLog {
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
         let Some(at) = committed.map(LogPosition::from_log_id) else { return Ok(()) };
-        self.tail.lock_state().record_commit(at);
-        self.send(LogCommand::Committed { group: self.group, at, tail: self.tail.clone() })
+        self.in_memory_tail.lock_state().record_commit(at);
+        self.send(LogCommand::SaveCommitIndex { group: self.group, at, tail: self.in_memory_tail.clone() })
     }
 
     async fn read_committed(&mut self) -> Result<Option<LogId>, io::Error> {
-        Ok(self.tail.last_committed().map(LogPosition::log_id))
+        Ok(self.in_memory_tail.last_committed().map(LogPosition::log_id))
     }
 
     async fn append<I>(&mut self, entries: I, callback: IOFlushed<RaftTypes>) -> Result<(), io::Error>
@@ -243,25 +250,27 @@ impl RaftLogStorage<RaftTypes> for GroupLog {
         I::IntoIter: OptionalSend,
     {
         let entries: Vec<RaftEntry> = entries.into_iter().collect();
-        self.tail.append(&entries);
-        let (tail, done) = (self.tail.clone(), CompletionNotifier::Flushed(callback));
-        self.send(LogCommand::Entries { group: self.group, entries, tail, completion: done })
+        self.in_memory_tail.append(&entries);
+        let (tail, done) = (self.in_memory_tail.clone(), CompletionNotifier::RaftFlushCallback(callback));
+        self.send(LogCommand::AppendEntries { group: self.group, entries, tail, completion: done })
     }
 
     async fn truncate_after(&mut self, last_log_id: Option<LogId>) -> Result<(), io::Error> {
         let from = last_log_id.map_or(0, |id| id.index + 1);
         // Committed entries were acknowledged to clients. A leader without them runs on a stale copy of its
         // disk, or was elected without a valid quorum.
-        if let Some(committed) = self.tail.last_committed().filter(|committed| committed.index >= from) {
+        if let Some(committed) =
+            self.in_memory_tail.last_committed().filter(|committed| committed.index >= from)
+        {
             return Err(io::Error::other(leader_missing_entries_message(committed.index, from)));
         }
-        self.tail.lock_state().truncate(from);
+        self.in_memory_tail.lock_state().truncate(from);
         self.send(LogCommand::Truncate { group: self.group, from })
     }
 
     async fn purge(&mut self, log_id: LogId) -> Result<(), io::Error> {
         let (up_to, has_new_terms) = {
-            let mut state = self.tail.lock_state();
+            let mut state = self.in_memory_tail.lock_state();
             let Some(up_to) = state.purgeable_through(LogPosition::from_log_id(log_id)) else {
                 return Ok(());
             };
@@ -269,7 +278,7 @@ impl RaftLogStorage<RaftTypes> for GroupLog {
             state.purge(up_to);
             (up_to, term_before < Some(up_to.term))
         };
-        if let Some(vote) = self.tail.vote().filter(|_| has_new_terms) {
+        if let Some(vote) = self.in_memory_tail.vote().filter(|_| has_new_terms) {
             self.save_vote(&vote).await?;
         }
         self.send_and_wait(|done| LogCommand::Purge { group: self.group, up_to, completion: done }).await
@@ -294,18 +303,18 @@ mod tests {
         let entries: Vec<RaftEntry> = (1..6)
             .map(|index| codec::from_stored_entry(at(index), codec::kind::BLANK, 0, Bytes::new()).unwrap())
             .collect();
-        log.tail.append(&entries);
+        log.in_memory_tail.append(&entries);
         log.save_committed(Some(at(3))).await.unwrap();
         let error = log.truncate_after(Some(at(2))).await.unwrap_err().to_string();
         assert!(error.contains("its leader lacks them from 3 on"), "{error}");
         assert_eq!(
-            log.tail.purged_and_last_positions().1.map(|last| last.index),
+            log.in_memory_tail.purged_and_last_positions().1.map(|last| last.index),
             Some(5),
             "no entry is truncated"
         );
         log.truncate_after(Some(at(3))).await.unwrap();
         assert_eq!(
-            log.tail.purged_and_last_positions().1.map(|last| last.index),
+            log.in_memory_tail.purged_and_last_positions().1.map(|last| last.index),
             Some(3),
             "uncommitted entries may be truncated"
         );

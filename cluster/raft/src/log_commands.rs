@@ -11,17 +11,17 @@ use tokio::sync::oneshot;
 /// Notified when a command is durable or has failed.
 pub(crate) enum CompletionNotifier {
     /// The Raft library's callback.
-    Flushed(IOFlushed<RaftTypes>),
+    RaftFlushCallback(IOFlushed<RaftTypes>),
     /// A channel to the waiting caller.
-    Waiting(oneshot::Sender<io::Result<()>>),
+    CallerChannel(oneshot::Sender<io::Result<()>>),
 }
 
 impl CompletionNotifier {
     pub(crate) fn complete(self, result: io::Result<()>) {
         match self {
-            Self::Flushed(callback) => callback.io_completed(result),
+            Self::RaftFlushCallback(callback) => callback.io_completed(result),
             // The caller may have gone away; the write still takes effect.
-            Self::Waiting(sender) => drop(sender.send(result)),
+            Self::CallerChannel(sender) => drop(sender.send(result)),
         }
     }
 }
@@ -29,16 +29,16 @@ impl CompletionNotifier {
 /// A command for the log writer.
 pub(crate) enum LogCommand {
     /// Appends entries to a group's log.
-    Entries {
+    AppendEntries {
         group: GroupId,
         entries: Vec<RaftEntry>,
         tail: Arc<SharedLogTail>,
         completion: CompletionNotifier,
     },
     /// Persists a vote and the term starts of purged entries.
-    Vote { group: GroupId, vote: Vote, purged_terms: TermStartIndexes, completion: CompletionNotifier },
+    SaveVote { group: GroupId, vote: Vote, purged_terms: TermStartIndexes, completion: CompletionNotifier },
     /// Persists a group's commit index and what is known about the other replicas' logs. Not urgent.
-    Committed { group: GroupId, at: LogPosition, tail: Arc<SharedLogTail> },
+    SaveCommitIndex { group: GroupId, at: LogPosition, tail: Arc<SharedLogTail> },
     /// Discards the entries from this index on.
     Truncate { group: GroupId, from: u64 },
     /// Purges entries up to this position, then recycles the segments that no group needs any more.

@@ -17,7 +17,7 @@ use crate::peer_logs::PeerLogProgressMap;
 use crate::tail::{LogTailState, SharedLogTail};
 use crate::term_starts::TermStartIndexes;
 use crate::types::{GroupId, LogPosition, RaftEntry};
-use crate::witness::LogWitness;
+use crate::witness::LocalLogsView;
 use fen_book::Timestamp;
 use fen_store::disk::Disk;
 use fen_store::disk_space::{self, DiskSpace, WaitGuard};
@@ -47,13 +47,13 @@ const COMMITTED_METADATA_KEY: u16 = 2;
 /// the last group are dropped.
 pub struct LogWriter {
     executor: Executor,
-    commands: JobSender<LogCommand>,
-    reader: WalReader,
-    groups: Arc<Mutex<HashMap<GroupId, Arc<SharedLogTail>>>>,
+    command_sender: JobSender<LogCommand>,
+    wal_reader: WalReader,
+    log_tails_by_group: Arc<Mutex<HashMap<GroupId, Arc<SharedLogTail>>>>,
     cache_bytes_max: usize,
     /// The maximum bytes of each group's log retained for archiving.
-    retained_bytes_max: Option<u64>,
-    failed: watch::Receiver<Option<String>>,
+    archive_backlog_bytes_max: Option<u64>,
+    failure_receiver: watch::Receiver<Option<String>>,
     disk_space: DiskSpace,
     opened_at: tokio::time::Instant,
     idle_groups: Arc<IdleGroups>,
@@ -74,41 +74,41 @@ impl LogWriter {
             apply_recovered_frame(&mut states, position, &frame).map_err(Into::into)
         };
         let (wal, recovery) = Wal::open(disk, directory, options, SegmentNumber::FIRST, &mut visit)?;
-        if recovery.torn.is_some() {
+        if recovery.torn_commit_position.is_some() {
             tracing::info!("the write-ahead log ends in a torn write; resuming from the last complete write");
         }
         let tails = states
             .into_iter()
             .map(|(group, state)| (group, Arc::new(SharedLogTail::new(state, cache_bytes_max))));
-        let groups = Arc::new(Mutex::new(tails.collect::<HashMap<_, _>>()));
-        let (commands, queue) = executor.create_job_queue(LOG_COMMAND_QUEUE_CAPACITY);
-        let (failure_sender, failed) = watch::channel(None);
-        let reader = wal.reader();
+        let log_tails_by_group = Arc::new(Mutex::new(tails.collect::<HashMap<_, _>>()));
+        let (command_sender, command_queue) = executor.create_job_queue(LOG_COMMAND_QUEUE_CAPACITY);
+        let (failure_sender, failure_receiver) = watch::channel(None);
+        let wal_reader = wal.reader();
         let disk_space = DiskSpace::default();
         let worker = LogWorker {
             executor: executor.clone(),
             wal,
-            queue,
-            groups: groups.clone(),
-            staged: Vec::new(),
+            command_queue,
+            log_tails_by_group: log_tails_by_group.clone(),
+            staged_writes: Vec::new(),
             failure_sender,
             disk_space: disk_space.clone(),
-            reserve: SpareSegmentState::default(),
+            spare_segment: SpareSegmentState::default(),
         };
         executor.spawn_worker("fen-log-writer", worker.run()).map_err(|source| WalError::Disk {
             file: directory.display().to_string(),
             operation: "starting the log writer",
             source,
         })?;
-        let retained_bytes_max = None;
+        let archive_backlog_bytes_max = None;
         Ok(Self {
             executor: executor.clone(),
-            commands,
-            reader,
-            groups,
+            command_sender,
+            wal_reader,
+            log_tails_by_group,
             cache_bytes_max,
-            retained_bytes_max,
-            failed,
+            archive_backlog_bytes_max,
+            failure_receiver,
             disk_space,
             opened_at: tokio::time::Instant::now(),
             idle_groups: Arc::default(),
@@ -120,20 +120,26 @@ impl LogWriter {
     /// `bytes_max` bytes per group. Each entry counts as its length plus 4 KiB.
     #[must_use]
     pub fn with_retention(self, bytes_max: u64) -> Self {
-        Self { retained_bytes_max: Some(bytes_max), ..self }
+        Self { archive_backlog_bytes_max: Some(bytes_max), ..self }
     }
 
     /// Returns a group's part of the log, which is empty if the group is new on this node.
     pub(crate) fn group_log(&self, group: GroupId) -> GroupLog {
-        let mut groups = self.groups.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut groups = self.log_tails_by_group.lock().unwrap_or_else(PoisonError::into_inner);
         let tail = groups
             .entry(group)
             .or_insert_with(|| Arc::new(SharedLogTail::new(LogTailState::default(), self.cache_bytes_max)))
             .clone();
-        if let Some(bytes_max) = self.retained_bytes_max {
+        if let Some(bytes_max) = self.archive_backlog_bytes_max {
             tail.lock_state().enable_retention(bytes_max);
         }
-        GroupLog::new(group, tail, self.commands.clone(), self.reader.clone(), self.executor.clone())
+        GroupLog::new(
+            group,
+            tail,
+            self.command_sender.clone(),
+            self.wal_reader.clone(),
+            self.executor.clone(),
+        )
     }
 
     /// Returns the node's executor.
@@ -158,7 +164,7 @@ impl LogWriter {
     ) -> io::Result<(Option<LogPosition>, Vec<crate::CommittedEntry>)> {
         let tail = self.group_log(group).tail();
         let read = |content| {
-            crate::log::load_entry(&self.reader, content)
+            crate::log::load_entry(&self.wal_reader, content)
                 .map(|entry| crate::CommittedEntry::from_raft_entry(&entry))
         };
         let entries: io::Result<_> =
@@ -169,7 +175,7 @@ impl LogWriter {
     /// Returns the index up to which a group's log is purged. Its state machine must have applied at least
     /// that far.
     pub fn last_purged_index(&self, group: GroupId) -> u64 {
-        let groups = self.groups.lock().unwrap_or_else(PoisonError::into_inner);
+        let groups = self.log_tails_by_group.lock().unwrap_or_else(PoisonError::into_inner);
         groups
             .get(&group)
             .and_then(|tail| tail.purged_and_last_positions().0)
@@ -177,8 +183,8 @@ impl LogWriter {
     }
 
     /// Returns a view of the logs that is used to detect stale copies of disks.
-    pub fn witness(&self) -> LogWitness {
-        LogWitness::new(self.groups.clone())
+    pub fn witness(&self) -> LocalLogsView {
+        LocalLogsView::new(self.log_tails_by_group.clone())
     }
 
     /// Returns the node's disk space state, which is low while the log waits for space.
@@ -188,7 +194,7 @@ impl LogWriter {
 
     /// Watches for the error that makes the log unwritable. The node must stop once it is set.
     pub fn failed(&self) -> watch::Receiver<Option<String>> {
-        self.failed.clone()
+        self.failure_receiver.clone()
     }
 }
 
@@ -207,30 +213,30 @@ fn apply_recovered_frame(
             let state = states.entry(GroupId(entry.group.get())).or_default();
             state.recover_entry(log_position(entry.index, entry.term), position)?;
         }
-        RecoveredFrame::Control(WalControl::Keep { group, name, body }) => {
+        RecoveredFrame::Control(WalControl::PersistBlob { group, blob_id, body }) => {
             let state = states.entry(GroupId(group.get())).or_default();
             let mut reader = BytesReader(bytes::Bytes::copy_from_slice(body));
-            match *name {
+            match *blob_id {
                 VOTE_METADATA_KEY => {
                     state.set_vote(reader.vote()?);
-                    state.purged_terms.extend(TermStartIndexes::read(&mut reader)?.positions());
+                    state.purged_term_starts.extend(TermStartIndexes::read(&mut reader)?.positions());
                 }
                 COMMITTED_METADATA_KEY => {
                     state.set_committed(reader.optional_log_id()?.map(LogPosition::from_log_id));
-                    state.peers = PeerLogProgressMap::read(&mut reader)?;
+                    state.peer_log_progress = PeerLogProgressMap::read(&mut reader)?;
                 }
                 _unknown => {
                     return Err(codec::malformed_message_error("group metadata record has an unknown key"));
                 }
             }
         }
-        RecoveredFrame::Control(WalControl::Truncate { group, from }) => {
-            states.entry(GroupId(group.get())).or_default().truncate(from.get());
+        RecoveredFrame::Control(WalControl::Truncate { group, from_index }) => {
+            states.entry(GroupId(group.get())).or_default().truncate(from_index.get());
         }
-        RecoveredFrame::Control(WalControl::Purge { group, up_to, term }) => {
-            states.entry(GroupId(group.get())).or_default().purge(log_position(*up_to, *term));
+        RecoveredFrame::Control(WalControl::Purge { group, up_to_index, term }) => {
+            states.entry(GroupId(group.get())).or_default().purge(log_position(*up_to_index, *term));
         }
-        RecoveredFrame::Control(WalControl::Forget { group }) => {
+        RecoveredFrame::Control(WalControl::RemoveGroup { group }) => {
             states.remove(&GroupId(group.get()));
         }
     }
@@ -241,13 +247,13 @@ fn apply_recovered_frame(
 struct LogWorker {
     executor: Executor,
     wal: Wal,
-    queue: JobReceiver<LogCommand>,
-    groups: Arc<Mutex<HashMap<GroupId, Arc<SharedLogTail>>>>,
+    command_queue: JobReceiver<LogCommand>,
+    log_tails_by_group: Arc<Mutex<HashMap<GroupId, Arc<SharedLogTail>>>>,
     /// Commands that are staged but not yet durable.
-    staged: Vec<StagedWrite>,
+    staged_writes: Vec<StagedWrite>,
     failure_sender: watch::Sender<Option<String>>,
     disk_space: DiskSpace,
-    reserve: SpareSegmentState,
+    spare_segment: SpareSegmentState,
 }
 
 /// The state of the spare segment file. Heartbeat responses queue behind earlier entries, so entries waiting
@@ -256,19 +262,19 @@ struct LogWorker {
 #[derive(Default)]
 struct SpareSegmentState {
     /// The segment that was active when the reserve was last checked.
-    checked_segment: Option<SegmentNumber>,
+    segment_at_last_check: Option<SegmentNumber>,
     /// Set while there is no spare segment.
     low_space_guard: Option<WaitGuard>,
 }
 
 struct StagedWrite {
-    done: CompletionNotifier,
-    positions: Option<EntryPositions>,
+    completion_notifier: CompletionNotifier,
+    entry_positions: Option<EntryPositions>,
 }
 
 /// The positions that one group's entries will have once the write completes.
 struct EntryPositions {
-    tail: Arc<SharedLogTail>,
+    log_tail: Arc<SharedLogTail>,
     entries: Vec<(LogPosition, FramePosition)>,
 }
 
@@ -284,15 +290,15 @@ impl LogWorker {
     async fn serve(&mut self) -> Result<(), WalError> {
         let (mut has_unflushed, mut timeout) = (false, COMMIT_INDEX_FLUSH_DELAY);
         loop {
-            match self.queue.next_job_with_timeout(timeout).await {
+            match self.command_queue.next_job_with_timeout(timeout).await {
                 Ok(Some(command)) => {
                     timeout = COMMIT_INDEX_FLUSH_DELAY;
                     self.executor.simulate_delay("log-writer").await;
                     self.stage_queued_commands(command).await?;
-                    if self.reserve.checked_segment != Some(self.wal.current_segment()) {
+                    if self.spare_segment.segment_at_last_check != Some(self.wal.current_segment()) {
                         self.ensure_spare_segment()?;
                     }
-                    has_unflushed = self.staged.is_empty();
+                    has_unflushed = self.staged_writes.is_empty();
                     #[cfg(feature = "mutations")]
                     if mutations::is_injected(InjectableBug::AckedBeforeDurable) {
                         self.acknowledge_before_sync();
@@ -308,7 +314,7 @@ impl LogWorker {
                     }
                     self.wal.commit_and_mark_complete()?;
                     self.ensure_spare_segment()?;
-                    if self.reserve.low_space_guard.is_none() {
+                    if self.spare_segment.low_space_guard.is_none() {
                         timeout = IDLE_MAINTENANCE_INTERVAL;
                     }
                 }
@@ -320,13 +326,13 @@ impl LogWorker {
     /// Ensures that a spare segment exists. If there is no space for one, marks the node as low on disk
     /// space.
     fn ensure_spare_segment(&mut self) -> Result<(), WalError> {
-        self.reserve.checked_segment = Some(self.wal.current_segment());
+        self.spare_segment.segment_at_last_check = Some(self.wal.current_segment());
         match self.wal.spare_pool().ensure_spare_file() {
-            Ok(()) => self.reserve.low_space_guard = None,
-            Err(error @ WalError::Full { .. }) => {
-                if self.reserve.low_space_guard.is_none() {
+            Ok(()) => self.spare_segment.low_space_guard = None,
+            Err(error @ WalError::DiskFull { .. }) => {
+                if self.spare_segment.low_space_guard.is_none() {
                     tracing::error!(fault = %error, "no disk space for a spare write-ahead log segment; rejecting new writes");
-                    self.reserve.low_space_guard = Some(self.disk_space.wait());
+                    self.spare_segment.low_space_guard = Some(self.disk_space.wait());
                 }
             }
             Err(error) => return Err(error),
@@ -337,7 +343,7 @@ impl LogWorker {
     /// Stages a command and all those queued behind it.
     async fn stage_queued_commands(&mut self, command: LogCommand) -> Result<(), WalError> {
         self.write(command).await?;
-        while let Some(command) = self.queue.try_next() {
+        while let Some(command) = self.command_queue.try_next() {
             self.write(command).await?;
         }
         Ok(())
@@ -345,9 +351,9 @@ impl LogWorker {
 
     #[cfg(feature = "mutations")]
     fn acknowledge_before_sync(&mut self) {
-        for staged in &mut self.staged {
-            let placeholder = CompletionNotifier::Waiting(tokio::sync::oneshot::channel().0);
-            std::mem::replace(&mut staged.done, placeholder).complete(Ok(()));
+        for staged in &mut self.staged_writes {
+            let placeholder = CompletionNotifier::CallerChannel(tokio::sync::oneshot::channel().0);
+            std::mem::replace(&mut staged.completion_notifier, placeholder).complete(Ok(()));
         }
     }
 
@@ -356,62 +362,71 @@ impl LogWorker {
         let started = Instant::now();
         self.wal.commit()?;
         metrics::histogram!("fen_log_write_seconds").record(started.elapsed().as_secs_f64());
-        for staged in self.staged.drain(..) {
-            if let Some(positions) = staged.positions {
-                positions.tail.mark_durable(&positions.entries);
+        for staged in self.staged_writes.drain(..) {
+            if let Some(positions) = staged.entry_positions {
+                positions.log_tail.mark_durable(&positions.entries);
             }
-            staged.done.complete(Ok(()));
+            staged.completion_notifier.complete(Ok(()));
         }
         Ok(())
     }
 
     async fn write(&mut self, command: LogCommand) -> Result<(), WalError> {
         match command {
-            LogCommand::Entries { group, entries, tail, completion: done } => {
-                let mut positions = EntryPositions { tail, entries: Vec::with_capacity(entries.len()) };
+            LogCommand::AppendEntries { group, entries, tail, completion: completion_notifier } => {
+                let mut positions =
+                    EntryPositions { log_tail: tail, entries: Vec::with_capacity(entries.len()) };
                 for entry in &entries {
                     positions.entries.push((
                         LogPosition::from_log_id(entry.log_id),
                         self.stage_entry(group, entry).await?,
                     ));
                 }
-                self.staged.push(StagedWrite { done, positions: Some(positions) });
+                self.staged_writes
+                    .push(StagedWrite { completion_notifier, entry_positions: Some(positions) });
             }
             #[cfg(feature = "mutations")]
-            LogCommand::Vote { completion: done, .. } if mutations::is_injected(InjectableBug::LostVote) => {
-                done.complete(Ok(()));
+            LogCommand::SaveVote { completion: completion_notifier, .. }
+                if mutations::is_injected(InjectableBug::LostVote) =>
+            {
+                completion_notifier.complete(Ok(()));
             }
             #[cfg(feature = "mutations")]
             LogCommand::Truncate { .. } if mutations::is_injected(InjectableBug::ForgottenTruncation) => {}
-            LogCommand::Vote { group, vote, purged_terms: freed, completion: done } => {
+            LogCommand::SaveVote { group, vote, purged_terms: freed, completion: completion_notifier } => {
                 let mut encoder = BytesWriter::default();
                 freed.write(encoder.vote(&vote));
                 let body = encoder.finish();
-                let keep = WalControl::Keep {
+                let keep = WalControl::PersistBlob {
                     group: wal::GroupId::new(group.0),
-                    name: VOTE_METADATA_KEY,
+                    blob_id: VOTE_METADATA_KEY,
                     body: &body,
                 };
                 self.stage_control_record(&keep).await?;
-                self.staged.push(StagedWrite { done, positions: None });
+                self.staged_writes.push(StagedWrite { completion_notifier, entry_positions: None });
             }
-            LogCommand::Committed { group, at, tail } => {
+            LogCommand::SaveCommitIndex { group, at, tail } => {
                 let mut encoder = BytesWriter::default();
-                tail.lock_state().peers.write(encoder.optional_log_id(Some(&at.log_id())));
+                tail.lock_state().peer_log_progress.write(encoder.optional_log_id(Some(&at.log_id())));
                 let body = encoder.finish();
-                let keep = WalControl::Keep {
+                let keep = WalControl::PersistBlob {
                     group: wal::GroupId::new(group.0),
-                    name: COMMITTED_METADATA_KEY,
+                    blob_id: COMMITTED_METADATA_KEY,
                     body: &body,
                 };
                 self.stage_control_record(&keep).await?;
             }
             LogCommand::Truncate { group, from } => {
                 let from = LogIndex::new(from);
-                self.stage_control_record(&WalControl::Truncate { group: wal::GroupId::new(group.0), from })
-                    .await?;
+                self.stage_control_record(&WalControl::Truncate {
+                    group: wal::GroupId::new(group.0),
+                    from_index: from,
+                })
+                .await?;
             }
-            LogCommand::Purge { group, up_to, completion: done } => self.purge(group, up_to, done).await?,
+            LogCommand::Purge { group, up_to, completion: completion_notifier } => {
+                self.purge(group, up_to, completion_notifier).await?;
+            }
         }
         Ok(())
     }
@@ -442,7 +457,7 @@ impl LogWorker {
         let mut space_guard = None;
         loop {
             match stage(&mut self.wal) {
-                Err(error @ WalError::Full { .. }) if !self.disk_space.is_closing() => {
+                Err(error @ WalError::DiskFull { .. }) if !self.disk_space.is_closing() => {
                     if space_guard.is_none() {
                         tracing::error!(fault = %error, "the write-ahead log is waiting for disk space");
                         space_guard = Some(self.disk_space.wait());
@@ -464,22 +479,23 @@ impl LogWorker {
         &mut self,
         group: GroupId,
         up_to: LogPosition,
-        done: CompletionNotifier,
+        completion_notifier: CompletionNotifier,
     ) -> Result<(), WalError> {
         tracing::debug!(group = group.0, up_to = up_to.index, "purging log entries");
         let index = LogIndex::new(up_to.index);
         #[cfg(feature = "mutations")]
         let index =
             LogIndex::new(index.get() + u64::from(mutations::is_injected(InjectableBug::PurgeOffByOne)));
-        let purge = WalControl::Purge { group: wal::GroupId::new(group.0), up_to: index, term: up_to.term };
+        let purge =
+            WalControl::Purge { group: wal::GroupId::new(group.0), up_to_index: index, term: up_to.term };
         self.stage_control_record(&purge).await?;
-        self.staged.push(StagedWrite { done, positions: None });
+        self.staged_writes.push(StagedWrite { completion_notifier, entry_positions: None });
         // The purge must be durable before the segments that it frees are overwritten. The commit also
         // assigns positions to all staged entries: any entry still without one is not written yet, so it will
         // go to this segment or a later one.
         self.commit()?;
         let oldest = {
-            let groups = self.groups.lock().unwrap_or_else(PoisonError::into_inner);
+            let groups = self.log_tails_by_group.lock().unwrap_or_else(PoisonError::into_inner);
             groups.values().filter_map(|tail| tail.oldest_segment()).min()
         };
         self.wal.release_segments(oldest.unwrap_or_else(|| self.wal.current_segment()))
@@ -490,24 +506,24 @@ impl LogWorker {
         let reason = error.to_string();
         tracing::error!(%reason, "the write-ahead log failed; the node must stop");
         self.failure_sender.send_replace(Some(reason.clone()));
-        for staged in self.staged.drain(..) {
-            staged.done.complete(Err(io::Error::other(reason.clone())));
+        for staged in self.staged_writes.drain(..) {
+            staged.completion_notifier.complete(Err(io::Error::other(reason.clone())));
         }
     }
 
     /// Rejects every further command with the fatal error.
     async fn reject_remaining_commands(&mut self) {
         let reason = self.failure_sender.borrow().clone().unwrap_or_default();
-        while let Ok(command) = self.queue.next_job_with_timeout(COMMIT_INDEX_FLUSH_DELAY).await {
+        while let Ok(command) = self.command_queue.next_job_with_timeout(COMMIT_INDEX_FLUSH_DELAY).await {
             match command {
                 Some(
-                    LogCommand::Entries { completion: done, .. }
-                    | LogCommand::Vote { completion: done, .. }
+                    LogCommand::AppendEntries { completion: done, .. }
+                    | LogCommand::SaveVote { completion: done, .. }
                     | LogCommand::Purge { completion: done, .. },
                 ) => {
                     done.complete(Err(io::Error::other(reason.clone())));
                 }
-                Some(LogCommand::Committed { .. } | LogCommand::Truncate { .. }) | None => {}
+                Some(LogCommand::SaveCommitIndex { .. } | LogCommand::Truncate { .. }) | None => {}
             }
         }
     }
@@ -531,7 +547,7 @@ mod tests {
     }
 
     fn ignored_completion() -> CompletionNotifier {
-        CompletionNotifier::Waiting(tokio::sync::oneshot::channel().0)
+        CompletionNotifier::CallerChannel(tokio::sync::oneshot::channel().0)
     }
 
     /// Creates a worker for one group with small segments.
@@ -540,17 +556,17 @@ mod tests {
         let mut visit = |_: FramePosition, _: RecoveredFrame<'_>| Ok(());
         let (wal, _) = Wal::open(disk, Path::new("wal"), &options, SegmentNumber::FIRST, &mut visit).unwrap();
         let tail = Arc::new(SharedLogTail::new(LogTailState::default(), 1));
-        let groups = Arc::new(Mutex::new(HashMap::from([(TEST_GROUP, tail.clone())])));
-        let (queue, failure_sender) = (JobReceiver::never(), watch::channel(None).0);
+        let log_tails_by_group = Arc::new(Mutex::new(HashMap::from([(TEST_GROUP, tail.clone())])));
+        let (command_queue, failure_sender) = (JobReceiver::never(), watch::channel(None).0);
         let worker = LogWorker {
             executor: Executor::Threads,
             wal,
-            queue,
-            groups,
-            staged: Vec::new(),
+            command_queue,
+            log_tails_by_group,
+            staged_writes: Vec::new(),
             failure_sender,
             disk_space: DiskSpace::default(),
-            reserve: SpareSegmentState::default(),
+            spare_segment: SpareSegmentState::default(),
         };
         (worker, tail)
     }
@@ -563,9 +579,14 @@ mod tests {
         worker.disk_space.close();
         let entries: Vec<RaftEntry> = (0..30).map(sample_entry).collect();
         let result = worker
-            .write(LogCommand::Entries { group: TEST_GROUP, entries, tail, completion: ignored_completion() })
+            .write(LogCommand::AppendEntries {
+                group: TEST_GROUP,
+                entries,
+                tail,
+                completion: ignored_completion(),
+            })
             .await;
-        assert!(matches!(result, Err(WalError::Full { .. })), "{result:?}");
+        assert!(matches!(result, Err(WalError::DiskFull { .. })), "{result:?}");
     }
 
     /// Entries and a purge are queued together, and the entries fill several segments before any of them has
@@ -578,7 +599,7 @@ mod tests {
         let entries: Vec<RaftEntry> = (0..30).map(sample_entry).collect();
         tail.append(&entries);
         worker
-            .write(LogCommand::Entries {
+            .write(LogCommand::AppendEntries {
                 group: TEST_GROUP,
                 entries,
                 tail: tail.clone(),

@@ -73,12 +73,12 @@ const SNAPSHOT_PARTS_PER_FRAME: usize = 1 << 16;
 /// Creates a group's client for each peer.
 pub(crate) struct PeerClientFactory {
     pub(crate) group: GroupId,
-    pub(crate) links: LinkPool,
+    pub(crate) peer_connections: LinkPool,
     pub(crate) executor: Executor,
     /// The group's log, which records what followers have acknowledged.
-    pub(crate) tail: Arc<SharedLogTail>,
-    pub(crate) activity: HeartbeatActivity,
-    pub(crate) is_deferrable: DeferCommitNotificationFn,
+    pub(crate) log_tail: Arc<SharedLogTail>,
+    pub(crate) heartbeat_activity: HeartbeatActivity,
+    pub(crate) can_defer_commit_notice: DeferCommitNotificationFn,
     pub(crate) is_learner: LearnerCheck,
 }
 
@@ -89,11 +89,14 @@ impl RaftNetworkFactory<RaftTypes> for PeerClientFactory {
     type Network = PeerClient;
 
     async fn new_client(&mut self, target: u64, node: &Peer) -> PeerClient {
-        self.create_peer_client(target, node, StreamKind::Append)
+        self.create_peer_client(target, node, StreamKind::AppendEntries)
     }
 
     async fn new_heartbeat_client(&mut self, target: u64, node: &Peer) -> PeerClient {
-        PeerClient { heartbeats_only: true, ..self.create_peer_client(target, node, StreamKind::Control) }
+        PeerClient {
+            sends_only_heartbeats: true,
+            ..self.create_peer_client(target, node, StreamKind::Control)
+        }
     }
 
     async fn new_snapshot_client(&mut self, target: u64, node: &Peer) -> PeerClient {
@@ -103,19 +106,19 @@ impl RaftNetworkFactory<RaftTypes> for PeerClientFactory {
 
 impl PeerClientFactory {
     fn create_peer_client(&self, target: u64, node: &Peer, data_stream: StreamKind) -> PeerClient {
-        let link = |stream| self.links.link_to(NodeId(target), &node.address, stream);
+        let link = |stream| self.peer_connections.link_to(NodeId(target), &node.address, stream);
         PeerClient {
             group: self.group,
-            control: link(StreamKind::Control),
+            control_link: link(StreamKind::Control),
             data_link: link(data_stream),
-            heartbeats_only: false,
-            is_deferrable: self.is_deferrable,
-            activity: self.activity.clone(),
+            sends_only_heartbeats: false,
+            can_defer_commit_notice: self.can_defer_commit_notice,
+            heartbeat_activity: self.heartbeat_activity.clone(),
             executor: self.executor.clone(),
             follower: FollowerContext {
                 node: target,
-                term: self.tail.lock_state().vote_term(),
-                tail: self.tail.clone(),
+                leader_term: self.log_tail.lock_state().vote_term(),
+                log_tail: self.log_tail.clone(),
                 is_learner: self.is_learner.clone(),
             },
         }
@@ -126,8 +129,8 @@ impl PeerClientFactory {
 #[derive(Clone)]
 struct FollowerContext {
     node: u64,
-    term: u64,
-    tail: Arc<SharedLogTail>,
+    leader_term: u64,
+    log_tail: Arc<SharedLogTail>,
     is_learner: LearnerCheck,
 }
 
@@ -140,12 +143,12 @@ impl FollowerContext {
 /// A group's client for one peer.
 pub(crate) struct PeerClient {
     group: GroupId,
-    control: Link,
+    control_link: Link,
     data_link: Link,
     /// Whether this client sends only heartbeats.
-    heartbeats_only: bool,
-    is_deferrable: DeferCommitNotificationFn,
-    activity: HeartbeatActivity,
+    sends_only_heartbeats: bool,
+    can_defer_commit_notice: DeferCommitNotificationFn,
+    heartbeat_activity: HeartbeatActivity,
     executor: Executor,
     follower: FollowerContext,
 }
@@ -157,9 +160,9 @@ fn net_to_rpc_error(error: &NetError) -> RemoteError {
         NetError::Rejected(reason) => RPCError::Network(NetworkError::new(&AnyError::error(reason))),
         NetError::Unreachable { .. }
         | NetError::Timeout { .. }
-        | NetError::Malformed(_)
-        | NetError::TooLarge { .. }
-        | NetError::Security(_)
+        | NetError::MalformedFrame(_)
+        | NetError::FrameTooLarge { .. }
+        | NetError::SecurityCheckFailed(_)
         | NetError::Io(_) => RPCError::Unreachable(Unreachable::new(&AnyError::error(error))),
     }
 }
@@ -170,7 +173,7 @@ fn io_to_rpc_error(error: &io::Error) -> RemoteError {
 
 impl PeerClient {
     async fn call(&self, frame_kind: FrameKind, body: FrameBody) -> Result<Bytes, RemoteError> {
-        self.control
+        self.control_link
             .call(frame_kind, self.group.0, body, RPC_TIMEOUT)
             .await
             .map_err(|reason| net_to_rpc_error(&reason))
@@ -180,7 +183,7 @@ impl PeerClient {
         &self,
         request: AppendEntriesRequest<RaftTypes>,
     ) -> Result<StreamAppendResult<RaftTypes>, RemoteError> {
-        let response = self.call(kind::HEARTBEAT, encode_append(request, &self.follower.tail)).await?;
+        let response = self.call(kind::HEARTBEAT, encode_append(request, &self.follower.log_tail)).await?;
         codec::decode_append_result(response).map_err(|error| io_to_rpc_error(&error))
     }
 }
@@ -195,33 +198,38 @@ impl NetStreamAppend<RaftTypes> for PeerClient {
     where
         S: Stream<Item = AppendEntriesRequest<RaftTypes>> + OptionalSend + Unpin + 'static,
     {
-        if self.heartbeats_only && self.activity.should_pause_heartbeats() {
+        if self.sends_only_heartbeats && self.heartbeat_activity.should_pause_heartbeats() {
             let reason =
                 AnyError::error("this leader has lost its quorum and has temporarily paused heartbeats");
             return Box::pin(async move { Err(RPCError::Unreachable(Unreachable::new(&reason))) });
         }
-        if self.heartbeats_only && self.control.protocol_version() >= UNARY_HEARTBEAT_PROTOCOL_MIN {
+        if self.sends_only_heartbeats && self.control_link.protocol_version() >= UNARY_HEARTBEAT_PROTOCOL_MIN
+        {
             let responses: BoxStream<'s, _> = Box::pin(input.then(|request| self.send_heartbeat(request)));
             return Box::pin(async move { Ok(responses) });
         }
-        let mut call = self.data_link.open();
-        call.send_end_on_drop();
-        let (window, in_flight) = mpsc::channel(IN_FLIGHT_APPENDS_MAX);
-        let log = (self.group, self.follower.clone(), self.activity.clone());
-        let send_task = SendTask::start(input, call.sender(), log, window, self.is_deferrable);
-        let state =
-            Some(ResponseStream { call, in_flight, follower: self.follower.clone(), _send_task: send_task });
+        let mut peer_call = self.data_link.open();
+        peer_call.send_end_on_drop();
+        let (window, in_flight_has_entries) = mpsc::channel(IN_FLIGHT_APPENDS_MAX);
+        let log = (self.group, self.follower.clone(), self.heartbeat_activity.clone());
+        let send_task = SendTask::start(input, peer_call.sender(), log, window, self.can_defer_commit_notice);
+        let state = Some(ResponseStream {
+            peer_call,
+            in_flight_has_entries,
+            follower: self.follower.clone(),
+            _send_task: send_task,
+        });
         let responses: BoxStream<'s, _> = Box::pin(stream::unfold(state, |state| async move {
             let mut state = state?;
-            let has_entries = state.in_flight.recv().await?;
+            let has_entries = state.in_flight_has_entries.recv().await?;
             let response = state.next().await;
             // A match reported for a request without entries may refer to the follower's snapshot rather than
             // its log.
             if let (Ok(Ok(Some(matching))), true) = (&response, has_entries) {
-                let FollowerContext { node, term, tail, .. } = &state.follower;
-                tail.lock_state().peers.record_acknowledgement(
+                let FollowerContext { node, leader_term, log_tail, .. } = &state.follower;
+                log_tail.lock_state().peer_log_progress.record_acknowledgement(
                     *node,
-                    *term,
+                    *leader_term,
                     LogPosition::from_log_id(*matching),
                 );
             }
@@ -242,9 +250,9 @@ fn encode_append(mut request: AppendEntriesRequest<RaftTypes>, tail: &SharedLogT
 }
 
 struct ResponseStream {
-    call: LinkCall,
+    peer_call: LinkCall,
     /// For each in-flight request, whether it carries entries.
-    in_flight: mpsc::Receiver<bool>,
+    in_flight_has_entries: mpsc::Receiver<bool>,
     follower: FollowerContext,
     _send_task: SendTask,
 }
@@ -252,7 +260,7 @@ struct ResponseStream {
 impl ResponseStream {
     async fn next(&mut self) -> Result<StreamAppendResult<RaftTypes>, RemoteError> {
         let timeout_error = NetError::Timeout { milliseconds: 2_000 };
-        let frame = match tokio::time::timeout(RPC_TIMEOUT, self.call.next()).await {
+        let frame = match tokio::time::timeout(RPC_TIMEOUT, self.peer_call.next()).await {
             Ok(Ok(frame)) => frame,
             Ok(Err(reason)) => return Err(net_to_rpc_error(&reason)),
             Err(_elapsed) => return Err(net_to_rpc_error(&timeout_error)),
@@ -281,7 +289,7 @@ impl SendTask {
             let send = async |request: AppendEntriesRequest<RaftTypes>| {
                 window.send(!request.entries.is_empty()).await.is_ok()
                     && sender
-                        .send(kind::APPEND, group.0, encode_append(request, &follower.tail))
+                        .send(kind::APPEND, group.0, encode_append(request, &follower.log_tail))
                         .await
                         .is_ok()
             };
@@ -354,8 +362,8 @@ impl NetVote<RaftTypes> for PeerClient {
         let body = self.call(kind::VOTE, codec::encode_vote_request(&request)).await?;
         let response = codec::decode_vote_response(body).map_err(|error| io_to_rpc_error(&error))?;
         if response.vote_granted {
-            let FollowerContext { node, tail, .. } = &self.follower;
-            tail.lock_state().peers.record_vote(*node, request.vote.leader_id.term);
+            let FollowerContext { node, log_tail, .. } = &self.follower;
+            log_tail.lock_state().peer_log_progress.record_vote(*node, request.vote.leader_id.term);
         }
         Ok(response)
     }
@@ -432,9 +440,9 @@ impl PeerClient {
     /// also rejects the snapshot.
     async fn send_term_starts(&self, vote: &Vote, last: LogPosition) -> Result<(), RemoteError> {
         let mut writer = BytesWriter::default();
-        self.follower.tail.lock_state().term_starts(last).write(writer.vote(vote));
+        self.follower.log_tail.lock_state().term_starts(last).write(writer.vote(vote));
         match self
-            .control
+            .control_link
             .call(kind::TERM_STARTS, self.group.0, FrameBody::from(writer.finish()), RPC_TIMEOUT)
             .await
         {
@@ -474,7 +482,7 @@ impl PeerClient {
         let missing = await_snapshot_response(&mut call, kind::STATE_SNAPSHOT_MISSING).await?;
         let missing = codec::decode_bitmap(&missing, parts.len()).map_err(|error| io_to_rpc_error(&error))?;
         let sending = async {
-            for range in inbox::byte_ranges(parts.iter().map(|part| part.bytes).zip(missing)) {
+            for range in inbox::byte_ranges(parts.iter().map(|part| part.size_bytes).zip(missing)) {
                 let mut offset = range.start;
                 while offset < range.end {
                     let bytes = (range.end - offset).min(STATE_SNAPSHOT_CHUNK_BYTES);

@@ -67,16 +67,16 @@ pub async fn forward_to_leader(
 #[derive(Clone)]
 pub struct GroupRegistry {
     replicas: Arc<RwLock<HashMap<GroupId, Replica>>>,
-    serve: Arc<dyn ForwardHandler>,
-    forwarded: Arc<Semaphore>,
-    inbox: SnapshotInbox,
+    forward_handler: Arc<dyn ForwardHandler>,
+    forwarded_request_permits: Arc<Semaphore>,
+    snapshot_inbox: SnapshotInbox,
 }
 
 impl GroupRegistry {
-    /// Creates an empty registry. Snapshots from peers are received through `inbox`.
-    pub fn new(inbox: SnapshotInbox, serve: Arc<dyn ForwardHandler>) -> Self {
-        let forwarded = Arc::new(Semaphore::new(FORWARDED_REQUESTS_MAX));
-        Self { replicas: Arc::default(), serve, forwarded, inbox }
+    /// Creates an empty registry. Snapshots from peers are received through `snapshot_inbox`.
+    pub fn new(snapshot_inbox: SnapshotInbox, forward_handler: Arc<dyn ForwardHandler>) -> Self {
+        let forwarded_request_permits = Arc::new(Semaphore::new(FORWARDED_REQUESTS_MAX));
+        Self { replicas: Arc::default(), forward_handler, forwarded_request_permits, snapshot_inbox }
     }
 
     /// Makes a group reachable by peers.
@@ -107,14 +107,15 @@ impl GroupRegistry {
 }
 
 impl SessionFactory for GroupRegistry {
-    fn open(&self, hello: &Hello, outbox: ResponseQueue) -> Box<dyn Session> {
+    fn open(&self, hello: &Hello, response_queue: ResponseQueue) -> Box<dyn Session> {
         Box::new(PeerSession {
-            groups: self.clone(),
+            group_registry: self.clone(),
             peer: hello.from,
-            commits_are_durable: hello.release.behaviour >= DURABLE_COMMIT_BEHAVIOUR_MIN,
-            outbox,
-            streams: HashMap::new(),
-            state_snapshots: HashMap::new(),
+            announces_durable_commits: hello.supported_versions.behaviour_version_max
+                >= DURABLE_COMMIT_BEHAVIOUR_MIN,
+            response_queue,
+            append_streams: HashMap::new(),
+            snapshot_streams: HashMap::new(),
         })
     }
 }
@@ -122,35 +123,41 @@ impl SessionFactory for GroupRegistry {
 /// The destination for responses to a request.
 #[derive(Clone)]
 struct ReplyTarget {
-    outbox: ResponseQueue,
+    response_queue: ResponseQueue,
     group: u32,
-    id: u64,
+    request_id: u64,
 }
 
 impl ReplyTarget {
     async fn send(&self, frame_kind: FrameKind, body: FrameBody) -> bool {
-        self.outbox.send(Frame { kind: frame_kind, group: self.group, id: self.id, body }).await
+        self.response_queue
+            .send(Frame { kind: frame_kind, raft_group_id: self.group, request_id: self.request_id, body })
+            .await
     }
     async fn send_failure(&self, reason: &str) {
-        self.outbox.send_failure(self.group, self.id, reason).await;
+        self.response_queue.send_failure(self.group, self.request_id, reason).await;
     }
 }
 
 /// The state of one peer connection.
 struct PeerSession {
-    groups: GroupRegistry,
+    group_registry: GroupRegistry,
     peer: NodeId,
     /// Whether the peer announces a commit only once the entries are on its own disk.
-    commits_are_durable: bool,
-    outbox: ResponseQueue,
-    streams: HashMap<u64, mpsc::Sender<AppendEntriesRequest<RaftTypes>>>,
-    state_snapshots: HashMap<u64, mpsc::Sender<(FrameKind, Bytes)>>,
+    announces_durable_commits: bool,
+    response_queue: ResponseQueue,
+    append_streams: HashMap<u64, mpsc::Sender<AppendEntriesRequest<RaftTypes>>>,
+    snapshot_streams: HashMap<u64, mpsc::Sender<(FrameKind, Bytes)>>,
 }
 
 impl Session for PeerSession {
     fn receive<'a>(&'a mut self, frame: Frame) -> Pin<Box<dyn Future<Output = ()> + Send + 'a>> {
         Box::pin(async move {
-            let reply = ReplyTarget { outbox: self.outbox.clone(), group: frame.group, id: frame.id };
+            let reply = ReplyTarget {
+                response_queue: self.response_queue.clone(),
+                group: frame.raft_group_id,
+                request_id: frame.request_id,
+            };
             if let Err(error) = self.handle_frame(frame, reply.clone()).await {
                 reply.send_failure(&error.to_string()).await;
             }
@@ -160,21 +167,21 @@ impl Session for PeerSession {
 
 impl PeerSession {
     async fn handle_frame(&mut self, frame: Frame, reply: ReplyTarget) -> io::Result<()> {
-        let (frame_kind, group, message) = (frame.kind, frame.group, frame.body.into_bytes());
+        let (frame_kind, group, message) = (frame.kind, frame.raft_group_id, frame.body.into_bytes());
         match frame_kind {
             FrameKind::END => {
-                self.streams.remove(&reply.id);
-                self.state_snapshots.remove(&reply.id);
+                self.append_streams.remove(&reply.request_id);
+                self.snapshot_streams.remove(&reply.request_id);
             }
             kind::FORWARD => self.serve_forwarded_request(GroupId(group), message, reply),
             kind::IDLE_HEARTBEAT => {
-                let out_of_sync = self.groups.out_of_sync_groups(self.peer, message)?;
+                let out_of_sync = self.group_registry.out_of_sync_groups(self.peer, message)?;
                 reply.send(frame_kind, codec::encode_group_ids(&out_of_sync)).await;
             }
             kind::APPEND => self.append(self.replica(group)?, message, reply).await?,
             kind::STATE_SNAPSHOT_BEGIN => self.begin_state_snapshot(self.replica(group)?, message, reply)?,
             kind::STATE_SNAPSHOT_PARTS | kind::STATE_SNAPSHOT_CHUNK | kind::STATE_SNAPSHOT_END => {
-                if let Some(frames) = self.state_snapshots.get(&reply.id) {
+                if let Some(frames) = self.snapshot_streams.get(&reply.request_id) {
                     // A failed transfer has already reported its error; frames that the leader sent before
                     // then are dropped.
                     let _dropped = frames.send((frame_kind, message)).await;
@@ -183,7 +190,7 @@ impl PeerSession {
             _request => {
                 // Handled in a separate task: a vote waits for the disk and must not block other requests on
                 // the connection.
-                let (replica, commits_are_durable) = (self.replica(group)?, self.commits_are_durable);
+                let (replica, commits_are_durable) = (self.replica(group)?, self.announces_durable_commits);
                 tokio::spawn(async move {
                     match replica.handle_request(frame_kind, message, commits_are_durable).await {
                         Ok(body) => drop(reply.send(frame_kind, body).await),
@@ -198,9 +205,9 @@ impl PeerSession {
     fn replica(&self, group: u32) -> io::Result<Replica> {
         let unknown =
             || io::Error::new(io::ErrorKind::NotFound, format!("group {group} is not on this node"));
-        let replica = self.groups.replica(group).ok_or_else(unknown)?;
+        let replica = self.group_registry.replica(group).ok_or_else(unknown)?;
         // Requests to a stalled replica would pile up in memory with every retry.
-        if *replica.stalled.borrow() {
+        if *replica.disk_stalled.borrow() {
             return Err(io::Error::other("this replica's disk is full"));
         }
         Ok(replica)
@@ -208,18 +215,18 @@ impl PeerSession {
 
     async fn append(&mut self, replica: Replica, message: Bytes, reply: ReplyTarget) -> io::Result<()> {
         let request = codec::decode_append_request(message)?;
-        replica.check_leader_log(&request, self.commits_are_durable)?;
-        let id = reply.id;
-        if !self.streams.contains_key(&id) {
-            self.streams.retain(|_, requests| !requests.is_closed());
-            if self.streams.len() >= OPEN_CALLS_MAX {
+        replica.check_leader_log(&request, self.announces_durable_commits)?;
+        let id = reply.request_id;
+        if !self.append_streams.contains_key(&id) {
+            self.append_streams.retain(|_, requests| !requests.is_closed());
+            if self.append_streams.len() >= OPEN_CALLS_MAX {
                 return Err(io::Error::other("too many concurrent append streams"));
             }
             let (requests, queue) = mpsc::channel(STREAM_REQUESTS_MAX);
-            self.streams.insert(id, requests);
+            self.append_streams.insert(id, requests);
             tokio::spawn(async move { replica.append(queue, reply).await });
         }
-        if let Some(requests) = self.streams.get(&id) {
+        if let Some(requests) = self.append_streams.get(&id) {
             // If the stream has failed, requests that the leader already sent are dropped.
             let _dropped = requests.send(request).await;
         }
@@ -232,16 +239,17 @@ impl PeerSession {
         header: Bytes,
         reply: ReplyTarget,
     ) -> io::Result<()> {
-        self.state_snapshots.retain(|_, frames| !frames.is_closed());
-        if self.state_snapshots.len() >= OPEN_CALLS_MAX {
+        self.snapshot_streams.retain(|_, frames| !frames.is_closed());
+        if self.snapshot_streams.len() >= OPEN_CALLS_MAX {
             return Err(io::Error::other("too many concurrent snapshot transfers"));
         }
         let (frames, queue) = mpsc::channel(STATE_SNAPSHOT_FRAMES_MAX);
-        self.state_snapshots.insert(reply.id, frames);
-        let inbox = self.groups.inbox.clone();
+        self.snapshot_streams.insert(reply.request_id, frames);
+        let inbox = self.group_registry.snapshot_inbox.clone();
         tokio::spawn(async move {
-            let result =
-                SnapshotReceiver { replica, inbox, reply: reply.clone(), frames: queue }.run(header).await;
+            let result = SnapshotReceiver { replica, inbox, reply_target: reply.clone(), frames: queue }
+                .run(header)
+                .await;
             if let Err(error) = result {
                 reply.send_failure(&error.to_string()).await;
             }
@@ -250,11 +258,11 @@ impl PeerSession {
     }
 
     fn serve_forwarded_request(&self, group: GroupId, message: Bytes, reply: ReplyTarget) {
-        let Ok(permit) = self.groups.forwarded.clone().try_acquire_owned() else {
+        let Ok(permit) = self.group_registry.forwarded_request_permits.clone().try_acquire_owned() else {
             tokio::spawn(async move { reply.send_failure(fen_net::OVERLOADED_REASON).await });
             return;
         };
-        let serving = self.groups.serve.serve(group, message);
+        let serving = self.group_registry.forward_handler.serve(group, message);
         tokio::spawn(async move {
             match serving.await {
                 Ok(response) => drop(reply.send(kind::FORWARD, FrameBody::from(response)).await),
@@ -269,7 +277,7 @@ impl PeerSession {
 struct SnapshotReceiver {
     replica: Replica,
     inbox: SnapshotInbox,
-    reply: ReplyTarget,
+    reply_target: ReplyTarget,
     frames: mpsc::Receiver<(FrameKind, Bytes)>,
 }
 
@@ -294,10 +302,12 @@ impl SnapshotReceiver {
                 return Err(codec::malformed_message_error("snapshot has too many parts"));
             }
         }
-        let (group, inbox) = (GroupId(self.reply.group), self.inbox.clone());
+        let (group, inbox) = (GroupId(self.reply_target.group), self.inbox.clone());
         let local_snapshot = self.replica.state_snapshot().await?;
         let mut incoming = self.with_keepalive(inbox.begin_receiving(group, parts, local_snapshot)).await?;
-        self.reply.send(kind::STATE_SNAPSHOT_MISSING, codec::encode_bitmap(incoming.missing_parts())).await;
+        self.reply_target
+            .send(kind::STATE_SNAPSHOT_MISSING, codec::encode_bitmap(incoming.missing_parts()))
+            .await;
         loop {
             match self.frames.recv().await {
                 Some((kind::STATE_SNAPSHOT_CHUNK, message)) => {
@@ -322,7 +332,7 @@ impl SnapshotReceiver {
         };
         let vote = self.with_keepalive(self.replica.install_snapshot(vote, snapshot)).await?;
         inbox.clear(group).await?;
-        self.reply
+        self.reply_target
             .send(kind::STATE_SNAPSHOT_END, FrameBody::from(BytesWriter::default().vote(&vote).finish()))
             .await;
         Ok(())
@@ -335,7 +345,7 @@ impl SnapshotReceiver {
             match tokio::time::timeout(KEEPALIVE_INTERVAL, &mut work).await {
                 Ok(output) => return output,
                 Err(_elapsed) => {
-                    _ = self.reply.send(kind::STATE_SNAPSHOT_KEEPALIVE, FrameBody::EMPTY).await;
+                    _ = self.reply_target.send(kind::STATE_SNAPSHOT_KEEPALIVE, FrameBody::EMPTY).await;
                 }
             }
         }
@@ -373,14 +383,15 @@ impl Replica {
     /// Returns whether this replica is in sync with the leader of an idle group, and if so records the
     /// heartbeat.
     fn is_in_sync(&self, leader: NodeId, idle: &IdleGroup) -> bool {
-        let is_in_sync = !*self.stalled.borrow() && self.log.tail().lock_state().is_in_sync(leader.0, idle);
+        let is_in_sync =
+            !*self.disk_stalled.borrow() && self.log.tail().lock_state().is_in_sync(leader.0, idle);
         is_in_sync && self.is_running() && self.leader_contact.record_idle_heartbeat()
     }
 
     /// Returns the rejection that the Raft library would send if it knew how recently an idle group's leader
     /// sent a heartbeat or received a response.
     fn vote_rejection(&self, request: &VoteRequest<RaftTypes>) -> Option<VoteResponse<RaftTypes>> {
-        let has_leader = self.leader_contact.withholds_vote() || !self.activity.is_awake();
+        let has_leader = self.leader_contact.withholds_vote() || !self.heartbeat_activity.is_awake();
         if !has_leader || request.leadership_transfer {
             return None;
         }
@@ -454,7 +465,7 @@ impl Replica {
                 let (vote, starts) = (reader.vote()?, TermStartIndexes::read(&mut reader)?);
                 reader.expect_end()?;
                 self.verify_leader_log(&vote, None, starts.positions())?;
-                self.log.tail().lock_state().purged_terms.extend(starts.positions());
+                self.log.tail().lock_state().purged_term_starts.extend(starts.positions());
                 Ok(FrameBody::EMPTY)
             }
             _unknown => Err(codec::malformed_message_error("unknown request kind")),
@@ -474,7 +485,7 @@ impl Replica {
             self.log
                 .tail()
                 .lock_state()
-                .peers
+                .peer_log_progress
                 .record_leader_commit(request.vote.leader_id.voted_for, LogPosition::from_log_id(committed));
         }
         Ok(())
@@ -490,8 +501,8 @@ impl Replica {
     /// Returns the latest snapshot that this replica created or installed.
     async fn state_snapshot(&self) -> io::Result<Option<Arc<dyn StateSnapshotContent>>> {
         Ok(self
-            .machine_handle
-            .call(StateMachineJob::StateSnapshot)
+            .state_machine_handle
+            .call(StateMachineJob::GetCurrentSnapshot)
             .await?
             .map(|state_snapshot| state_snapshot.content))
     }

@@ -6,7 +6,7 @@ use tokio::sync::Notify;
 /// The size of the log since the last snapshot, in bytes, which a restart would have to replay.
 #[derive(Default)]
 pub(crate) struct ReplayBacklog {
-    bytes: AtomicU64,
+    bytes_since_snapshot: AtomicU64,
     bytes_max: u64,
     /// Notified when the limit is reached.
     limit_reached: Notify,
@@ -18,14 +18,14 @@ impl ReplayBacklog {
     }
 
     pub(crate) fn add_bytes(&self, bytes: u64) {
-        let before = self.bytes.fetch_add(bytes, Ordering::Relaxed);
+        let before = self.bytes_since_snapshot.fetch_add(bytes, Ordering::Relaxed);
         if before < self.bytes_max && before.saturating_add(bytes) >= self.bytes_max {
             self.limit_reached.notify_one();
         }
     }
 
     pub(crate) fn reset(&self) {
-        self.bytes.store(0, Ordering::Relaxed);
+        self.bytes_since_snapshot.store(0, Ordering::Relaxed);
     }
 
     pub(crate) async fn limit_reached(&self) {
@@ -33,6 +33,6 @@ impl ReplayBacklog {
     }
 
     pub(crate) fn is_over_limit(&self) -> bool {
-        self.bytes.load(Ordering::Relaxed) >= self.bytes_max
+        self.bytes_since_snapshot.load(Ordering::Relaxed) >= self.bytes_max
     }
 }

@@ -40,17 +40,17 @@ const SNAPSHOT_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// This node's replica of a group.
 #[derive(Clone)]
 pub(crate) struct Replica {
-    pub(crate) id: GroupId,
+    pub(crate) group_id: GroupId,
     pub(crate) raft: Raft<RaftTypes, StateMachineAdapter>,
-    pub(crate) machine_handle: StateMachineHandle,
+    pub(crate) state_machine_handle: StateMachineHandle,
     /// Whether the replica is stalled by a full disk.
-    pub(crate) stalled: watch::Receiver<bool>,
+    pub(crate) disk_stalled: watch::Receiver<bool>,
     pub(crate) log: GroupLog,
     pub(crate) leader_contact: LeaderContact,
     /// The source of heartbeats while this replica is the leader.
-    pub(crate) activity: HeartbeatActivity,
+    pub(crate) heartbeat_activity: HeartbeatActivity,
     /// The reason why this replica halted itself.
-    halted: Arc<OnceLock<String>>,
+    halt_reason: Arc<OnceLock<String>>,
 }
 
 /// An in-flight request to a replica.
@@ -59,27 +59,27 @@ pub(crate) type ReplicaFuture<'a, T> = BoxFuture<'a, Result<T, GroupError>>;
 impl Replica {
     pub(crate) fn start<'s>(
         context: &'s GroupContext<'_>,
-        id: GroupId,
+        group_id: GroupId,
         machine: Box<dyn StateMachine>,
     ) -> ReplicaFuture<'s, Self> {
         Box::pin(async move {
             let replay = Arc::new(ReplayBacklog::with_limit(context.replay_bytes_max));
-            let (executor, name) = (context.log_writer.executor(), format!("fen-machine-{}", id.0));
-            let is_deferrable = machine.commit_deferral_predicate();
-            let (adapter, machine_handle) =
+            let (executor, name) = (context.log_writer.executor(), format!("fen-machine-{}", group_id.0));
+            let can_defer_commit_notice = machine.commit_deferral_predicate();
+            let (adapter, state_machine_handle) =
                 StateMachineAdapter::start(executor, &name, machine, replay.clone())
                     .map_err(group_stopped_error)?;
-            let log = context.log_writer.group_log(id);
-            let (links, executor, activity) =
-                (context.links.clone(), executor.clone(), HeartbeatActivity::default());
+            let log = context.log_writer.group_log(group_id);
+            let (peer_connections, executor, heartbeat_activity) =
+                (context.peer_connections.clone(), executor.clone(), HeartbeatActivity::default());
             let is_learner = crate::network::LearnerCheck::default();
             let network = PeerClientFactory {
-                group: id,
-                links: links.clone(),
+                group: group_id,
+                peer_connections: peer_connections.clone(),
                 executor,
-                tail: log.tail(),
-                activity: activity.clone(),
-                is_deferrable,
+                log_tail: log.tail(),
+                heartbeat_activity: heartbeat_activity.clone(),
+                can_defer_commit_notice,
                 is_learner: is_learner.clone(),
             };
             let config = Arc::new(build_raft_config(context)?);
@@ -93,30 +93,30 @@ impl Replica {
                     metrics.borrow_watched().membership_config.voter_ids().all(|voter| voter != node)
                 })
             });
-            let lease = Duration::from_millis(context.timing.election_ms_max);
+            let lease = Duration::from_millis(context.timing.election_timeout_ms_max);
             let leader_contact = LeaderContact::new(context.log_writer.opened_at(), lease);
             let clock = HeartbeatTimer {
-                group: id,
+                group: group_id,
                 raft: raft.clone(),
                 leader_contact: leader_contact.clone(),
-                activity: activity.clone(),
+                heartbeat_activity: heartbeat_activity.clone(),
                 idle_groups: context.log_writer.idle_groups().clone(),
-                links,
+                peer_connections,
                 timing: context.timing,
                 disk_stalled: stalled.clone(),
             };
             tokio::spawn(clock.run_until_stopped());
             let replica = Self {
-                id,
+                group_id,
                 raft,
-                machine_handle,
-                stalled,
+                state_machine_handle,
+                disk_stalled: stalled,
                 log,
                 leader_contact,
-                activity,
-                halted: Arc::default(),
+                heartbeat_activity,
+                halt_reason: Arc::default(),
             };
-            tokio::spawn(snapshot_loop(replica.clone(), replay, context.inbox.clone()));
+            tokio::spawn(snapshot_loop(replica.clone(), replay, context.snapshot_inbox.clone()));
             Ok(replica)
         })
     }
@@ -134,14 +134,14 @@ impl Replica {
     /// Waits for a recent quorum acknowledgement. The Raft library on a leader accepts no writes without one,
     /// and an idle group has none.
     async fn wake_and_await_quorum(&self) {
-        if self.activity.is_awake() {
+        if self.heartbeat_activity.is_awake() {
             return;
         }
-        if self.activity.wake() {
+        if self.heartbeat_activity.wake() {
             // If Raft has stopped, the next request reports that.
             let _stopped = self.raft.trigger().heartbeat().await;
         }
-        let (mut metrics, lease) = (self.raft.metrics(), self.leader_contact.lease);
+        let (mut metrics, lease) = (self.raft.metrics(), self.leader_contact.lease_duration);
         let ready = async {
             while !clock::can_respond_without_waiting(&metrics.borrow_and_update(), lease) {
                 if metrics.changed().await.is_err() {
@@ -175,14 +175,14 @@ impl Replica {
     }
 
     pub(crate) fn read_local(&self, query: ReadQuery) -> ReplicaFuture<'_, AnyResult> {
-        Box::pin(async move { self.machine_handle.read(query).await.map_err(group_stopped_error) })
+        Box::pin(async move { self.state_machine_handle.read(query).await.map_err(group_stopped_error) })
     }
 
     pub(crate) fn read_index(&self) -> ReplicaFuture<'_, u64> {
         Box::pin(async move {
             self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await.map_err(read_error)?;
             // By now the leader's applied index is at least the read index.
-            Ok(self.status().applied.map_or(0, |position| position.index))
+            Ok(self.status().last_applied.map_or(0, |position| position.index))
         })
     }
 
@@ -235,12 +235,12 @@ impl Replica {
     }
 
     pub(crate) fn is_running(&self) -> bool {
-        self.halted.get().is_none() && self.raft.metrics().borrow_watched().running_state.is_ok()
+        self.halt_reason.get().is_none() && self.raft.metrics().borrow_watched().running_state.is_ok()
     }
 
     pub(crate) fn status(&self) -> GroupStatus {
         let status = status_from_metrics(&self.raft.metrics().borrow_watched());
-        GroupStatus { stopped: self.halted.get().cloned().or(status.stopped), ..status }
+        GroupStatus { stop_reason: self.halt_reason.get().cloned().or(status.stop_reason), ..status }
     }
 
     pub(crate) fn wait_for_status<'a>(
@@ -273,7 +273,7 @@ impl Replica {
         leader_commit: Option<LogId>,
         log: impl IntoIterator<Item = LogPosition>,
     ) -> io::Result<()> {
-        if let Some(reason) = self.halted.get() {
+        if let Some(reason) = self.halt_reason.get() {
             return Err(io::Error::other(reason.clone()));
         }
         let tail = self.log.tail();
@@ -285,8 +285,8 @@ impl Replica {
         let Some(missing) = missing else { return Ok(()) };
         let committed = tail.last_committed().map_or(0, |position| position.index);
         let reason = leader_missing_entries_message(committed, missing.index);
-        if self.halted.set(reason.clone()).is_ok() {
-            tracing::error!(group = self.id.0, %reason, "replica halted");
+        if self.halt_reason.set(reason.clone()).is_ok() {
+            tracing::error!(group = self.group_id.0, %reason, "replica halted");
             let raft = self.raft.clone();
             tokio::spawn(async move { raft.shutdown().await });
         }
@@ -303,7 +303,11 @@ impl Replica {
 
 /// Triggers a snapshot whenever the log since the last one has grown long. Runs on every replica until the
 /// group stops.
-async fn snapshot_loop(Replica { id, raft, .. }: Replica, replay: Arc<ReplayBacklog>, inbox: SnapshotInbox) {
+async fn snapshot_loop(
+    Replica { group_id, raft, .. }: Replica,
+    replay: Arc<ReplayBacklog>,
+    inbox: SnapshotInbox,
+) {
     let mut server = raft.server_metrics();
     loop {
         tokio::select! {
@@ -326,7 +330,7 @@ async fn snapshot_loop(Replica { id, raft, .. }: Replica, replay: Arc<ReplayBack
         }
         // A replica that builds its own snapshots needs no leftover received parts. Any that remain are
         // removed with the next snapshot.
-        let _result = inbox.clear(id).await;
+        let _result = inbox.clear(group_id).await;
     }
 }
 
@@ -335,8 +339,8 @@ fn build_raft_config(context: &GroupContext<'_>) -> Result<Config, GroupError> {
     let config = Config {
         cluster_name: "fen".to_owned(),
         heartbeat_interval: timing.heartbeat_ms,
-        election_timeout_min: timing.election_ms_min,
-        election_timeout_max: timing.election_ms_max,
+        election_timeout_min: timing.election_timeout_ms_min,
+        election_timeout_max: timing.election_timeout_ms_max,
         install_snapshot_timeout: 120_000,
         // These only limit the entry count. The log limits the bytes that it returns.
         max_payload_entries: 256,
@@ -345,7 +349,7 @@ fn build_raft_config(context: &GroupContext<'_>) -> Result<Config, GroupError> {
         // slow ones.
         replication_lag_threshold: u64::MAX / 4,
         snapshot_policy: SnapshotPolicy::Never,
-        max_in_snapshot_log_to_keep: context.retained_entries,
+        max_in_snapshot_log_to_keep: context.retained_log_entries,
         purge_batch_size: 1,
         enable_pre_vote: Some(true),
         // The heartbeat clock handles this. The library does not see the responses to an idle group's
@@ -381,16 +385,16 @@ fn status_from_metrics(metrics: &RaftMetrics<RaftTypes>) -> GroupStatus {
     let membership = metrics.membership_config.membership();
     GroupStatus {
         leader: metrics.current_leader.map(NodeId),
-        stopped: metrics.running_state.as_ref().err().map(ToString::to_string),
+        stop_reason: metrics.running_state.as_ref().err().map(ToString::to_string),
         term: metrics.current_term,
         is_leader: metrics.state == ServerState::Leader,
-        last_index: last,
-        applied: metrics.last_applied.map(LogPosition::from_log_id),
-        purged: metrics.purged.map(LogPosition::from_log_id),
+        last_log_index: last,
+        last_applied: metrics.last_applied.map(LogPosition::from_log_id),
+        last_purged: metrics.purged.map(LogPosition::from_log_id),
         voters: membership.voter_ids().map(NodeId).collect(),
         learners: membership.learner_ids().map(NodeId).collect(),
-        lag: lag.collect(),
-        unacknowledged: unacknowledged.map(|(node, _)| NodeId(*node)).collect(),
+        lag_entries_by_replica: lag.collect(),
+        replicas_without_ack: unacknowledged.map(|(node, _)| NodeId(*node)).collect(),
     }
 }
 

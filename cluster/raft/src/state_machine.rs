@@ -67,7 +67,7 @@ pub trait StateSnapshotContent: Send + Sync + 'static {
     fn parts(&self) -> io::Result<Vec<SnapshotPart>>;
     /// Returns the total size in bytes.
     fn size(&self) -> io::Result<u64> {
-        Ok(self.parts()?.iter().map(|part| part.bytes).sum())
+        Ok(self.parts()?.iter().map(|part| part.size_bytes).sum())
     }
     /// Fills the buffer with the bytes starting at `offset`.
     fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()>;
@@ -99,9 +99,9 @@ pub enum CheckpointProgress {
     /// The checkpoint is complete and durable.
     Complete(StateSnapshot),
     /// The next step is ready to run.
-    InProgress,
+    NextStepReady,
     /// The checkpoint is waiting for background work.
-    Waiting,
+    AwaitingBackgroundWork,
 }
 
 /// A deterministic state machine that a group replicates.
@@ -175,8 +175,8 @@ pub(crate) enum StateMachineJob {
     /// Completes once all earlier jobs are done, or returns the first error.
     Barrier(oneshot::Sender<io::Result<()>>),
     Checkpoint(SnapshotMetadata, oneshot::Sender<io::Result<StateSnapshot>>),
-    StateSnapshot(oneshot::Sender<io::Result<Option<StateSnapshot>>>),
-    Install(StateSnapshot, oneshot::Sender<io::Result<()>>),
+    GetCurrentSnapshot(oneshot::Sender<io::Result<Option<StateSnapshot>>>),
+    InstallSnapshot(StateSnapshot, oneshot::Sender<io::Result<()>>),
     Read(ReadQuery, oneshot::Sender<AnyResult>),
 }
 
@@ -194,11 +194,12 @@ impl StateMachineHandle {
     pub(crate) fn start(
         executor: &Executor,
         name: &str,
-        machine: Box<dyn StateMachine>,
-        replay: Arc<ReplayBacklog>,
+        state_machine: Box<dyn StateMachine>,
+        replay_backlog: Arc<ReplayBacklog>,
     ) -> io::Result<Self> {
         let (jobs, queue) = mpsc::channel(STATE_MACHINE_QUEUE_CAPACITY);
-        let worker = StateMachineWorker { machine, replay, error: None, pending_checkpoint: None };
+        let worker =
+            StateMachineWorker { state_machine, replay_backlog, first_error: None, pending_checkpoint: None };
         executor.spawn_worker(name, run_worker(executor.clone(), worker, queue))?;
         Ok(Self(jobs))
     }
@@ -255,7 +256,7 @@ async fn run_worker(
             executor.simulate_delay("machine").await;
             worker.handle_job(job);
         }
-        if worker.step_checkpoint() == CheckpointStepOutcome::Waiting && is_idle {
+        if worker.step_checkpoint() == CheckpointStepOutcome::AwaitingBackgroundWork && is_idle {
             executor.sleep(CHECKPOINT_POLL_INTERVAL).await;
         }
     }
@@ -263,11 +264,11 @@ async fn run_worker(
 
 /// The state owned by the worker.
 struct StateMachineWorker {
-    machine: Box<dyn StateMachine>,
-    replay: Arc<ReplayBacklog>,
+    state_machine: Box<dyn StateMachine>,
+    replay_backlog: Arc<ReplayBacklog>,
     /// The first error. After it the state no longer matches the log, so nothing more is applied or
     /// acknowledged.
-    error: Option<String>,
+    first_error: Option<String>,
     /// The waiter for the checkpoint in progress.
     pending_checkpoint: Option<oneshot::Sender<io::Result<StateSnapshot>>>,
 }
@@ -275,12 +276,12 @@ struct StateMachineWorker {
 #[derive(PartialEq, Eq)]
 enum CheckpointStepOutcome {
     Done,
-    Waiting,
+    AwaitingBackgroundWork,
 }
 
 impl StateMachineWorker {
     fn check_health(&self) -> io::Result<()> {
-        match &self.error {
+        match &self.first_error {
             None => Ok(()),
             Some(reason) => Err(io::Error::other(reason.clone())),
         }
@@ -296,15 +297,15 @@ impl StateMachineWorker {
                 if self.pending_checkpoint.is_some() {
                     return drop(done.send(Err(io::Error::other("a checkpoint is already in progress"))));
                 }
-                let progress = self.check_health().and_then(|()| self.machine.checkpoint(meta));
+                let progress = self.check_health().and_then(|()| self.state_machine.checkpoint(meta));
                 self.pending_checkpoint = Some(done);
                 self.handle_progress(progress);
             }
-            StateMachineJob::StateSnapshot(done) => drop(done.send(self.machine.state_snapshot())),
-            StateMachineJob::Install(state_snapshot, done) => {
+            StateMachineJob::GetCurrentSnapshot(done) => drop(done.send(self.state_machine.state_snapshot())),
+            StateMachineJob::InstallSnapshot(state_snapshot, done) => {
                 let installed =
-                    self.check_health().and_then(|()| self.machine.install(state_snapshot.clone()));
-                record_error(&mut self.error, &installed);
+                    self.check_health().and_then(|()| self.state_machine.install(state_snapshot.clone()));
+                record_error(&mut self.first_error, &installed);
                 // The checkpoint in progress belongs to the state that was just replaced.
                 if let Some(waiter) = self.pending_checkpoint.take() {
                     drop(waiter.send(self.check_health().map(|()| state_snapshot)));
@@ -313,8 +314,8 @@ impl StateMachineWorker {
             }
             // A read of an inconsistent state machine is dropped, so the caller sees that the worker has
             // stopped.
-            StateMachineJob::Read(..) if !self.machine.is_consistent() => {}
-            StateMachineJob::Read(query, done) => drop(done.send((query.0)(&mut *self.machine))),
+            StateMachineJob::Read(..) if !self.state_machine.is_consistent() => {}
+            StateMachineJob::Read(query, done) => drop(done.send((query.0)(&mut *self.state_machine))),
         }
     }
 
@@ -324,22 +325,22 @@ impl StateMachineWorker {
         entry_batch: &EntryBatch,
         responder: Option<ApplyResponder<RaftTypes>>,
     ) {
-        if self.error.is_some() {
+        if self.first_error.is_some() {
             return;
         }
         let recipient =
             if responder.is_some() { ResponseRecipient::Client } else { ResponseRecipient::Discard };
         let started = Instant::now();
-        let applied = self.machine.apply(position, entry_batch, recipient);
+        let applied = self.state_machine.apply(position, entry_batch, recipient);
         metrics::histogram!("fen_apply_seconds").record(started.elapsed().as_secs_f64());
         match applied {
             Ok(reply) => {
-                self.replay.add_bytes(self.machine.take_replay_cost_bytes());
+                self.replay_backlog.add_bytes(self.state_machine.take_replay_cost_bytes());
                 if let Some(responder) = responder {
                     responder.send(reply);
                 }
             }
-            Err(error) => self.error = Some(error.to_string()),
+            Err(error) => self.first_error = Some(error.to_string()),
         }
     }
 
@@ -348,9 +349,9 @@ impl StateMachineWorker {
         if self.pending_checkpoint.is_none() {
             return CheckpointStepOutcome::Done;
         }
-        let progress = self.machine.step_checkpoint();
-        let outcome = if matches!(progress, Ok(CheckpointProgress::Waiting)) {
-            CheckpointStepOutcome::Waiting
+        let progress = self.state_machine.step_checkpoint();
+        let outcome = if matches!(progress, Ok(CheckpointProgress::AwaitingBackgroundWork)) {
+            CheckpointStepOutcome::AwaitingBackgroundWork
         } else {
             CheckpointStepOutcome::Done
         };
@@ -360,13 +361,13 @@ impl StateMachineWorker {
 
     fn handle_progress(&mut self, checkpoint: io::Result<CheckpointProgress>) {
         let state_snapshot = match checkpoint {
-            Ok(CheckpointProgress::InProgress | CheckpointProgress::Waiting) => return,
+            Ok(CheckpointProgress::NextStepReady | CheckpointProgress::AwaitingBackgroundWork) => return,
             Ok(CheckpointProgress::Complete(state_snapshot)) => Ok(state_snapshot),
             Err(error) => Err(error),
         };
         // A state machine passes each change to only one checkpoint, so after a failure a later checkpoint
         // would miss those changes. Only a restart from the previous checkpoint and the log recovers them.
-        record_error(&mut self.error, &state_snapshot);
+        record_error(&mut self.first_error, &state_snapshot);
         if let Some(done) = self.pending_checkpoint.take() {
             drop(done.send(state_snapshot));
         }
@@ -381,7 +382,7 @@ mod tests {
     /// A state machine whose first checkpoint fails on a full disk.
     #[derive(Default)]
     struct FailingStateMachine {
-        checkpoints: u64,
+        checkpoint_attempts: u64,
     }
 
     impl StateMachine for FailingStateMachine {
@@ -397,8 +398,8 @@ mod tests {
             Ok(MachineResponse::default())
         }
         fn checkpoint(&mut self, meta: SnapshotMetadata) -> io::Result<CheckpointProgress> {
-            self.checkpoints += 1;
-            if self.checkpoints == 1 {
+            self.checkpoint_attempts += 1;
+            if self.checkpoint_attempts == 1 {
                 return Err(io::ErrorKind::StorageFull.into());
             }
             Ok(CheckpointProgress::Complete(StateSnapshot { meta, content: Arc::new(Bytes::new()) }))
@@ -429,7 +430,9 @@ mod tests {
             assert!(handle.call(StateMachineJob::Barrier).await.is_err(), "no further entries are applied");
             assert_eq!(
                 downcast_result::<u64, _>(
-                    handle.read(ReadQuery::new(|machine: &mut FailingStateMachine| machine.checkpoints))
+                    handle.read(ReadQuery::new(
+                        |machine: &mut FailingStateMachine| machine.checkpoint_attempts
+                    ))
                 )
                 .await
                 .unwrap(),

@@ -35,23 +35,23 @@ pub struct GroupStatus {
     /// The leader, as far as this node knows.
     pub leader: Option<NodeId>,
     /// The log or state machine failure that stopped the group on this node, if any.
-    pub stopped: Option<String>,
+    pub stop_reason: Option<String>,
     /// The current term.
     pub term: u64,
     /// Whether this node is the leader.
     pub is_leader: bool,
     /// The index of the last entry in this node's log.
-    pub last_index: Option<u64>,
+    pub last_log_index: Option<u64>,
     /// The last entry that this node has applied.
-    pub applied: Option<LogPosition>,
+    pub last_applied: Option<LogPosition>,
     /// The last entry purged from this node's log. A replica that is missing it is sent a snapshot.
-    pub purged: Option<LogPosition>,
+    pub last_purged: Option<LogPosition>,
     /// Voters.
     pub voters: BTreeSet<NodeId>,
     /// Learners.
     pub learners: BTreeSet<NodeId>,
     /// On the leader: the number of entries by which each other replica lags.
-    pub lag: BTreeMap<NodeId, u64>,
+    pub lag_entries_by_replica: BTreeMap<NodeId, u64>,
     /// On the leader: the replicas that have not yet acknowledged any entry from it.
-    pub unacknowledged: BTreeSet<NodeId>,
+    pub replicas_without_ack: BTreeSet<NodeId>,
 }

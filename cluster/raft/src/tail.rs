@@ -34,8 +34,8 @@ struct LogTailEntry {
     timestamp: u64,
     body_bytes: usize,
     /// The body, and when it was appended.
-    cached: Option<(Bytes, Instant)>,
-    position: Option<FramePosition>,
+    cached_body: Option<(Bytes, Instant)>,
+    wal_position: Option<FramePosition>,
 }
 
 /// The data needed to reconstruct an entry.
@@ -49,27 +49,27 @@ pub(crate) enum EntryContent {
 /// The in-memory state of a group's log. See the module documentation.
 #[derive(Default)]
 pub(crate) struct LogTailState {
-    purged: Option<LogPosition>,
+    last_purged: Option<LogPosition>,
     /// The index of the first record. An empty log may start anywhere after the last purged entry.
-    first: u64,
-    records: VecDeque<LogTailEntry>,
+    first_log_index: u64,
+    entries: VecDeque<LogTailEntry>,
     /// Records before this one are not cached.
-    first_cached: usize,
+    first_cached_offset: usize,
     cached_bytes: usize,
     vote: Option<Vote>,
-    committed: Option<LogPosition>,
-    retention: Option<Retention>,
+    last_committed: Option<LogPosition>,
+    archive_retention: Option<Retention>,
     /// The known state of the other replicas' logs.
-    pub(crate) peers: PeerLogProgressMap,
+    pub(crate) peer_log_progress: PeerLogProgressMap,
     /// Term starts of the entries purged here, or by a leader whose snapshot was installed.
-    pub(crate) purged_terms: TermStartIndexes,
+    pub(crate) purged_term_starts: TermStartIndexes,
 }
 
 /// Entries retained for another consumer after the group no longer needs them.
 #[derive(Clone, Copy)]
 struct Retention {
     /// The first index that the consumer still needs.
-    from: u64,
+    first_needed_index: u64,
     /// Maximum number of bytes to retain.
     bytes_max: u64,
 }
@@ -80,28 +80,28 @@ const ENTRY_OVERHEAD_BYTES: u64 = 4 << 10;
 impl LogTailState {
     /// Evicts durable entries, oldest first, while the cache exceeds `bytes_max` or they are old.
     fn evict_cached_entries(&mut self, bytes_max: usize, now: Instant) {
-        while let Some(record) = self.records.get_mut(self.first_cached) {
+        while let Some(record) = self.entries.get_mut(self.first_cached_offset) {
             let is_young = |(_, appended_at): &(Bytes, Instant)| {
                 now.saturating_duration_since(*appended_at) <= CACHE_AGE_MAX
             };
             let limit =
-                if record.cached.as_ref().is_some_and(is_young) { bytes_max } else { CACHE_BYTES_MIN };
-            if record.position.is_none() || self.cached_bytes <= limit.min(bytes_max) {
+                if record.cached_body.as_ref().is_some_and(is_young) { bytes_max } else { CACHE_BYTES_MIN };
+            if record.wal_position.is_none() || self.cached_bytes <= limit.min(bytes_max) {
                 return;
             }
-            if record.cached.take().is_some() {
+            if record.cached_body.take().is_some() {
                 self.cached_bytes -= record.body_bytes;
             }
-            self.first_cached += 1;
+            self.first_cached_offset += 1;
         }
     }
 
     fn next_index(&self) -> u64 {
-        self.first + self.records.len() as u64
+        self.first_log_index + self.entries.len() as u64
     }
     fn tail_offset_of_index(&self, index: u64) -> Option<usize> {
-        let slot = usize::try_from(index.checked_sub(self.first)?).ok()?;
-        (slot < self.records.len()).then_some(slot)
+        let slot = usize::try_from(index.checked_sub(self.first_log_index)?).ok()?;
+        (slot < self.entries.len()).then_some(slot)
     }
 
     /// Adds an entry found in the write-ahead log during recovery.
@@ -110,11 +110,11 @@ impl LogTailState {
         log_position: LogPosition,
         position: FramePosition,
     ) -> io::Result<()> {
-        if self.purged.is_some_and(|purged| log_position.index <= purged.index) {
+        if self.last_purged.is_some_and(|purged| log_position.index <= purged.index) {
             return Ok(());
         }
-        if self.records.is_empty() {
-            self.first = log_position.index.max(self.first);
+        if self.entries.is_empty() {
+            self.first_log_index = log_position.index.max(self.first_log_index);
         }
         if log_position.index != self.next_index() {
             return Err(io::Error::new(
@@ -131,50 +131,50 @@ impl LogTailState {
             kind: 0,
             timestamp: 0,
             body_bytes: 0,
-            cached: None,
-            position: Some(position),
+            cached_body: None,
+            wal_position: Some(position),
         };
-        self.records.push_back(record);
-        self.first_cached = self.records.len();
+        self.entries.push_back(record);
+        self.first_cached_offset = self.entries.len();
         Ok(())
     }
 
     /// Discards the entries from `from` on.
     pub(crate) fn truncate(&mut self, from: u64) {
         while self.next_index() > from {
-            let Some(record) = self.records.pop_back() else { break };
-            if record.cached.is_some() {
+            let Some(record) = self.entries.pop_back() else { break };
+            if record.cached_body.is_some() {
                 self.cached_bytes -= record.body_bytes;
             }
         }
-        self.first_cached = self.first_cached.min(self.records.len());
+        self.first_cached_offset = self.first_cached_offset.min(self.entries.len());
     }
 
     /// Purges the entries up to and including `up_to`.
     pub(crate) fn purge(&mut self, up_to: LogPosition) {
-        self.purged_terms = self.term_starts(up_to);
-        while self.first <= up_to.index {
-            let Some(record) = self.records.pop_front() else { break };
-            if record.cached.is_some() {
+        self.purged_term_starts = self.term_starts(up_to);
+        while self.first_log_index <= up_to.index {
+            let Some(record) = self.entries.pop_front() else { break };
+            if record.cached_body.is_some() {
                 self.cached_bytes -= record.body_bytes;
             }
-            self.first_cached = self.first_cached.saturating_sub(1);
-            self.first += 1;
+            self.first_cached_offset = self.first_cached_offset.saturating_sub(1);
+            self.first_log_index += 1;
         }
-        self.first = self.first.max(up_to.index + 1);
-        self.purged = self.purged.max(Some(up_to));
+        self.first_log_index = self.first_log_index.max(up_to.index + 1);
+        self.last_purged = self.last_purged.max(Some(up_to));
     }
 
     /// Returns the term starts up to a committed entry.
     pub(crate) fn term_starts(&self, committed: LogPosition) -> TermStartIndexes {
-        let mut starts = self.purged_terms.clone();
+        let mut starts = self.purged_term_starts.clone();
         starts.record_committed(committed);
         // If a snapshot has replaced the log, the entries here may never have been committed.
         let mut last = self.tail_offset_of_index(committed.index).filter(|_| self.contains(committed));
         while let Some(slot) = last {
-            let term = self.records[slot].term;
-            let first = self.records.partition_point(|record| record.term < term);
-            starts.record_committed(LogPosition { term, index: self.first + first as u64 });
+            let term = self.entries[slot].term;
+            let first = self.entries.partition_point(|record| record.term < term);
+            starts.record_committed(LogPosition { term, index: self.first_log_index + first as u64 });
             last = first.min(slot).checked_sub(1);
         }
         starts
@@ -183,37 +183,38 @@ impl LogTailState {
     /// Starts retaining up to `bytes_max` bytes of entries for another consumer. Initially all entries count
     /// as needed.
     pub(crate) fn enable_retention(&mut self, bytes_max: u64) {
-        self.retention = Some(Retention { from: 0, bytes_max });
+        self.archive_retention = Some(Retention { first_needed_index: 0, bytes_max });
     }
 
     /// Records that the other consumer no longer needs the entries up to and including `through`.
     pub(crate) fn release_retention_through(&mut self, through: u64) {
-        if let Some(retention) = &mut self.retention {
-            retention.from = retention.from.max(through.saturating_add(1));
+        if let Some(retention) = &mut self.archive_retention {
+            retention.first_needed_index = retention.first_needed_index.max(through.saturating_add(1));
         }
     }
 
     /// Returns how far the log can be purged when the group no longer needs the entries up to `up_to`, or
     /// `None` if nothing can be purged.
     pub(crate) fn purgeable_through(&self, up_to: LogPosition) -> Option<LogPosition> {
-        let Some(retention) = self.retention else { return Some(up_to) };
+        let Some(retention) = self.archive_retention else { return Some(up_to) };
         let position_at = |slot: usize| {
-            let index = self.first + slot as u64;
-            LogPosition { term: self.records[slot].term, index }
+            let index = self.first_log_index + slot as u64;
+            LogPosition { term: self.entries[slot].term, index }
         };
         // If a snapshot has replaced the log, the entries here may never have been committed.
         let last = self.tail_offset_of_index(up_to.index).filter(|slot| position_at(*slot) == up_to);
         let Some(last) = last else { return Some(up_to) };
         let mut bytes = 0;
-        let retained = self.records.range(..=last).rev().take_while(|record| {
-            bytes += ENTRY_OVERHEAD_BYTES + record.position.map_or(0, |position| u64::from(position.length));
+        let retained = self.entries.range(..=last).rev().take_while(|record| {
+            bytes += ENTRY_OVERHEAD_BYTES
+                + record.wal_position.map_or(0, |position| u64::from(position.body_length));
             bytes <= retention.bytes_max
         });
         // The first retained slot must be both needed by the consumer and within the byte budget.
         let fits = last + 1 - retained.count();
-        let needed = match self.tail_offset_of_index(retention.from) {
+        let needed = match self.tail_offset_of_index(retention.first_needed_index) {
             Some(slot) => slot.min(last + 1),
-            None if retention.from > up_to.index => last + 1,
+            None if retention.first_needed_index > up_to.index => last + 1,
             None => 0,
         };
         fits.max(needed).checked_sub(1).map(position_at)
@@ -221,7 +222,7 @@ impl LogTailState {
 
     /// Returns the term of the last purged entry.
     pub(crate) fn purged_term(&self) -> Option<u64> {
-        self.purged.map(|purged| purged.term)
+        self.last_purged.map(|purged| purged.term)
     }
     pub(crate) fn set_vote(&mut self, vote: Vote) {
         self.vote = Some(vote);
@@ -240,7 +241,7 @@ impl LogTailState {
         log: impl IntoIterator<Item = LogPosition>,
     ) -> Option<LogPosition> {
         // A leader of an earlier term is obsolete and implies nothing about the current one.
-        let committed = self.committed.filter(|_| leader.term >= self.vote_term())?;
+        let committed = self.last_committed.filter(|_| leader.term >= self.vote_term())?;
         let is_later = |log_position: &LogPosition| {
             log_position.term > committed.term && log_position.index <= committed.index
         };
@@ -261,26 +262,28 @@ impl LogTailState {
     pub(crate) fn is_in_sync(&self, leader: u64, idle: &IdleGroup) -> bool {
         let vote = Vote { leader_id: LeaderId { term: idle.term, voted_for: leader }, committed: true };
         let last =
-            self.records.back().map(|last| LogPosition { term: last.term, index: self.next_index() - 1 });
+            self.entries.back().map(|last| LogPosition { term: last.term, index: self.next_index() - 1 });
         // Entries replaced by a snapshot are committed, whether or not that was announced.
-        let committed = self.committed.max(self.purged);
-        self.vote == Some(vote) && last.or(self.purged) == Some(idle.end) && committed == Some(idle.end)
+        let committed = self.last_committed.max(self.last_purged);
+        self.vote == Some(vote)
+            && last.or(self.last_purged) == Some(idle.last_log_position)
+            && committed == Some(idle.last_log_position)
     }
     /// Returns whether the log has an entry with exactly this term and index.
     pub(crate) fn contains(&self, log_position: LogPosition) -> bool {
         self.tail_offset_of_index(log_position.index)
-            .is_some_and(|slot| self.records[slot].term == log_position.term)
+            .is_some_and(|slot| self.entries[slot].term == log_position.term)
     }
     /// Records the group's commit position, as determined locally or reported by the leader.
     pub(crate) fn record_commit(&mut self, at: LogPosition) {
         self.set_committed(Some(at));
         let term = self.vote_term();
-        let mut peers = std::mem::take(&mut self.peers);
+        let mut peers = std::mem::take(&mut self.peer_log_progress);
         peers.record_commit(term, at, |log_position| self.contains(log_position));
-        self.peers = peers;
+        self.peer_log_progress = peers;
     }
     pub(crate) fn set_committed(&mut self, committed: Option<LogPosition>) {
-        self.committed = committed;
+        self.last_committed = committed;
     }
 }
 
@@ -305,19 +308,19 @@ impl SharedLogTail {
     pub(crate) fn append(&self, entries: &[RaftEntry]) {
         let (mut state, now) = (self.lock_state(), Instant::now());
         for entry in entries {
-            if state.records.is_empty() {
-                state.first = entry.log_id.index.max(state.first);
+            if state.entries.is_empty() {
+                state.first_log_index = entry.log_id.index.max(state.first_log_index);
             }
             assert_eq!(entry.log_id.index, state.next_index(), "log entries must be consecutive");
             let (kind, timestamp, body) = codec::to_stored_entry(entry);
             state.cached_bytes += body.len();
-            state.records.push_back(LogTailEntry {
+            state.entries.push_back(LogTailEntry {
                 term: *entry.log_id.leader_id,
                 kind,
                 timestamp,
                 body_bytes: body.len(),
-                cached: Some((body, now)),
-                position: None,
+                cached_body: Some((body, now)),
+                wal_position: None,
             });
         }
     }
@@ -329,9 +332,9 @@ impl SharedLogTail {
             // Ignore an entry that was truncated while it was being written.
             if let Some(slot) = state
                 .tail_offset_of_index(log_position.index)
-                .filter(|slot| state.records[*slot].term == log_position.term)
+                .filter(|slot| state.entries[*slot].term == log_position.term)
             {
-                state.records[slot].position = Some(*position);
+                state.entries[slot].wal_position = Some(*position);
             }
         }
         state.evict_cached_entries(self.cache_bytes_max, Instant::now());
@@ -341,10 +344,12 @@ impl SharedLogTail {
     pub(crate) fn last_durable_through(&self, committed: LogPosition) -> Option<LogPosition> {
         let state = self.lock_state();
         let Some(last) = state.tail_offset_of_index(committed.index) else { return Some(committed) };
-        let is_on_disk = |slot: &usize| state.records[*slot].position.is_some();
-        let position_at =
-            |slot: usize| LogPosition { term: state.records[slot].term, index: state.first + slot as u64 };
-        (0..=last).rev().find(is_on_disk).map(position_at).or(state.purged)
+        let is_on_disk = |slot: &usize| state.entries[*slot].wal_position.is_some();
+        let position_at = |slot: usize| LogPosition {
+            term: state.entries[slot].term,
+            index: state.first_log_index + slot as u64,
+        };
+        (0..=last).rev().find(is_on_disk).map(position_at).or(state.last_purged)
     }
 
     /// Returns the available entries in `start..end`, limited to about `bytes_max` bytes but at least one
@@ -352,13 +357,13 @@ impl SharedLogTail {
     pub(crate) fn entry_contents(&self, start: u64, end: u64, bytes_max: usize) -> Vec<EntryContent> {
         let state = self.lock_state();
         let (mut contents, mut bytes) = (Vec::new(), 0);
-        let mut index = start.max(state.first);
+        let mut index = start.max(state.first_log_index);
         while index < end.min(state.next_index()) && (contents.is_empty() || bytes < bytes_max) {
-            let Some(record) = state.tail_offset_of_index(index).map(|slot| &state.records[slot]) else {
+            let Some(record) = state.tail_offset_of_index(index).map(|slot| &state.entries[slot]) else {
                 break;
             };
             let log_position = LogPosition { term: record.term, index };
-            contents.push(match (&record.cached, record.position) {
+            contents.push(match (&record.cached_body, record.wal_position) {
                 (Some((body, _)), _) => {
                     bytes += body.len();
                     EntryContent::Cached {
@@ -369,7 +374,7 @@ impl SharedLogTail {
                     }
                 }
                 (None, Some(position)) => {
-                    bytes += usize::try_from(position.length).unwrap_or(usize::MAX);
+                    bytes += usize::try_from(position.body_length).unwrap_or(usize::MAX);
                     EntryContent::OnDisk { log_position, position }
                 }
                 (None, None) => unreachable!("an entry that is not durable must be cached"),
@@ -383,22 +388,26 @@ impl SharedLogTail {
     pub(crate) fn purged_and_last_positions(&self) -> (Option<LogPosition>, Option<LogPosition>) {
         let state = self.lock_state();
         let last = state
-            .records
+            .entries
             .back()
             .map(|record| LogPosition { term: record.term, index: state.next_index() - 1 });
-        (state.purged, last.or(state.purged))
+        (state.last_purged, last.or(state.last_purged))
     }
 
     pub(crate) fn vote(&self) -> Option<Vote> {
         self.lock_state().vote
     }
     pub(crate) fn last_committed(&self) -> Option<LogPosition> {
-        self.lock_state().committed
+        self.lock_state().last_committed
     }
 
     /// Returns the oldest write-ahead log segment that still holds data of this group.
     pub(crate) fn oldest_segment(&self) -> Option<SegmentNumber> {
-        self.lock_state().records.front().and_then(|record| record.position).map(|position| position.segment)
+        self.lock_state()
+            .entries
+            .front()
+            .and_then(|record| record.wal_position)
+            .map(|position| position.segment)
     }
 }
 
@@ -411,7 +420,7 @@ mod tests {
     fn sample_tail_state() -> LogTailState {
         let mut state = LogTailState::default();
         for index in 10..20 {
-            let position = FramePosition { segment: SegmentNumber::FIRST, offset: 0, length: 1 << 10 };
+            let position = FramePosition { segment: SegmentNumber::FIRST, offset: 0, body_length: 1 << 10 };
             state.recover_entry(LogPosition { term: 1, index }, position).unwrap();
         }
         state
@@ -422,20 +431,20 @@ mod tests {
         let (mut state, start, body) =
             (sample_tail_state(), Instant::now(), Bytes::from(vec![0; CACHE_BYTES_MIN]));
         let second = |number| start + Duration::from_secs(number);
-        for (number, record) in (0..).zip(&mut state.records) {
-            (record.cached, record.body_bytes) = (Some((body.clone(), second(number))), body.len());
+        for (number, record) in (0..).zip(&mut state.entries) {
+            (record.cached_body, record.body_bytes) = (Some((body.clone(), second(number))), body.len());
         }
-        (state.first_cached, state.cached_bytes) = (0, 10 * body.len());
-        let position = state.records[7].position.take();
+        (state.first_cached_offset, state.cached_bytes) = (0, 10 * body.len());
+        let position = state.entries[7].wal_position.take();
         let cached_after = |state: &mut LogTailState, mib_max: usize, now| {
             state.evict_cached_entries(mib_max << 20, second(now));
-            state.records.iter().filter(|record| record.cached.is_some()).count()
+            state.entries.iter().filter(|record| record.cached_body.is_some()).count()
         };
         assert_eq!(cached_after(&mut state, 64, 3), 10);
         assert_eq!(cached_after(&mut state, 8, 3), 8);
         assert_eq!(cached_after(&mut state, 64, 9), 4);
         assert_eq!(cached_after(&mut state, 64, 99), 3);
-        state.records[7].position = position;
+        state.entries[7].wal_position = position;
         assert_eq!(cached_after(&mut state, 64, 99), 1);
     }
 
@@ -449,7 +458,7 @@ mod tests {
         for (elected_at, missing) in [(15, Some(at(2, 15))), (20, None)] {
             let mut leader = sample_tail_state();
             leader.truncate(elected_at);
-            let position = FramePosition { segment: SegmentNumber::FIRST, offset: 0, length: 1 };
+            let position = FramePosition { segment: SegmentNumber::FIRST, offset: 0, body_length: 1 };
             for index in elected_at..60 {
                 leader.recover_entry(at(if index < 50 { 2 } else { 4 }, index), position).unwrap();
             }
@@ -519,7 +528,7 @@ mod tests {
     #[test]
     fn idle_replica_is_in_sync_only_if_nothing_differs() {
         let at = |term, index| LogPosition { term, index };
-        let idle = |term, end| IdleGroup { group: GroupId(1), term, end };
+        let idle = |term, last_log_position| IdleGroup { group: GroupId(1), term, last_log_position };
         let mut state = sample_tail_state();
         state.set_vote(Vote { committed: true, ..Vote::new(2, 7) });
         state.set_committed(Some(at(1, 18)));
@@ -546,7 +555,7 @@ mod tests {
         tail.append(&[entry(20), entry(21)]);
         let durable = |index| tail.last_durable_through(at(index)).map(|log_position| log_position.index);
         assert_eq!([15, 19, 20, 21].map(durable), [15, 19, 19, 19].map(Some));
-        let position = FramePosition { segment: SegmentNumber::FIRST, offset: 0, length: 1 };
+        let position = FramePosition { segment: SegmentNumber::FIRST, offset: 0, body_length: 1 };
         tail.mark_durable(&[(at(20), position)]);
         assert_eq!([20, 21].map(durable), [Some(20); 2]);
         assert_eq!(durable(3), Some(3), "purged entries were durable");

@@ -83,7 +83,7 @@ pub(crate) struct IdleGroup {
     /// The term in which the leader was elected.
     pub(crate) term: u64,
     /// The last entry of every replica's log. All entries up to it are committed.
-    pub(crate) end: LogPosition,
+    pub(crate) last_log_position: LogPosition,
 }
 
 /// A log entry that is stored on a quorum and will never change.
@@ -106,7 +106,7 @@ pub struct SnapshotPart {
     /// The content hash, as calculated by the snapshot's producer.
     pub hash: [u8; 16],
     /// The length in bytes.
-    pub bytes: u64,
+    pub size_bytes: u64,
 }
 
 impl SnapshotPart {
@@ -114,7 +114,7 @@ impl SnapshotPart {
     pub fn from_content(bytes: &[u8]) -> Self {
         let mut hash = [0; 16];
         hash.copy_from_slice(&Sha256::digest(bytes)[..16]);
-        Self { hash, bytes: bytes.len() as u64 }
+        Self { hash, size_bytes: bytes.len() as u64 }
     }
 }
 

@@ -26,7 +26,8 @@ const CLUSTER: ClusterId = ClusterId(1);
 const GROUP: GroupId = GroupId(5);
 const TIMEOUT: Duration = Duration::from_mins(2);
 /// With the default timing, a stall of 200 ms causes an election, and a busy machine stalls that long all the time.
-const TIMING: RaftTiming = RaftTiming { heartbeat_ms: 100, election_ms_min: 1_000, election_ms_max: 1_500 };
+const TIMING: RaftTiming =
+    RaftTiming { heartbeat_ms: 100, election_timeout_ms_min: 1_000, election_timeout_ms_max: 1_500 };
 
 /// The body of entries whose commit followers learn only from heartbeats.
 const DEFERRABLE_BODY: &[u8] = b"deferrable";
@@ -39,14 +40,14 @@ async fn sleep_before_next_poll() {
 /// A state machine that counts entry batches and hashes their bytes. Its snapshot is kept in a stand-in for
 /// the node's disk.
 struct HashingStateMachine {
-    count: u64,
+    applied_batch_count: u64,
     hash: u64,
     stored_snapshot: Arc<Mutex<Option<StateSnapshot>>>,
 }
 
 impl HashingStateMachine {
     fn open(stored_snapshot: &Arc<Mutex<Option<StateSnapshot>>>) -> Self {
-        let mut machine = Self { count: 0, hash: 0, stored_snapshot: stored_snapshot.clone() };
+        let mut machine = Self { applied_batch_count: 0, hash: 0, stored_snapshot: stored_snapshot.clone() };
         if let Some(state_snapshot) = machine.state_snapshot().unwrap() {
             machine.restore(&state_snapshot);
         }
@@ -55,7 +56,7 @@ impl HashingStateMachine {
     fn restore(&mut self, state_snapshot: &StateSnapshot) {
         let mut bytes = [0; 16];
         state_snapshot.content.read(0, &mut bytes).unwrap();
-        self.count = u64::from_le_bytes(bytes[..8].try_into().unwrap());
+        self.applied_batch_count = u64::from_le_bytes(bytes[..8].try_into().unwrap());
         self.hash = u64::from_le_bytes(bytes[8..].try_into().unwrap());
     }
 }
@@ -75,17 +76,17 @@ impl StateMachine for HashingStateMachine {
         entry_batch: &EntryBatch,
         _audience: ResponseRecipient,
     ) -> io::Result<MachineResponse> {
-        self.count += 1;
+        self.applied_batch_count += 1;
         for byte in &entry_batch.body {
             self.hash = self.hash.wrapping_mul(31).wrapping_add(u64::from(*byte));
         }
-        Ok(MachineResponse(Bytes::copy_from_slice(&self.count.to_le_bytes())))
+        Ok(MachineResponse(Bytes::copy_from_slice(&self.applied_batch_count.to_le_bytes())))
     }
     fn commit_deferral_predicate(&self) -> fen_raft::DeferCommitNotificationFn {
         |entry_batch| entry_batch.body == DEFERRABLE_BODY
     }
     fn checkpoint(&mut self, snapshot_meta: SnapshotMetadata) -> io::Result<CheckpointProgress> {
-        let bytes: Vec<u8> = [self.count.to_le_bytes(), self.hash.to_le_bytes()].concat();
+        let bytes: Vec<u8> = [self.applied_batch_count.to_le_bytes(), self.hash.to_le_bytes()].concat();
         let state_snapshot = StateSnapshot { meta: snapshot_meta, content: Arc::new(Bytes::from(bytes)) };
         *self.stored_snapshot.lock().unwrap() = Some(state_snapshot.clone());
         Ok(CheckpointProgress::Complete(state_snapshot))
@@ -118,8 +119,8 @@ struct Node {
     disk: MemoryDisk,
     stored_snapshot: Arc<Mutex<Option<StateSnapshot>>>,
     /// Whether the log is retained for archiving.
-    is_archived: bool,
-    running: Option<(ReplicationGroup<HashingStateMachine>, ListenerHandle, LogWriter)>,
+    retains_log_for_archive: bool,
+    running_replica: Option<(ReplicationGroup<HashingStateMachine>, ListenerHandle, LogWriter)>,
 }
 
 impl Node {
@@ -131,7 +132,14 @@ impl Node {
         let probe = tokio::net::TcpListener::bind((host, 0)).await.unwrap();
         let address = probe.local_addr().unwrap().to_string();
         let (disk, stored_snapshot) = (MemoryDisk::new(), Arc::default());
-        Self { id: NodeId(id), address, disk, stored_snapshot, is_archived: false, running: None }
+        Self {
+            id: NodeId(id),
+            address,
+            disk,
+            stored_snapshot,
+            retains_log_for_archive: false,
+            running_replica: None,
+        }
     }
 
     async fn start(&mut self) {
@@ -139,20 +147,21 @@ impl Node {
         let options = WalOptions { segment_bytes: 4 << 20, staging_bytes: 2 << 20, ..WalOptions::new(1) };
         let log_writer =
             LogWriter::open(&Executor::Threads, disk.clone(), Path::new("wal"), &options, 1 << 20).unwrap();
-        let log_writer = if self.is_archived { log_writer.with_retention(64 << 20) } else { log_writer };
-        let links = LinkPool::new(CLUSTER, self.id, SecurityMode::Plain);
+        let log_writer =
+            if self.retains_log_for_archive { log_writer.with_retention(64 << 20) } else { log_writer };
+        let peer_connections = LinkPool::new(CLUSTER, self.id, SecurityMode::Plaintext);
         let timing = TIMING;
-        let (replay_bytes_max, retained_entries) = (u64::MAX, 100);
-        let inbox = SnapshotInbox::new(disk, Path::new("inbox"), Executor::Threads).unwrap();
-        let groups = GroupRegistry::new(inbox.clone(), Arc::new(RejectingHandler));
+        let (replay_bytes_max, retained_log_entries) = (u64::MAX, 100);
+        let snapshot_inbox = SnapshotInbox::new(disk, Path::new("inbox"), Executor::Threads).unwrap();
+        let groups = GroupRegistry::new(snapshot_inbox.clone(), Arc::new(RejectingHandler));
         let context = GroupContext {
             node: self.id,
             log_writer: &log_writer,
-            links,
-            inbox,
+            peer_connections,
+            snapshot_inbox,
             timing,
             replay_bytes_max,
-            retained_entries,
+            retained_log_entries,
         };
         let group =
             ReplicationGroup::start(&context, GROUP, HashingStateMachine::open(&self.stored_snapshot))
@@ -163,24 +172,24 @@ impl Node {
         // The previous listener closes its socket only when its task ends.
         let deadline = Instant::now() + TIMEOUT;
         let listener = loop {
-            match PeerListener::bind(address, CLUSTER, self.id, SecurityMode::Plain).await {
+            match PeerListener::bind(address, CLUSTER, self.id, SecurityMode::Plaintext).await {
                 Ok(listener) => break listener,
                 Err(error) => assert!(Instant::now() < deadline, "{error}"),
             }
             sleep_before_next_poll().await;
         };
         let stop = listener.serve(Arc::new(groups)).unwrap();
-        self.running = Some((group, stop, log_writer));
+        self.running_replica = Some((group, stop, log_writer));
     }
 
     async fn stop(&mut self) {
-        let (group, stop, _log_writer) = self.running.take().unwrap();
+        let (group, stop, _log_writer) = self.running_replica.take().unwrap();
         drop(stop);
         group.stop().await;
     }
 
     fn group(&self) -> &ReplicationGroup<HashingStateMachine> {
-        &self.running.as_ref().unwrap().0
+        &self.running_replica.as_ref().unwrap().0
     }
 
     fn peer(&self) -> Peer {
@@ -188,12 +197,12 @@ impl Node {
     }
 
     async fn state(&self) -> (u64, u64) {
-        self.group().read_local(|machine| (machine.count, machine.hash)).await.unwrap()
+        self.group().read_local(|machine| (machine.applied_batch_count, machine.hash)).await.unwrap()
     }
 }
 
 fn running(nodes: &[Node]) -> impl Iterator<Item = &Node> {
-    nodes.iter().filter(|node| node.running.is_some())
+    nodes.iter().filter(|node| node.running_replica.is_some())
 }
 
 /// Proposes to the current leader. Each entry batch is counted once, because it is never retried after it may
@@ -217,7 +226,7 @@ async fn propose(nodes: &[Node], body: &[u8]) -> u64 {
 async fn leader(nodes: &[Node]) -> usize {
     let any = running(nodes).next().unwrap();
     let down: BTreeSet<NodeId> =
-        nodes.iter().filter(|node| node.running.is_none()).map(|node| node.id).collect();
+        nodes.iter().filter(|node| node.running_replica.is_none()).map(|node| node.id).collect();
     let has_live_leader =
         |status: &fen_raft::GroupStatus| status.leader.is_some_and(|leader| !down.contains(&leader));
     let status = any.group().wait_for_status(TIMEOUT, has_live_leader).await.unwrap();
@@ -336,8 +345,9 @@ async fn followers_apply_deferrable_entries_under_continuous_load() {
 async fn wait_until_idle(nodes: &[Node]) -> usize {
     let poll = async {
         loop {
-            if let Some(leader) =
-                nodes.iter().position(|node| node.running.as_ref().is_some_and(|(group, ..)| group.is_idle()))
+            if let Some(leader) = nodes
+                .iter()
+                .position(|node| node.running_replica.as_ref().is_some_and(|(group, ..)| group.is_idle()))
             {
                 return leader;
             }
@@ -362,7 +372,7 @@ async fn idle_group_accepts_writes_immediately_and_fails_over_in_time() {
     nodes[leader].stop().await;
     assert_eq!(propose(&nodes, b"under another leader").await, 4);
     assert!(
-        stopped_at.elapsed() < Duration::from_millis(10 * TIMING.election_ms_max),
+        stopped_at.elapsed() < Duration::from_millis(10 * TIMING.election_timeout_ms_max),
         "{:?}",
         stopped_at.elapsed()
     );
@@ -417,19 +427,19 @@ async fn replica_halts_and_keeps_entries_missing_on_its_leader() {
             assert_converged(&nodes, propose(&nodes, b"the last").await).await;
             for node in &mut nodes[1..] {
                 node.group().trigger_snapshot().await.unwrap();
-                node.group().wait_for_status(TIMEOUT, |status| status.purged.is_some()).await.unwrap();
+                node.group().wait_for_status(TIMEOUT, |status| status.last_purged.is_some()).await.unwrap();
                 node.stop().await;
                 node.start().await;
             }
         }
         nodes[0].start().await;
         let stopping = async {
-            while nodes[0].group().status().stopped.is_none() {
+            while nodes[0].group().status().stop_reason.is_none() {
                 sleep_before_next_poll().await;
             }
         };
         tokio::time::timeout(TIMEOUT, stopping).await.unwrap();
-        assert!(nodes[0].group().status().stopped.unwrap().contains("its leader lacks them"));
+        assert!(nodes[0].group().status().stop_reason.unwrap().contains("its leader lacks them"));
         assert_eq!(nodes[0].state().await, acknowledged_state);
     }
 }
@@ -447,14 +457,14 @@ async fn wait_for_log_start(node: &Node, first: u64) {
 #[tokio::test(flavor = "multi_thread")]
 async fn unarchived_entries_survive_snapshots_and_restarts() {
     let mut nodes = vec![Node::new(1).await];
-    nodes[0].is_archived = true;
+    nodes[0].retains_log_for_archive = true;
     nodes[0].start().await;
     nodes[0].group().bootstrap(&[(nodes[0].id, nodes[0].peer())].into()).await.unwrap();
     for entry_batch in 0..300_u64 {
         propose(&nodes, &entry_batch.to_le_bytes()).await;
     }
     nodes[0].group().trigger_snapshot().await.unwrap();
-    nodes[0].group().wait_for_status(TIMEOUT, |status| status.purged.is_some()).await.unwrap();
+    nodes[0].group().wait_for_status(TIMEOUT, |status| status.last_purged.is_some()).await.unwrap();
     nodes[0].stop().await;
     nodes[0].start().await;
     propose(&nodes, b"after the restart").await;

@@ -33,17 +33,17 @@ fn allows_unlimited_overdraft(account: &Account) -> bool {
 /// Authorises commands for one principal, using the grants at a log position or a gateway's current copy.
 #[derive(Clone, Copy)]
 pub(crate) struct CommandAuthoriser<'a> {
-    pub(crate) holders: &'a PermissionTable,
+    pub(crate) permissions: &'a PermissionTable,
     pub(crate) principal: Option<&'a Principal>,
-    pub(crate) approval: ApprovalRole,
-    pub(crate) facts: &'a dyn AuthorisationFacts,
+    pub(crate) approval_role: ApprovalRole,
+    pub(crate) authorisation_facts: &'a dyn AuthorisationFacts,
     /// The behaviour version that selects the rules.
-    pub(crate) behaviour: Behaviour,
+    pub(crate) behaviour_version: Behaviour,
 }
 
 impl<'a> CommandAuthoriser<'a> {
     fn checks_all_money_movements(&self) -> bool {
-        self.behaviour.authorises_all_money_movements()
+        self.behaviour_version.authorises_all_money_movements()
     }
 
     fn authorise(
@@ -51,15 +51,15 @@ impl<'a> CommandAuthoriser<'a> {
         operation: Operation,
         events: impl Iterator<Item = EventAttributes>,
     ) -> Result<(), AccessDenial> {
-        self.holders.authorize(self.principal, self.approval, operation, events)
+        self.permissions.authorize(self.principal, self.approval_role, operation, events)
     }
 
     fn new_moved_amount_totals(&self, kind: DailyTotalKind) -> MovedAmountTotals<'a> {
         let has_daily_limit = |principal: &&Principal| {
-            self.holders.get(principal).is_some_and(EffectivePermissions::has_daily_limit)
+            self.permissions.get(principal).is_some_and(EffectivePermissions::has_daily_limit)
         };
         let principal = self.principal.filter(has_daily_limit).filter(|_| self.checks_all_money_movements());
-        MovedAmountTotals::new(self.facts, principal, kind)
+        MovedAmountTotals::new(self.authorisation_facts, principal, kind)
     }
 
     /// Checks that the principal may submit all these records. Records of an unrecognised kind are treated as
@@ -82,7 +82,7 @@ impl<'a> CommandAuthoriser<'a> {
             kind::SET_LIMITS => {
                 let touched = |change: LimitChange| EventAttributes {
                     ledger: if self.checks_all_money_movements() {
-                        self.facts.ledger_of(change.account_id).get()
+                        self.authorisation_facts.ledger_of(change.account_id).get()
                     } else {
                         0
                     },
@@ -97,7 +97,7 @@ impl<'a> CommandAuthoriser<'a> {
                 for end in
                     iter_packed_records::<ChainEnd>(bytes).filter(|_| self.checks_all_money_movements())
                 {
-                    let members = amounts_moved_by_chain_end(&end, self.facts);
+                    let members = amounts_moved_by_chain_end(&end, self.authorisation_facts);
                     let count = members.len();
                     for (index, member) in (1..).zip(members) {
                         touched.push(sums.add_transfer_amount(&member, index < count));
@@ -160,7 +160,7 @@ impl<'a> CommandAuthoriser<'a> {
         let (mut sums, mut earlier) =
             (self.new_moved_amount_totals(DailyTotalKind::Paid), SameCommandReservations::default());
         let touched = |event: Transfer| {
-            let moved = earlier.track_moved_amount(&event, self.facts);
+            let moved = earlier.track_moved_amount(&event, self.authorisation_facts);
             sums.add_transfer_amount(&moved, event.flags.contains(TransferFlags::LINKED))
         };
         let payments = self.authorise(operation, iter_packed_records::<Transfer>(bytes).map(touched));
@@ -168,7 +168,7 @@ impl<'a> CommandAuthoriser<'a> {
         self.check_held_funds(operation, || {
             held_funds::find_account_losing_held_funds(
                 || iter_packed_records::<Transfer>(bytes),
-                |account| self.facts.funds_free_of_holds(account),
+                |account| self.authorisation_facts.funds_free_of_holds(account),
             )
         })
     }
@@ -181,7 +181,7 @@ impl<'a> CommandAuthoriser<'a> {
             .filter(fen_book::voucher::is_voucher)
             .map(in_ledger)
             .peekable();
-        let has_vouchers = self.behaviour.requires_voucher_approval() && legs.peek().is_some();
+        let has_vouchers = self.behaviour_version.requires_voucher_approval() && legs.peek().is_some();
         if has_vouchers { self.authorise(Operation::PostVoucher, legs) } else { Ok(()) }
     }
 
@@ -191,7 +191,8 @@ impl<'a> CommandAuthoriser<'a> {
         operation: Operation,
         account: impl FnOnce() -> Option<AccountId>,
     ) -> Result<(), AccessDenial> {
-        if self.approval == ApprovalRole::Checker || !self.behaviour.requires_approval_to_reverse_held_funds()
+        if self.approval_role == ApprovalRole::Checker
+            || !self.behaviour_version.requires_approval_to_reverse_held_funds()
         {
             return Ok(());
         }
@@ -219,18 +220,23 @@ impl<'a> CommandAuthoriser<'a> {
             };
             // Evaluated lazily, only if there is a scope to check.
             let touched = std::iter::once_with(|| {
-                let (ledger, product) = self.facts.loan_ledger_and_product(order, product_id);
+                let (ledger, product) = self.authorisation_facts.loan_ledger_and_product(order, product_id);
                 EventAttributes {
                     product,
-                    ..sums.add_event_amount(ledger, amount_of_loan_event(order, self.facts).get(), false)
+                    ..sums.add_event_amount(
+                        ledger,
+                        amount_of_loan_event(order, self.authorisation_facts).get(),
+                        false,
+                    )
                 }
             });
             self.authorise(operation, touched)
         }))?;
         self.check_held_funds(Operation::Reverse, || {
-            let debits = events.iter().filter_map(|order| self.facts.debit_of_payout_reversal(order));
+            let debits =
+                events.iter().filter_map(|order| self.authorisation_facts.debit_of_payout_reversal(order));
             held_funds::first_account_short_of_funds(debits, |account| {
-                self.facts.funds_free_of_holds(account)
+                self.authorisation_facts.funds_free_of_holds(account)
             })
         })
     }
@@ -244,18 +250,19 @@ impl<'a> CommandAuthoriser<'a> {
                 Operation::Repay | Operation::Prepay | Operation::Recover | Operation::Reverse
             );
             let amount = if counts { amount.get() } else { 0 };
-            let touched = std::iter::once_with(|| self.facts.loan_ledger_and_product(order, product_id))
-                .flat_map(|ledger_and_product| {
-                    let (ledger, product) = ledger_and_product;
-                    let by_name = if product_id == 0 { 0 } else { ledger };
-                    let by_name = EventAttributes {
-                        ledger: by_name,
-                        product: product_id,
-                        amount,
-                        ..EventAttributes::default()
-                    };
-                    [by_name, EventAttributes { ledger, product, ..EventAttributes::default() }]
-                });
+            let touched =
+                std::iter::once_with(|| self.authorisation_facts.loan_ledger_and_product(order, product_id))
+                    .flat_map(|ledger_and_product| {
+                        let (ledger, product) = ledger_and_product;
+                        let by_name = if product_id == 0 { 0 } else { ledger };
+                        let by_name = EventAttributes {
+                            ledger: by_name,
+                            product: product_id,
+                            amount,
+                            ..EventAttributes::default()
+                        };
+                        [by_name, EventAttributes { ledger, product, ..EventAttributes::default() }]
+                    });
             self.authorise(operation, touched)
         }))
     }
@@ -276,17 +283,17 @@ impl<'a> CommandAuthoriser<'a> {
                     .map_or(Ok(()), |touched| self.authorise(Operation::OpenLine, std::iter::once(touched)));
             }
             if let AgreementAction::SetCustomer(record) = &order.act
-                && self.facts.relaxes_restrictions(order.account_id, record)
+                && self.authorisation_facts.relaxes_restrictions(order.account_id, record)
             {
                 operation = Operation::LiftCustomer;
             }
             if let AgreementAction::SetRule(rule) = &order.act
-                && self.behaviour.requires_approval_to_relax_rules()
-                && self.facts.relaxes_rule(order.account_id, rule)
+                && self.behaviour_version.requires_approval_to_relax_rules()
+                && self.authorisation_facts.relaxes_rule(order.account_id, rule)
             {
                 operation = Operation::EndRule;
             }
-            let ledger = ledger_of_agreement(order, self.facts);
+            let ledger = ledger_of_agreement(order, self.authorisation_facts);
             let sums = if DailyTotalKind::for_operation(operation) == DailyTotalKind::Lent {
                 &mut sums.1
             } else {
@@ -294,12 +301,15 @@ impl<'a> CommandAuthoriser<'a> {
             };
             let touched = sums.add_event_amount(ledger, order.act.amount_towards_limits(), false);
             let product = product_of_agreement(&order.act)
-                .unwrap_or_else(|| product_of_collection_case(order, self.facts));
+                .unwrap_or_else(|| product_of_collection_case(order, self.authorisation_facts));
             let touched = EventAttributes { product, ..touched };
             self.authorise(operation, std::iter::once(touched))?;
             if let AgreementAction::SetCustomer(record) = &order.act {
                 // A customer's status applies to all currencies, but each limit applies to one.
-                let limits = self.facts.currencies_of_changed_limits(order.account_id, record).into_iter();
+                let limits = self
+                    .authorisation_facts
+                    .currencies_of_changed_limits(order.account_id, record)
+                    .into_iter();
                 let limits = limits
                     .map(|ledger| EventAttributes { ledger: ledger.get(), ..EventAttributes::default() });
                 self.authorise(operation, limits)?;

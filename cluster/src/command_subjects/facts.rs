@@ -91,9 +91,11 @@ pub(crate) struct LoanEventDetails {
 /// The amounts held by an open reservation, each with its currency, as a shard reports them to a gateway.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct ReservationDetails {
-    alone: (u32, String),
+    #[serde(rename = "alone")]
+    own_amount: (u32, String),
     /// The totals of all reservations created in the same chain.
-    in_chain: Vec<(u32, String)>,
+    #[serde(rename = "in_chain")]
+    linked_chain_totals: Vec<(u32, String)>,
 }
 
 impl ReservationDetails {
@@ -105,8 +107,8 @@ impl ReservationDetails {
         let to_wire = |(ledger, amount): (LedgerCode, Amount)| (ledger.get(), amount.to_string());
         let alone =
             Some(facts.reservation(pending)).filter(|(ledger, _)| *ledger != LedgerCode::default())?;
-        let in_chain = facts.linked_reservation_totals(pending).into_iter().map(to_wire).collect();
-        Some(Self { alone: to_wire(alone), in_chain })
+        let linked_chain_totals = facts.linked_reservation_totals(pending).into_iter().map(to_wire).collect();
+        Some(Self { own_amount: to_wire(alone), linked_chain_totals })
     }
 
     fn from_wire((ledger, amount): &(u32, String)) -> (LedgerCode, Amount) {
@@ -114,10 +116,10 @@ impl ReservationDetails {
     }
 
     pub(crate) fn own_reserved_amount(&self) -> (LedgerCode, Amount) {
-        Self::from_wire(&self.alone)
+        Self::from_wire(&self.own_amount)
     }
 
     pub(crate) fn linked_reservation_amounts(&self) -> Vec<(LedgerCode, Amount)> {
-        self.in_chain.iter().map(Self::from_wire).collect()
+        self.linked_chain_totals.iter().map(Self::from_wire).collect()
     }
 }

@@ -26,10 +26,10 @@ pub(crate) type MovedAmount = (u32, DailyTotalKind, u128);
 pub(super) struct TransferMovedAmount {
     pub(super) ledger: LedgerCode,
     pub(super) amount: u128,
-    pub(super) kind: DailyTotalKind,
+    pub(super) daily_total_kind: DailyTotalKind,
     /// Whether the amount counts towards the daily total in this check. It does not if the transfer posts a
     /// reservation that is unknown here: the shard that holds the reservation counts it.
-    pub(super) is_counted: bool,
+    pub(super) counts_toward_daily_total: bool,
     /// Whether the transfer posts a reservation of the same command, which was already authorised as the same
     /// payment.
     pub(super) is_already_authorised: bool,
@@ -55,8 +55,8 @@ impl SameCommandReservations {
             return TransferMovedAmount {
                 ledger: transfer.ledger,
                 amount: transfer.amount.get(),
-                kind: if reserves { DailyTotalKind::Reserved } else { DailyTotalKind::Paid },
-                is_counted: true,
+                daily_total_kind: if reserves { DailyTotalKind::Reserved } else { DailyTotalKind::Paid },
+                counts_toward_daily_total: true,
                 is_already_authorised: false,
             };
         }
@@ -68,8 +68,8 @@ impl SameCommandReservations {
         TransferMovedAmount {
             ledger: if transfer.ledger == LedgerCode::default() { reserved_ledger } else { transfer.ledger },
             amount: if posts { amount.get() } else { 0 },
-            kind: DailyTotalKind::Posted,
-            is_counted: reserved_ledger != LedgerCode::default(),
+            daily_total_kind: DailyTotalKind::PostedReservations,
+            counts_toward_daily_total: reserved_ledger != LedgerCode::default(),
             is_already_authorised: earlier.is_some(),
         }
     }
@@ -108,8 +108,8 @@ pub(super) fn amounts_moved_by_chain_end(
         TransferMovedAmount {
             ledger,
             amount,
-            kind: DailyTotalKind::Posted,
-            is_counted: true,
+            daily_total_kind: DailyTotalKind::PostedReservations,
+            counts_toward_daily_total: true,
             is_already_authorised: false,
         }
     };
@@ -152,9 +152,10 @@ pub(crate) fn amounts_moved_by_records(
         _transfers => {
             let mut earlier = SameCommandReservations::default();
             let moved = |event: Transfer| {
-                let TransferMovedAmount { ledger, amount, kind, is_counted, .. } =
-                    earlier.track_moved_amount(&event, facts);
-                (ledger.get(), kind, if is_counted { amount } else { 0 })
+                let TransferMovedAmount {
+                    ledger, amount, daily_total_kind, counts_toward_daily_total, ..
+                } = earlier.track_moved_amount(&event, facts);
+                (ledger.get(), daily_total_kind, if counts_toward_daily_total { amount } else { 0 })
             };
             iter_packed_records::<Transfer>(bytes).map(moved).collect()
         }
@@ -170,7 +171,7 @@ pub(crate) fn amounts_moved_by_chain_ends(
     let ends = iter_packed_records::<ChainEnd>(bytes).enumerate();
     let moved = ends.flat_map(|(index, end)| {
         let members = amounts_moved_by_chain_end(&end, facts).into_iter();
-        members.map(move |moved| (index, (moved.ledger.get(), moved.kind, moved.amount)))
+        members.map(move |moved| (index, (moved.ledger.get(), moved.daily_total_kind, moved.amount)))
     });
     moved.collect()
 }

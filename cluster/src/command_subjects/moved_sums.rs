@@ -8,14 +8,14 @@ use fen_access::day_sums::DailyTotalKind;
 
 /// Running totals of the amounts that events move.
 pub(super) struct MovedAmountTotals<'a> {
-    facts: &'a dyn AuthorisationFacts,
+    authorisation_facts: &'a dyn AuthorisationFacts,
     /// The principal whose daily totals are checked against a limit.
     principal: Option<&'a Principal>,
-    kind: DailyTotalKind,
-    chain: Vec<(u32, u128)>,
-    day: Vec<(u32, u128)>,
+    daily_total_kind: DailyTotalKind,
+    linked_chain_totals: Vec<(u32, u128)>,
+    daily_totals: Vec<(u32, u128)>,
     /// The amounts that the principal has reserved today and not yet posted.
-    reserved: Vec<(u32, u128)>,
+    reserved_today: Vec<(u32, u128)>,
 }
 
 /// Adds `amount` to a ledger's total and returns the new total.
@@ -37,11 +37,18 @@ fn add_to_ledger_total(
 impl<'a> MovedAmountTotals<'a> {
     /// Starts from zero. Daily totals of this kind are kept only if a principal is given.
     pub(super) fn new(
-        facts: &'a dyn AuthorisationFacts,
+        authorisation_facts: &'a dyn AuthorisationFacts,
         principal: Option<&'a Principal>,
-        kind: DailyTotalKind,
+        daily_total_kind: DailyTotalKind,
     ) -> Self {
-        Self { facts, principal, kind, chain: Vec::new(), day: Vec::new(), reserved: Vec::new() }
+        Self {
+            authorisation_facts,
+            principal,
+            daily_total_kind,
+            linked_chain_totals: Vec::new(),
+            daily_totals: Vec::new(),
+            reserved_today: Vec::new(),
+        }
     }
 
     /// Adds the amount that a transfer moves.
@@ -50,23 +57,23 @@ impl<'a> MovedAmountTotals<'a> {
         moved: &TransferMovedAmount,
         is_linked: bool,
     ) -> EventAttributes {
-        let (ledger, facts) = (moved.ledger.get(), self.facts);
+        let (ledger, facts) = (moved.ledger.get(), self.authorisation_facts);
         let amount = if moved.is_already_authorised { 0 } else { moved.amount };
         let Some(principal) =
-            self.principal.filter(|_| moved.kind != DailyTotalKind::Paid && moved.amount > 0)
+            self.principal.filter(|_| moved.daily_total_kind != DailyTotalKind::Paid && moved.amount > 0)
         else {
             return self.add_event_amount(ledger, amount, is_linked);
         };
-        let reserves = moved.kind == DailyTotalKind::Reserved;
+        let reserves = moved.daily_total_kind == DailyTotalKind::Reserved;
         let newly_reserved = if reserves { moved.amount } else { 0 };
-        let own_reserved = add_to_ledger_total(&mut self.reserved, ledger, newly_reserved, || {
+        let own_reserved = add_to_ledger_total(&mut self.reserved_today, ledger, newly_reserved, || {
             facts.daily_limit_usage(principal, ledger, DailyTotalKind::Reserved)
         });
         let own_posted = if reserves { 0 } else { own_reserved.min(moved.amount) };
-        for (_, sum) in self.reserved.iter_mut().filter(|(entry_ledger, _)| *entry_ledger == ledger) {
+        for (_, sum) in self.reserved_today.iter_mut().filter(|(entry_ledger, _)| *entry_ledger == ledger) {
             *sum -= own_posted;
         }
-        let counted = if moved.is_counted { moved.amount - own_posted } else { 0 };
+        let counted = if moved.counts_toward_daily_total { moved.amount - own_posted } else { 0 };
         self.add_with_daily_total_share(ledger, (amount, counted), is_linked)
     }
 
@@ -81,16 +88,19 @@ impl<'a> MovedAmountTotals<'a> {
         (amount, counted): (u128, u128),
         is_linked: bool,
     ) -> EventAttributes {
-        let (facts, kind) = (self.facts, self.kind);
-        let chain_total =
-            if amount == 0 { 0 } else { add_to_ledger_total(&mut self.chain, ledger, amount, || 0) };
+        let (facts, kind) = (self.authorisation_facts, self.daily_total_kind);
+        let chain_total = if amount == 0 {
+            0
+        } else {
+            add_to_ledger_total(&mut self.linked_chain_totals, ledger, amount, || 0)
+        };
         let day_total = self.principal.filter(|_| counted > 0).map_or(0, |principal| {
-            add_to_ledger_total(&mut self.day, ledger, counted, || {
+            add_to_ledger_total(&mut self.daily_totals, ledger, counted, || {
                 facts.daily_limit_usage(principal, ledger, kind)
             })
         });
         if !is_linked {
-            self.chain.clear();
+            self.linked_chain_totals.clear();
         }
         EventAttributes { ledger, product: 0, amount: chain_total, daily_total: day_total }
     }

@@ -11,25 +11,34 @@ const ZONE_BYTES_MAX: usize = 63;
 #[serde(default, deny_unknown_fields)]
 pub struct BalancerConfig {
     /// How long no node may have joined, left, failed or returned before the balancer starts.
-    pub settle_seconds: u64,
+    #[serde(rename = "settle_seconds")]
+    pub stability_wait_seconds: u64,
     /// How long the balancer leaves an operator's placement alone.
-    pub hold_seconds: u64,
+    #[serde(rename = "hold_seconds")]
+    pub placement_hold_seconds: u64,
     /// How long a node may be unresponsive before its replicas are replaced.
-    pub lost_seconds: u64,
+    #[serde(rename = "lost_seconds")]
+    pub node_lost_after_seconds: u64,
     /// How long a split waits for an unresponsive node before it restarts without it.
-    pub split_seconds: u64,
+    #[serde(rename = "split_seconds")]
+    pub split_node_timeout_seconds: u64,
 }
 
 impl Default for BalancerConfig {
     fn default() -> Self {
-        Self { settle_seconds: 30, hold_seconds: 900, lost_seconds: 900, split_seconds: 15 }
+        Self {
+            stability_wait_seconds: 30,
+            placement_hold_seconds: 900,
+            node_lost_after_seconds: 900,
+            split_node_timeout_seconds: 15,
+        }
     }
 }
 
 impl BalancerConfig {
     pub(super) fn validate(&self) -> Result<(), ConfigError> {
-        if self.lost_seconds == 0 || self.split_seconds == 0 {
-            return Err(ConfigError::ZeroGracePeriod);
+        if self.node_lost_after_seconds == 0 || self.split_node_timeout_seconds == 0 {
+            return Err(ConfigError::ZeroBalancerGracePeriod);
         }
         Ok(())
     }

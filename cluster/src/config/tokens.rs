@@ -14,16 +14,19 @@ pub struct TokensConfig {
     /// The expected `aud` claim.
     pub audience: String,
     /// The issuer's JSON Web Key Set: a file path, or the URL at which it is published.
-    pub keys: String,
+    #[serde(rename = "keys")]
+    pub jwks_path_or_url: String,
     /// The CA certificate for that URL, PEM. Required for https.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub keys_authority: Option<PathBuf>,
+    #[serde(rename = "keys_authority")]
+    pub jwks_ca_certificate_path: Option<PathBuf>,
     /// The claim that names the principal. Defaults to `sub`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name_claim: Option<String>,
     /// The principal names that belong to services rather than people.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
-    pub services: BTreeSet<String>,
+    #[serde(rename = "services")]
+    pub service_principals: BTreeSet<String>,
     /// The tolerated clock skew. Defaults to 30.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_skew_seconds: Option<u64>,
@@ -33,9 +36,9 @@ impl TokensConfig {
     /// Returns the requirements that tokens must meet.
     pub(crate) fn token_requirements(&self) -> TokenConfig {
         let mut expected = TokenConfig::new(&self.issuer, &self.audience);
-        expected.services.clone_from(&self.services);
+        expected.service_principal_names.clone_from(&self.service_principals);
         if let Some(claim) = &self.name_claim {
-            expected.name_claim.clone_from(claim);
+            expected.principal_name_claim.clone_from(claim);
         }
         expected.clock_skew_seconds = self.clock_skew_seconds.unwrap_or(expected.clock_skew_seconds);
         expected
@@ -43,10 +46,10 @@ impl TokensConfig {
 
     /// Resolves file paths against the directory of the configuration file.
     pub(super) fn resolve_paths(&mut self, dir: &Path) {
-        if !self.keys.contains("://") {
-            self.keys = dir.join(&self.keys).display().to_string();
+        if !self.jwks_path_or_url.contains("://") {
+            self.jwks_path_or_url = dir.join(&self.jwks_path_or_url).display().to_string();
         }
-        if let Some(ca_path) = &mut self.keys_authority {
+        if let Some(ca_path) = &mut self.jwks_ca_certificate_path {
             *ca_path = dir.join(&*ca_path);
         }
     }

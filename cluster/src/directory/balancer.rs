@@ -19,11 +19,14 @@ pub(crate) struct BalancerState {
     /// Whether the balancer acts without an operator's request.
     pub(crate) is_automatic: bool,
     /// Whether an operator has requested a run that has not finished.
-    pub(crate) is_requested: bool,
+    #[serde(rename = "is_requested")]
+    pub(crate) is_run_requested: bool,
     /// The zone of each node that has one.
     #[serde(skip_serializing_if = "is_default")]
-    pub(crate) zones: BTreeMap<u64, String>,
-    pub(crate) hold: Option<ManualPlacementHold>,
+    #[serde(rename = "zones")]
+    pub(crate) zones_by_node: BTreeMap<u64, String>,
+    #[serde(rename = "hold")]
+    pub(crate) manual_placement_hold: Option<ManualPlacementHold>,
     /// Counts the changes that invalidate a planned move.
     pub(crate) revision: u64,
 }
@@ -34,9 +37,11 @@ pub(crate) struct ManualPlacementHold {
     /// The revision of the operator's latest placement.
     pub(crate) revision: u64,
     /// The groups that the operator placed.
-    pub(crate) groups: BTreeSet<u32>,
+    #[serde(rename = "groups")]
+    pub(crate) pinned_groups: BTreeSet<u32>,
     /// Whether all other shards are held too, so that a drained node stays drained. Ends when a node joins.
-    pub(crate) covers_all: bool,
+    #[serde(rename = "covers_all")]
+    pub(crate) pins_all_shards: bool,
 }
 
 /// A change to the balancer's state. Available from `Behaviour::balances_replicas`.
@@ -99,12 +104,12 @@ impl BalancerChange {
 impl Directory {
     /// Returns whether the active behaviour version has the balancer, and can cancel and restart splits.
     pub(crate) fn has_balancer(&self) -> bool {
-        Behaviour::new(self.behaviour).balances_replicas()
+        Behaviour::new(self.behaviour_version).balances_replicas()
     }
 
     /// Returns a node's zone, once the node has reported one.
     pub(crate) fn zone_of(&self, node: u64) -> Option<&str> {
-        self.balancer.zones.get(&node).map(String::as_str)
+        self.balancer.zones_by_node.get(&node).map(String::as_str)
     }
 
     /// Counts the replicas that are in the same zone as a node. Without zones, these are all of them.
@@ -121,14 +126,18 @@ impl Directory {
         let state = &mut self.balancer;
         state.revision += 1;
         match change {
-            BalancerChange::Run => (state.is_requested, state.hold) = (true, None),
-            BalancerChange::Pause => (state.is_automatic, state.is_requested) = (false, false),
+            BalancerChange::Run => (state.is_run_requested, state.manual_placement_hold) = (true, None),
+            BalancerChange::Pause => (state.is_automatic, state.is_run_requested) = (false, false),
             BalancerChange::Resume => state.is_automatic = true,
-            BalancerChange::Finish { .. } => (state.is_requested, state.hold) = (false, None),
+            BalancerChange::Finish { .. } => {
+                (state.is_run_requested, state.manual_placement_hold) = (false, None);
+            }
             BalancerChange::Hold { group } => self.record_manual_placement(group),
             BalancerChange::Zone { node, zone } => {
-                state.zones.remove(&node);
-                state.zones.extend(zone.filter(|_| self.nodes.contains_key(&node)).map(|zone| (node, zone)));
+                state.zones_by_node.remove(&node);
+                state
+                    .zones_by_node
+                    .extend(zone.filter(|_| self.nodes.contains_key(&node)).map(|zone| (node, zone)));
             }
             BalancerChange::Move { group, from, to, .. } => self.move_replica(group, from, to)?,
         }
@@ -142,16 +151,16 @@ impl Directory {
         }
         let state = &mut self.balancer;
         state.revision += 1;
-        state.is_requested = false;
-        let hold = state.hold.get_or_insert_default();
-        (hold.revision, hold.covers_all) = (state.revision, true);
-        hold.groups.insert(group);
+        state.is_run_requested = false;
+        let hold = state.manual_placement_hold.get_or_insert_default();
+        (hold.revision, hold.pins_all_shards) = (state.revision, true);
+        hold.pinned_groups.insert(group);
     }
 
     /// Releases the shards that the operator did not place, so that a new node gets its share.
     pub(super) fn narrow_hold_to_placed_groups(&mut self) {
-        if let Some(hold) = &mut self.balancer.hold {
-            hold.covers_all = false;
+        if let Some(hold) = &mut self.balancer.manual_placement_hold {
+            hold.pins_all_shards = false;
         }
     }
 }
@@ -186,7 +195,7 @@ mod tests {
         let mut old = Directory::default();
         old.apply_change(DirectoryChange::Found { nodes: sample_nodes(4), shards: 1, replicas: 0 }).unwrap();
         old.apply_change(DirectoryChange::Move { group: 1, from: 1, to: 4 }).unwrap();
-        old.apply_change(DirectoryChange::RaiseBehaviour { version: new.behaviour }).unwrap();
+        old.apply_change(DirectoryChange::RaiseBehaviour { version: new.behaviour_version }).unwrap();
         assert_eq!(old.balancer, BalancerState::default());
     }
 
@@ -197,14 +206,17 @@ mod tests {
             BalancerChange::Move { revision: directory.balancer.revision, group: 1, from: 2, to: 5 };
         let mut undisturbed = directory.clone();
         undisturbed.change_balancer(planned.clone()).unwrap();
-        assert_eq!((&undisturbed.shards[0].wanted[..], undisturbed.balancer.hold), (&[1, 3, 5][..], None));
+        assert_eq!(
+            (&undisturbed.shards[0].desired_voters[..], undisturbed.balancer.manual_placement_hold),
+            (&[1, 3, 5][..], None)
+        );
 
         directory.apply_change(DirectoryChange::Move { group: 1, from: 1, to: 4 }).unwrap();
         assert!(matches!(directory.clone().change_balancer(planned), Err(ChangeError::StaleBalancerPlan)));
-        assert!(directory.balancer.hold.as_ref().unwrap().covers_all);
+        assert!(directory.balancer.manual_placement_hold.as_ref().unwrap().pins_all_shards);
         directory.apply_change(DirectoryChange::Join { node: 6, entry: sample_node_entry(6) }).unwrap();
-        let hold = directory.balancer.hold.unwrap();
-        assert_eq!((hold.covers_all, hold.groups), (false, [1].into()));
+        let hold = directory.balancer.manual_placement_hold.unwrap();
+        assert_eq!((hold.pins_all_shards, hold.pinned_groups), (false, [1].into()));
     }
 
     #[test]
@@ -214,6 +226,6 @@ mod tests {
             directory.change_balancer(BalancerChange::Zone { node, zone: Some(zone.to_owned()) }).unwrap();
         }
         directory.apply_change(DirectoryChange::Remove { node: 3 }).unwrap();
-        assert_eq!(directory.shards[0].wanted, [1, 2, 5]);
+        assert_eq!(directory.shards[0].desired_voters, [1, 2, 5]);
     }
 }

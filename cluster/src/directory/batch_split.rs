@@ -32,7 +32,7 @@ pub struct ShardSubBatch {
     /// The packed records.
     pub records: BytesMut,
     /// The indexes of these records in the original batch.
-    pub events: Vec<usize>,
+    pub original_event_indexes: Vec<usize>,
     /// Whether any record is a cross-shard transfer or may resolve one.
     pub is_cross_shard: bool,
 }
@@ -44,7 +44,7 @@ pub type SubBatchesByShard = BTreeMap<GroupId, ShardSubBatch>;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum EventDestination {
     Shard(GroupId),
-    Everywhere,
+    AllShards,
 }
 
 /// Splits a batch of accounts. The bank's own accounts go to every shard.
@@ -57,12 +57,12 @@ pub fn split_accounts_by_shard(
     let groups: Vec<GroupId> = directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
     let first = *groups.first().ok_or(BatchError::NotInitialised)?;
     for record in records.chunks_exact(RECORD_BYTES) {
-        let account = Account::read_from_bytes(record).map_err(|_| BatchError::AccountSize)?;
+        let account = Account::read_from_bytes(record).map_err(|_| BatchError::InvalidAccountRecordSize)?;
         targets.push(match home::home(account.id) {
             Home::Slot(slot) => {
                 EventDestination::Shard(directory.shard_of_slot(slot).ok_or(BatchError::NotInitialised)?)
             }
-            Home::Everywhere => EventDestination::Everywhere,
+            Home::Everywhere => EventDestination::AllShards,
             // No account can have such an id, so any shard can reject it.
             Home::Inherited => EventDestination::Shard(first),
         });
@@ -81,11 +81,12 @@ pub fn split_openings_by_shard(
     let first = *groups.first().ok_or(BatchError::NotInitialised)?;
     let (mut targets, mut linked) = (Vec::new(), Vec::new());
     for (event, record) in records.chunks_exact(size_of::<AccountOpening>()).enumerate() {
-        let opening = AccountOpening::read_from_bytes(record).map_err(|_| BatchError::OpeningSize)?;
+        let opening =
+            AccountOpening::read_from_bytes(record).map_err(|_| BatchError::InvalidOpeningRecordSize)?;
         let group = match home::home(opening.account.id) {
             Home::Slot(slot) => directory.shard_of_slot(slot).ok_or(BatchError::NotInitialised)?,
             Home::Everywhere if groups.len() > 1 => {
-                return Err(BatchError::OpeningOfBankAccount { event });
+                return Err(BatchError::OpeningOfAllShardAccount { event_index: event });
             }
             Home::Everywhere | Home::Inherited => first,
         };
@@ -93,7 +94,7 @@ pub fn split_openings_by_shard(
             && let Home::Slot(slot) = home::home(opening.contra_account_id)
             && directory.shard_of_slot(slot) != Some(group)
         {
-            return Err(BatchError::ContraAccountOnOtherShard { event });
+            return Err(BatchError::ContraAccountOnOtherShard { event_index: event });
         }
         targets.push(EventDestination::Shard(group));
         linked.push(opening.account.flags.contains(AccountFlags::LINKED));
@@ -111,11 +112,11 @@ pub fn split_limit_changes_by_shard(
     let first = *groups.first().ok_or(BatchError::NotInitialised)?;
     let mut targets = Vec::new();
     for (event, record) in records.chunks_exact(size_of::<LimitChange>()).enumerate() {
-        let change = LimitChange::read_from_bytes(record).map_err(|_| BatchError::LimitSize)?;
+        let change = LimitChange::read_from_bytes(record).map_err(|_| BatchError::InvalidLimitRecordSize)?;
         targets.push(EventDestination::Shard(match home::home(change.account_id) {
             Home::Slot(slot) => directory.shard_of_slot(slot).ok_or(BatchError::NotInitialised)?,
             Home::Everywhere if groups.len() > 1 => {
-                return Err(BatchError::LimitOnBankAccount { event });
+                return Err(BatchError::LimitOnAllShardAccount { event_index: event });
             }
             Home::Everywhere | Home::Inherited => first,
         }));
@@ -165,21 +166,21 @@ pub fn pending_ids_to_locate(records: &[u8]) -> Vec<TransferId> {
 #[derive(Clone, Debug)]
 pub struct UnroutedTransfers {
     /// The indexes of its events.
-    pub events: Range<usize>,
+    pub event_indexes: Range<usize>,
     /// The first event.
-    pub first: Transfer,
+    pub first_transfer: Transfer,
     /// The rejection status.
-    pub status: CreateTransferStatus,
+    pub rejection_status: CreateTransferStatus,
     /// The event that caused the rejection, or `None` if it applies to all of them.
-    pub event: Option<usize>,
+    pub failing_event_index: Option<usize>,
 }
 
 impl UnroutedTransfers {
     /// Returns the status of each of its events.
     pub fn event_statuses(&self) -> impl Iterator<Item = CreateTransferStatus> + '_ {
-        self.events.clone().map(|event| match self.event {
+        self.event_indexes.clone().map(|event| match self.failing_event_index {
             Some(rejected) if rejected != event => CreateTransferStatus::LinkedEventFailed,
-            Some(_) | None => self.status,
+            Some(_) | None => self.rejection_status,
         })
     }
 }
@@ -188,11 +189,11 @@ impl UnroutedTransfers {
 #[derive(Default, Debug)]
 pub struct SplitTransferBatch {
     /// The parts, by shard.
-    pub parts: SubBatchesByShard,
+    pub sub_batches_by_shard: SubBatchesByShard,
     /// The events that are sent to no shard.
-    pub unrouted: Vec<UnroutedTransfers>,
+    pub unrouted_transfers: Vec<UnroutedTransfers>,
     /// The index of the first cross-shard event.
-    pub first_cross_shard: Option<usize>,
+    pub first_cross_shard_index: Option<usize>,
 }
 
 /// Splits a batch of transfers. `found` gives the shards of the pending transfers that the batch resolves
@@ -203,12 +204,13 @@ pub fn split_transfers_by_shard(
     found: &BTreeMap<TransferId, GroupId>,
     rejected: &BTreeSet<usize>,
 ) -> Result<SplitTransferBatch, BatchError> {
-    let first =
+    let first_transfer =
         directory.shards.first().map(|shard| GroupId(shard.group)).ok_or(BatchError::NotInitialised)?;
     let mut events = Vec::with_capacity(records.len() / RECORD_BYTES);
     let mut opened = BTreeMap::new();
     for record in records.chunks_exact(RECORD_BYTES) {
-        let transfer = Transfer::read_from_bytes(record).map_err(|_| BatchError::TransferSize)?;
+        let transfer =
+            Transfer::read_from_bytes(record).map_err(|_| BatchError::InvalidTransferRecordSize)?;
         let shard = |slot| directory.shard_of_slot(slot).ok_or(BatchError::NotInitialised);
         let route = match home::path(&transfer) {
             Path::Within(slot) => TransferRoute::Local(shard(slot)?),
@@ -223,7 +225,7 @@ pub fn split_transfers_by_shard(
             Path::WithPending => {
                 let pending_shard =
                     opened.get(&transfer.pending_id).or_else(|| found.get(&transfer.pending_id));
-                TransferRoute::Local(pending_shard.copied().unwrap_or(first))
+                TransferRoute::Local(pending_shard.copied().unwrap_or(first_transfer))
             }
         };
         if transfer.flags.contains(TransferFlags::PENDING) {
@@ -239,12 +241,12 @@ pub fn split_transfers_by_shard(
         let chain_length = events[next..].iter().take_while(linked).count() + 1;
         let chain = next..(next + chain_length).min(events.len());
         if let Some(event) = rejected.range(chain.clone()).next() {
-            let (first, status) = (events[next].0, CreateTransferStatus::TakesBackAPart);
-            split.unrouted.push(UnroutedTransfers {
-                events: chain.clone(),
-                first,
-                status,
-                event: Some(*event),
+            let (first_transfer, rejection_status) = (events[next].0, CreateTransferStatus::TakesBackAPart);
+            split.unrouted_transfers.push(UnroutedTransfers {
+                event_indexes: chain.clone(),
+                first_transfer,
+                rejection_status,
+                failing_event_index: Some(*event),
             });
         } else {
             split.route_chain(&events, chain.clone());
@@ -277,7 +279,7 @@ pub fn group_payments_by_payer_shard(
         let part = parts.entry(group).or_default();
         part.is_cross_shard = true;
         part.records.put_slice(payment.as_bytes());
-        part.events.push(event);
+        part.original_event_indexes.push(event);
     }
     Ok(parts)
 }
@@ -303,29 +305,34 @@ impl SplitTransferBatch {
     /// names the cross-shard event.
     pub fn reject_if_cross_shard(self) -> Result<(SubBatchesByShard, Vec<UnroutedTransfers>), BatchError> {
         let unrouted = self
-            .unrouted
+            .unrouted_transfers
             .iter()
-            .find(|unrouted| unrouted.event.is_none())
-            .map(|unrouted| unrouted.events.start);
-        match unrouted.or(self.first_cross_shard) {
-            None => Ok((self.parts, self.unrouted)),
-            Some(event) => Err(BatchError::ReceiptsAcrossShards { event }),
+            .find(|unrouted| unrouted.failing_event_index.is_none())
+            .map(|unrouted| unrouted.event_indexes.start);
+        match unrouted.or(self.first_cross_shard_index) {
+            None => Ok((self.sub_batches_by_shard, self.unrouted_transfers)),
+            Some(event) => Err(BatchError::ReceiptsAcrossShards { event_index: event }),
         }
     }
 
     /// Routes a chain or a single event.
-    fn route_chain(&mut self, events: &[(Transfer, TransferRoute)], chain: Range<usize>) {
-        let (first, first_route) = events[chain.start];
-        let mut routes = events[chain.clone()].iter().map(|(_, route)| *route);
+    fn route_chain(&mut self, event_indexes: &[(Transfer, TransferRoute)], chain: Range<usize>) {
+        let (first_transfer, first_route) = event_indexes[chain.start];
+        let mut routes = event_indexes[chain.clone()].iter().map(|(_, route)| *route);
         if chain.len() > 1
             && routes.any(|route| route != first_route || matches!(route, TransferRoute::CrossShard(..)))
         {
-            let status = CreateTransferStatus::LinkedEventsCrossShards;
-            self.unrouted.push(UnroutedTransfers { events: chain, first, status, event: None });
+            let rejection_status = CreateTransferStatus::LinkedEventsCrossShards;
+            self.unrouted_transfers.push(UnroutedTransfers {
+                event_indexes: chain,
+                first_transfer,
+                rejection_status,
+                failing_event_index: None,
+            });
             return;
         }
         for event in chain {
-            let (transfer, route) = &events[event];
+            let (transfer, route) = &event_indexes[event];
             // Clients may not set the flags for cross-shard and ledger-ordered transfers. Replace them with
             // another unknown bit, so that the book rejects the transfer.
             let internal_flags = CROSS_SHARD_FLAG.with(LEDGER_INITIATED_FLAG);
@@ -337,9 +344,14 @@ impl SplitTransferBatch {
             let imported = transfer.flags.contains(TransferFlags::IMPORTED);
             let record = match route {
                 TransferRoute::CrossShard(_, _) if imported => {
-                    let status = CreateTransferStatus::ImportedEventCrossesShards;
-                    let events = event..event + 1;
-                    self.unrouted.push(UnroutedTransfers { events, first: *transfer, status, event: None });
+                    let rejection_status = CreateTransferStatus::ImportedEventCrossesShards;
+                    let event_indexes = event..event + 1;
+                    self.unrouted_transfers.push(UnroutedTransfers {
+                        event_indexes,
+                        first_transfer: *transfer,
+                        rejection_status,
+                        failing_event_index: None,
+                    });
                     continue;
                 }
                 // The book rejects a client-supplied timestamp, so such a transfer need not cross shards.
@@ -351,13 +363,13 @@ impl SplitTransferBatch {
                 TransferRoute::CrossShard(..) | TransferRoute::Local(_) => sanitised,
             };
             let ends = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
-            let part = self.parts.entry(route.source_shard()).or_default();
+            let part = self.sub_batches_by_shard.entry(route.source_shard()).or_default();
             if record.flags.intersects(CROSS_SHARD_FLAG) {
-                self.first_cross_shard.get_or_insert(event);
+                self.first_cross_shard_index.get_or_insert(event);
             }
             part.is_cross_shard |= record.flags.intersects(ends.with(CROSS_SHARD_FLAG));
             part.records.put_slice(record.as_bytes());
-            part.events.push(event);
+            part.original_event_indexes.push(event);
             #[cfg(feature = "mutations")]
             inject_lost_money_bug(part, event);
         }
@@ -367,7 +379,7 @@ impl SplitTransferBatch {
 fn check_chains_are_local(targets: &[EventDestination], linked: &[bool]) -> Result<(), BatchError> {
     for (event, (pair, linked)) in targets.windows(2).zip(linked).enumerate() {
         if *linked && pair[0] != pair[1] {
-            return Err(BatchError::ChainAcrossShards { event });
+            return Err(BatchError::LinkedChainAcrossShards { event });
         }
     }
     Ok(())
@@ -384,13 +396,13 @@ fn group_by_shard(
         let mut add = |group: GroupId| {
             let part = parts.entry(group).or_default();
             part.records.put_slice(record);
-            part.events.push(event);
+            part.original_event_indexes.push(event);
             #[cfg(feature = "mutations")]
             inject_lost_money_bug(part, event);
         };
         match target {
             EventDestination::Shard(group) => add(*group),
-            EventDestination::Everywhere => groups.iter().copied().for_each(&mut add),
+            EventDestination::AllShards => groups.iter().copied().for_each(&mut add),
         }
     }
     parts
@@ -420,7 +432,7 @@ pub fn reject_clearing_accounts(kind_number: u16, records: &[u8]) -> Result<(), 
     let offsets: &[usize] = if kind_number == kind::CREATE_ACCOUNTS { &[0] } else { &[16, 32] };
     for (event, record) in records.chunks_exact(RECORD_BYTES).enumerate() {
         if offsets.iter().any(|offset| is_clearing(id(record, *offset))) {
-            return Err(BatchError::ClearingAccount { event });
+            return Err(BatchError::ReferencesClearingAccount { event_index: event });
         }
     }
     Ok(())
@@ -439,14 +451,15 @@ pub fn results_for_unrouted_transfers(
             unrouted.event_statuses().map(|status| (Timestamp::ZERO, status)).collect();
         if let Some(known) = known {
             statuses.fill((Timestamp::ZERO, CreateTransferStatus::LinkedEventFailed));
-            let status = first_difference(&unrouted.first, known).unwrap_or(CreateTransferStatus::Exists);
+            let status =
+                first_difference(&unrouted.first_transfer, known).unwrap_or(CreateTransferStatus::Exists);
             statuses[0] = (known.timestamp, status);
         }
         for (timestamp, status) in statuses {
             records::pack_result(&mut results, PackedResult { timestamp, status: status.number() });
         }
     }
-    (unrouted.iter().flat_map(|unrouted| unrouted.events.clone()).collect(), results.freeze())
+    (unrouted.iter().flat_map(|unrouted| unrouted.event_indexes.clone()).collect(), results.freeze())
 }
 
 /// Merges the parts' results into batch order. If an event went to several shards, a rejection by any of them

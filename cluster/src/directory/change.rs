@@ -80,20 +80,22 @@ pub enum DirectoryChange {
     },
     /// Records that the parent of the new shard has released its customers.
     #[serde(rename = "let_go")]
-    SplitReleased {
+    ParentReleasedSlots {
         /// The new shard.
         group: u32,
         /// The position of the release in the parent's log.
-        at: u64,
+        #[serde(rename = "at")]
+        parent_log_index: u64,
     },
     /// Records that all replicas of the new shard are in place.
     #[serde(rename = "whole")]
-    ReplicasReady {
+    NewShardReplicasReady {
         /// The new shard.
         group: u32,
     },
     /// Opens the new shard, which then serves its customers.
-    Open {
+    #[serde(rename = "open")]
+    OpenNewShard {
         /// The new shard.
         group: u32,
     },
@@ -114,12 +116,13 @@ pub enum DirectoryChange {
     Balancer(BalancerChange),
     /// Records that all departing replicas have left a shard.
     #[serde(rename = "settled")]
-    MembersLeft {
+    DepartingReplicasRemoved {
         /// The shard.
         group: u32,
     },
     /// Records that a departing node no longer belongs to any group.
-    Retire {
+    #[serde(rename = "retire")]
+    NodeRemovalCompleted {
         /// The node's id.
         node: u64,
     },
@@ -136,11 +139,13 @@ pub enum DirectoryChange {
         entry: NodeEntry,
     },
     /// Records the data directory on which a node was seen. It identifies the node from then on.
-    Identify {
+    #[serde(rename = "identify")]
+    RecordDataDirectoryId {
         /// The node's id.
         node: u64,
         /// See [`fen_net::Incarnation`].
-        folder: u64,
+        #[serde(rename = "folder")]
+        data_dir_id: u64,
     },
     /// Stores a product for all current and future shards.
     PutProduct(ProductEntry),
@@ -160,14 +165,15 @@ pub enum DirectoryChange {
     },
     /// Records that a shard has reached this behaviour version.
     #[serde(rename = "behaves")]
-    BehaviourReached {
+    ShardBehaviourVersionReached {
         /// The shard.
         group: u32,
         /// The version.
         version: u16,
     },
     /// Records the number of grant changes in a shard's log.
-    Granted {
+    #[serde(rename = "granted")]
+    ShardGrantsVersionReached {
         /// The shard.
         group: u32,
         /// See [`fen_access::AccessControl::grants_version`].
@@ -181,7 +187,8 @@ pub enum DirectoryChange {
         /// The node of the replica.
         node: u64,
         /// The command and the cause of the failure.
-        failed: Box<FailedCommand>,
+        #[serde(rename = "failed")]
+        failed_command: Box<FailedCommand>,
     },
     /// Requests that a day and all earlier days be closed on every shard.
     CloseDay {
@@ -194,9 +201,11 @@ pub enum DirectoryChange {
     Site(Box<SiteChange>),
     /// Another change together with its caller. Available from
     /// `grants::AUTHORIZATION_BEHAVIOUR_MIN`.
-    Asked {
+    #[serde(rename = "asked")]
+    WithCaller {
         /// The caller as recorded in history, including the approver.
-        by: String,
+        #[serde(rename = "by")]
+        caller: String,
         /// The requested change.
         change: Box<DirectoryChange>,
     },
@@ -237,19 +246,19 @@ impl Directory {
                 self.move_replica(group, from, to)
             }
             DirectoryChange::AddShard { group, nodes, from } => self.start_shard_split(group, nodes, from),
-            DirectoryChange::SplitReleased { group, at } => {
+            DirectoryChange::ParentReleasedSlots { group, parent_log_index } => {
                 if let Some(shard_split) = self.active_split_mut(group) {
-                    shard_split.released_at.get_or_insert(at);
+                    shard_split.parent_release_log_index.get_or_insert(parent_log_index);
                 }
                 Ok(())
             }
-            DirectoryChange::ReplicasReady { group } => {
+            DirectoryChange::NewShardReplicasReady { group } => {
                 if let Some(shard_split) = self.active_split_mut(group) {
                     shard_split.is_fully_replicated = true;
                 }
                 Ok(())
             }
-            DirectoryChange::Open { group } => {
+            DirectoryChange::OpenNewShard { group } => {
                 self.activate_split_shard(group);
                 Ok(())
             }
@@ -257,16 +266,16 @@ impl Directory {
                 self.finish_split(group);
                 Ok(())
             }
-            DirectoryChange::MembersLeft { group } => {
+            DirectoryChange::DepartingReplicasRemoved { group } => {
                 let shard = self.shard_mut(group)?;
-                shard.holders.clone_from(&shard.wanted);
+                shard.replica_nodes.clone_from(&shard.desired_voters);
                 Ok(())
             }
-            DirectoryChange::Retire { node } => self.finish_node_removal(node),
+            DirectoryChange::NodeRemovalCompleted { node } => self.finish_node_removal(node),
             DirectoryChange::Remove { node } => self.start_node_removal(node),
             DirectoryChange::Readdress { node, entry } => self.change_node_addresses(node, entry),
-            DirectoryChange::Identify { node, folder } => {
-                self.record_data_directory_id(node, folder);
+            DirectoryChange::RecordDataDirectoryId { node, data_dir_id } => {
+                self.record_data_directory_id(node, data_dir_id);
                 Ok(())
             }
             DirectoryChange::PutProduct(product) => self.put_product(product),
@@ -278,33 +287,35 @@ impl Directory {
             }
             DirectoryChange::RaiseBehaviour { version } => {
                 let nets_clearing = |version| fen_book::Behaviour::new(version).reads_consistent_cuts();
-                if nets_clearing(version) && !nets_clearing(self.behaviour) {
-                    self.gross_clearing_through = self.closed_through;
+                if nets_clearing(version) && !nets_clearing(self.behaviour_version) {
+                    self.last_gross_clearing_day = self.last_closed_day;
                 }
-                self.behaviour = self.behaviour.max(version);
+                self.behaviour_version = self.behaviour_version.max(version);
                 Ok(())
             }
-            DirectoryChange::BehaviourReached { group, version } => {
+            DirectoryChange::ShardBehaviourVersionReached { group, version } => {
                 let shard = self.shard_mut(group)?;
-                shard.behaviour = shard.behaviour.max(version);
+                shard.behaviour_version = shard.behaviour_version.max(version);
                 Ok(())
             }
-            DirectoryChange::Granted { group, version } => {
+            DirectoryChange::ShardGrantsVersionReached { group, version } => {
                 let shard = self.shard_mut(group)?;
-                shard.grants = shard.grants.max(version);
+                shard.grants_version = shard.grants_version.max(version);
                 Ok(())
             }
-            DirectoryChange::CommandFailed { group, node, failed } => {
-                self.record_command_failure(group, node, *failed)
+            DirectoryChange::CommandFailed { group, node, failed_command } => {
+                self.record_command_failure(group, node, *failed_command)
             }
             DirectoryChange::CloseDay { through } => {
-                self.closed_through = self.closed_through.max(Some(through));
+                self.last_closed_day = self.last_closed_day.max(Some(through));
                 Ok(())
             }
-            DirectoryChange::Access(change) => self.access.apply_change(*change).map_err(ChangeError::Access),
+            DirectoryChange::Access(change) => {
+                self.access_control.apply_change(*change).map_err(ChangeError::AccessChangeRejected)
+            }
             DirectoryChange::Site(change) => self.apply_site_change(*change),
-            DirectoryChange::Asked { by, change } => {
-                self.authorise_change(&by, &change)?;
+            DirectoryChange::WithCaller { caller, change } => {
+                self.authorise_change(&caller, &change)?;
                 self.apply_change(*change)
             }
         }
@@ -313,10 +324,10 @@ impl Directory {
     pub(super) fn shard_mut(&mut self, group: u32) -> Result<&mut ShardEntry, ChangeError> {
         let unknown = ChangeError::UnknownShard { group };
         let open_split = self
-            .shard_split
+            .split_in_progress
             .as_mut()
-            .filter(|shard_split| shard_split.end.is_none())
-            .map(|shard_split| &mut shard_split.shard);
+            .filter(|shard_split| shard_split.outcome.is_none())
+            .map(|shard_split| &mut shard_split.new_shard);
         self.shards.iter_mut().chain(open_split).find(|shard| shard.group == group).ok_or(unknown)
     }
 
@@ -326,7 +337,7 @@ impl Directory {
             return Ok(());
         }
         if last.is_some_and(|last| last.ledger != product.ledger) {
-            return Err(ChangeError::CurrencyChanged);
+            return Err(ChangeError::ProductCurrencyChanged);
         }
         if self.products.len() >= PRODUCTS_MAX {
             return Err(ChangeError::TooManyProducts { max: PRODUCTS_MAX });
@@ -343,12 +354,12 @@ impl DirectoryChange {
             Self::PutProduct(_)
             | Self::ProductsRegistered { .. }
             | Self::RaiseBehaviour { .. }
-            | Self::BehaviourReached { .. }
-            | Self::Granted { .. }
+            | Self::ShardBehaviourVersionReached { .. }
+            | Self::ShardGrantsVersionReached { .. }
             | Self::CloseDay { .. }
             | Self::AddShard { .. }
             | Self::Access(_) => true,
-            Self::Asked { change, .. } => change.is_replicated_to_standby(),
+            Self::WithCaller { change, .. } => change.is_replicated_to_standby(),
             Self::Found { .. }
             | Self::FoundAtVersion { .. }
             | Self::Balancer(_)
@@ -356,15 +367,15 @@ impl DirectoryChange {
             | Self::Join { .. }
             | Self::Replace { .. }
             | Self::Move { .. }
-            | Self::SplitReleased { .. }
-            | Self::ReplicasReady { .. }
-            | Self::Open { .. }
+            | Self::ParentReleasedSlots { .. }
+            | Self::NewShardReplicasReady { .. }
+            | Self::OpenNewShard { .. }
             | Self::SplitDone { .. }
-            | Self::MembersLeft { .. }
-            | Self::Retire { .. }
+            | Self::DepartingReplicasRemoved { .. }
+            | Self::NodeRemovalCompleted { .. }
             | Self::Remove { .. }
             | Self::Readdress { .. }
-            | Self::Identify { .. }
+            | Self::RecordDataDirectoryId { .. }
             | Self::CommandFailed { .. }
             | Self::Site(_) => false,
         }
@@ -398,11 +409,16 @@ mod tests {
             directory.apply_change(DirectoryChange::Join { node: u64::from(node), entry }).unwrap();
         }
         assert!(
-            directory.shards.iter().all(|shard| shard.wanted.len() == 5),
+            directory.shards.iter().all(|shard| shard.desired_voters.len() == 5),
             "the fifth node gets a replica, the sixth does not"
         );
         directory.apply_change(DirectoryChange::Remove { node: 1 }).unwrap();
-        assert!(directory.shards.iter().all(|shard| shard.wanted.len() == 5 && !shard.wanted.contains(&1)));
+        assert!(
+            directory
+                .shards
+                .iter()
+                .all(|shard| shard.desired_voters.len() == 5 && !shard.desired_voters.contains(&1))
+        );
         let restored = directory
             .with_new_nodes((1..=7_u16).map(|node| (u64::from(node), sample_node_entry(node * 10))).collect())
             .unwrap();
@@ -424,7 +440,7 @@ mod tests {
         }
         assert_eq!(directory.directory_voters, [1, 2, 3, 4]);
         assert!(
-            directory.shards.iter().all(|shard| shard.wanted == [1, 2, 3]),
+            directory.shards.iter().all(|shard| shard.desired_voters == [1, 2, 3]),
             "no more than three replicas"
         );
         let rejected = |change| directory.clone().apply_change(change).unwrap_err();
@@ -450,14 +466,14 @@ mod tests {
         let move_replica = DirectoryChange::Move { group: 1, from: 1, to: 4 };
         directory.apply_change(move_replica.clone()).unwrap();
         directory.apply_change(move_replica).unwrap();
-        assert_eq!(directory.shards[0].wanted, [2, 3, 4]);
+        assert_eq!(directory.shards[0].desired_voters, [2, 3, 4]);
         assert_eq!(
-            directory.shards[0].holders,
+            directory.shards[0].replica_nodes,
             [1, 2, 3, 4],
             "the old node stays a holder until it has left"
         );
-        directory.apply_change(DirectoryChange::MembersLeft { group: 1 }).unwrap();
-        assert_eq!(directory.shards[0].holders, [2, 3, 4]);
+        directory.apply_change(DirectoryChange::DepartingReplicasRemoved { group: 1 }).unwrap();
+        assert_eq!(directory.shards[0].replica_nodes, [2, 3, 4]);
     }
 
     #[test]
@@ -467,15 +483,20 @@ mod tests {
         directory.apply_change(replace.clone()).unwrap();
         directory.apply_change(replace.clone()).unwrap();
         assert_eq!(directory.directory_voters, [1, 4, 3]);
-        assert!(directory.shards.iter().all(|shard| shard.wanted.contains(&4) && !shard.wanted.contains(&2)));
         assert!(
-            directory.clone().apply_change(DirectoryChange::Retire { node: 2 }).is_err(),
+            directory
+                .shards
+                .iter()
+                .all(|shard| shard.desired_voters.contains(&4) && !shard.desired_voters.contains(&2))
+        );
+        assert!(
+            directory.clone().apply_change(DirectoryChange::NodeRemovalCompleted { node: 2 }).is_err(),
             "the node still has shard replicas"
         );
         for group in [1, 2] {
-            directory.apply_change(DirectoryChange::MembersLeft { group }).unwrap();
+            directory.apply_change(DirectoryChange::DepartingReplicasRemoved { group }).unwrap();
         }
-        directory.apply_change(DirectoryChange::Retire { node: 2 }).unwrap();
+        directory.apply_change(DirectoryChange::NodeRemovalCompleted { node: 2 }).unwrap();
         directory.apply_change(replace).unwrap();
         let rejoin = directory.apply_change(DirectoryChange::Join { node: 2, entry: sample_node_entry(90) });
         assert!(matches!(rejoin, Err(ChangeError::NodeIdTaken { node: 2 })));
@@ -487,7 +508,7 @@ mod tests {
         let add = |group| DirectoryChange::AddShard { group, nodes: vec![3, 4], from: 0 };
         directory.apply_change(add(3)).unwrap();
         directory.apply_change(add(4)).unwrap();
-        assert!(directory.shard_split.is_some(), "a retry refers to the same split");
+        assert!(directory.split_in_progress.is_some(), "a retry refers to the same split");
         let other = DirectoryChange::AddShard { group: 4, nodes: vec![1], from: 2 };
         assert!(matches!(
             directory.clone().apply_change(other.clone()),
@@ -512,22 +533,24 @@ mod tests {
             Err(ChangeError::InvalidShardNumber { next: 4 })
         ));
         // Once the other replicas have the copy, that node is replaced like any other.
-        directory.apply_change(DirectoryChange::SplitReleased { group: 3, at: 70 }).unwrap();
-        directory.apply_change(DirectoryChange::ReplicasReady { group: 3 }).unwrap();
+        directory
+            .apply_change(DirectoryChange::ParentReleasedSlots { group: 3, parent_log_index: 70 })
+            .unwrap();
+        directory.apply_change(DirectoryChange::NewShardReplicasReady { group: 3 }).unwrap();
         directory
             .apply_change(DirectoryChange::Replace { lost: 3, node: 5, entry: sample_node_entry(80) })
             .unwrap();
 
         for _attempt in 0..2 {
-            directory.apply_change(DirectoryChange::Open { group: 3 }).unwrap();
+            directory.apply_change(DirectoryChange::OpenNewShard { group: 3 }).unwrap();
         }
         let slots =
             |directory: &Directory| [1, 2, 3].map(|group| directory.slot_count(fen_raft::GroupId(group)));
         assert_eq!(slots(&directory), [1_024, 2_048, 1_024]);
-        assert_eq!(directory.shards[2].wanted, [5, 4]);
+        assert_eq!(directory.shards[2].desired_voters, [5, 4]);
         directory.apply_change(DirectoryChange::SplitDone { group: 3 }).unwrap();
         directory.apply_change(DirectoryChange::AddShard { group: 4, nodes: vec![1], from: 3 }).unwrap();
-        directory.apply_change(DirectoryChange::Open { group: 4 }).unwrap();
+        directory.apply_change(DirectoryChange::OpenNewShard { group: 4 }).unwrap();
         assert_eq!(slots(&directory), [1_024, 2_048, 512]);
     }
 
@@ -535,7 +558,11 @@ mod tests {
     fn products_are_ordered_and_cannot_change_currency() {
         let mut directory = initialised_directory(1);
         let product = |ledger, command: &str| {
-            DirectoryChange::PutProduct(ProductEntry { id: "7".into(), ledger, command: command.into() })
+            DirectoryChange::PutProduct(ProductEntry {
+                id: "7".into(),
+                ledger,
+                encoded_command_hex: command.into(),
+            })
         };
         for command in ["aa", "aa", "bb", "aa"] {
             directory.apply_change(product(156, command)).unwrap();

@@ -24,23 +24,23 @@ impl DirectoryChange {
             | Self::Replace { .. }
             | Self::Move { .. }
             | Self::AddShard { .. }
-            | Self::SplitReleased { .. }
+            | Self::ParentReleasedSlots { .. }
             | Self::Split { .. }
-            | Self::ReplicasReady { .. }
-            | Self::Open { .. }
+            | Self::NewShardReplicasReady { .. }
+            | Self::OpenNewShard { .. }
             | Self::SplitDone { .. }
-            | Self::MembersLeft { .. }
-            | Self::Retire { .. }
+            | Self::DepartingReplicasRemoved { .. }
+            | Self::NodeRemovalCompleted { .. }
             | Self::Remove { .. }
             | Self::Readdress { .. }
-            | Self::Identify { .. }
+            | Self::RecordDataDirectoryId { .. }
             | Self::CommandFailed { .. } => Operation::ChangeMembers,
             Self::PutProduct(_) | Self::ProductsRegistered { .. } => Operation::PutProduct,
-            Self::RaiseBehaviour { .. } | Self::BehaviourReached { .. } => Operation::Upgrade,
+            Self::RaiseBehaviour { .. } | Self::ShardBehaviourVersionReached { .. } => Operation::Upgrade,
             Self::CloseDay { .. } => Operation::CloseDay,
-            Self::Access(_) | Self::Granted { .. } => Operation::Grant,
+            Self::Access(_) | Self::ShardGrantsVersionReached { .. } => Operation::Grant,
             Self::Site(_) => Operation::SwitchSites,
-            Self::Asked { change, .. } => change.access_operation(),
+            Self::WithCaller { change, .. } => change.access_operation(),
         }
     }
 
@@ -75,7 +75,7 @@ impl Directory {
         registry: &Batches,
     ) -> Result<(), AccessDenial> {
         let operation = payment_file_operation(command);
-        if !Behaviour::new(self.behaviour).authorises_file_commands_by_operation() {
+        if !Behaviour::new(self.behaviour_version).authorises_file_commands_by_operation() {
             let legacy_operation = if matches!(command, BatchOrder::Begin { .. }) {
                 Operation::ReportFile
             } else if operation == Operation::EnterStanding {
@@ -113,13 +113,13 @@ impl Directory {
         operation: Operation,
         touched: Option<EventAttributes>,
     ) -> Result<(), AccessDenial> {
-        if self.access.enforcement_mode() != EnforcementMode::Closed {
+        if self.access_control.enforcement_mode() != EnforcementMode::Enforced {
             return Ok(());
         }
         let callers = RequesterAndApprover::parse(by);
-        let person = |principal| self.access.resolve_person_alias(principal);
+        let person = |principal| self.access_control.resolve_person_alias(principal);
         authorize_requesters(
-            self.access.permission_table(),
+            self.access_control.permission_table(),
             person,
             &callers,
             |holders, principal, approval| {

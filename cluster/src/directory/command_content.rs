@@ -45,85 +45,93 @@ pub(crate) const DESCRIBED_EVENTS_MAX: usize = 5;
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum CommandContent<'a> {
     /// Packed records of one kind.
-    Records(u16, &'a [u8]),
+    PackedRecords(u16, &'a [u8]),
     /// Loan events.
-    Orders(&'a [LoanOrder]),
+    LoanEvents(&'a [LoanOrder]),
     /// A version of a product.
-    Product(&'a Product),
+    LoanProduct(&'a Product),
     /// A version of a deposit product.
     DepositProduct(&'a DepositProduct),
     /// Operations on account agreements.
-    Agreements(&'a [AgreementOrder]),
+    AgreementOperations(&'a [AgreementOrder]),
     /// A change to the cluster directory.
-    Change(&'a DirectoryChange),
+    DirectoryChange(&'a DirectoryChange),
 }
 
 /// A command as stored in a proposal.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub(crate) enum ProposedCommand {
-    /// See [`CommandContent::Records`]. The bytes are hex-encoded.
-    Records { kind: u16, records: String },
+    /// See [`CommandContent::PackedRecords`]. The bytes are hex-encoded.
+    #[serde(rename = "records")]
+    PackedRecords { kind: u16, records: String },
     /// A hex-encoded [`LoanCommand`].
     Loans(String),
     /// A hex-encoded [`AgreementCommand`].
     Agreements(String),
-    /// See [`CommandContent::Change`].
-    Change(DirectoryChange),
+    /// See [`CommandContent::DirectoryChange`].
+    #[serde(rename = "change")]
+    DirectoryChange(DirectoryChange),
 }
 
 /// The facts that a gateway has for authorising a command: the products and, for users with a daily limit,
 /// their totals for today across all shards and the details that their command leaves to the ledger.
 #[derive(Clone)]
 pub(crate) struct GatewayAuthorisationFacts<'a> {
-    pub(crate) directory: &'a Directory,
-    pub(crate) moved: Vec<DailyTotal>,
+    pub(crate) cluster_directory: &'a Directory,
+    pub(crate) daily_totals: Vec<DailyTotal>,
     /// Details of loan events, by event id.
-    pub(crate) loans: BTreeMap<u128, LoanEventDetails>,
+    pub(crate) loan_event_details: BTreeMap<u128, LoanEventDetails>,
     /// The currencies of accounts.
-    pub(crate) ledgers: BTreeMap<u128, u32>,
+    pub(crate) ledgers_by_account: BTreeMap<u128, u32>,
     /// Open reservations that the command posts.
     pub(crate) reservations: BTreeMap<TransferId, ReservationDetails>,
 }
 
 impl<'a> GatewayAuthorisationFacts<'a> {
     /// Creates facts from the cluster directory alone.
-    pub(crate) fn from_directory(directory: &'a Directory) -> Self {
-        let (moved, loans, ledgers, reservations) = Default::default();
-        Self { directory, moved, loans, ledgers, reservations }
+    pub(crate) fn from_directory(cluster_directory: &'a Directory) -> Self {
+        let (daily_totals, loan_event_details, ledgers_by_account, reservations) = Default::default();
+        Self { cluster_directory, daily_totals, loan_event_details, ledgers_by_account, reservations }
     }
 
     /// Returns an authoriser for one principal. Gateways apply the newest rules.
     pub(crate) fn authoriser_for<'j>(
         &'j self,
         principal: Option<&'j Principal>,
-        approval: ApprovalRole,
+        approval_role: ApprovalRole,
     ) -> CommandAuthoriser<'j> {
-        let holders = self.directory.access.permission_table();
-        CommandAuthoriser { holders, principal, approval, facts: self, behaviour: Behaviour::NEWEST }
+        let permissions = self.cluster_directory.access_control.permission_table();
+        CommandAuthoriser {
+            permissions,
+            principal,
+            approval_role,
+            authorisation_facts: self,
+            behaviour_version: Behaviour::NEWEST,
+        }
     }
 }
 
 impl AuthorisationFacts for GatewayAuthorisationFacts<'_> {
     fn loan_ledger_and_product(&self, order: &LoanOrder, named_product: ProductId) -> LedgerAndProduct {
-        if let Some(details) = self.loans.get(&order.id) {
+        if let Some(details) = self.loan_event_details.get(&order.id) {
             return (details.ledger, details.product.parse().unwrap_or(named_product));
         }
         (self.ledger_of_product(named_product), named_product)
     }
 
     fn ledger_of_product(&self, product_id: ProductId) -> u32 {
-        let product = (product_id != 0).then(|| self.directory.latest_product(product_id)).flatten();
+        let product = (product_id != 0).then(|| self.cluster_directory.latest_product(product_id)).flatten();
         product.map_or(0, |product| product.ledger)
     }
 
     fn amount_moved_by(&self, order: &LoanOrder) -> Amount {
-        let amount = self.loans.get(&order.id).and_then(|details| details.amount.parse().ok());
+        let amount = self.loan_event_details.get(&order.id).and_then(|details| details.amount.parse().ok());
         amount.map_or(Amount::ZERO, Amount::new)
     }
 
     fn ledger_of(&self, account: AccountId) -> LedgerCode {
-        self.ledgers.get(&account.get()).copied().map_or_else(LedgerCode::default, LedgerCode::new)
+        self.ledgers_by_account.get(&account.get()).copied().map_or_else(LedgerCode::default, LedgerCode::new)
     }
 
     fn reservation(&self, pending: TransferId) -> (LedgerCode, Amount) {
@@ -138,7 +146,7 @@ impl AuthorisationFacts for GatewayAuthorisationFacts<'_> {
     }
 
     fn daily_limit_usage(&self, _principal: &Principal, ledger: u32, kind: DailyTotalKind) -> u128 {
-        allowed_sums::daily_limit_used(&self.moved, ledger, kind)
+        allowed_sums::daily_limit_used(&self.daily_totals, ledger, kind)
     }
 }
 
@@ -157,7 +165,7 @@ pub(crate) fn read_operation_for_command(command: &ExecCommand) -> Option<Operat
         ExecCommand::LookupProducts(_) => Operation::ReadProducts,
         ExecCommand::DayEnd(_) => Operation::CloseDay,
         ExecCommand::CreateAccounts(_)
-        | ExecCommand::OpenAccounts(_)
+        | ExecCommand::CreateAccountsWithOpening(_)
         | ExecCommand::CreateTransfers(_)
         | ExecCommand::CreateTransfersWithBalances(_)
         | ExecCommand::SetLimits(_)
@@ -166,8 +174,8 @@ pub(crate) fn read_operation_for_command(command: &ExecCommand) -> Option<Operat
         | ExecCommand::PutProducts(_)
         | ExecCommand::PutDepositProducts(_)
         | ExecCommand::Agreements(..)
-        | ExecCommand::Loans(..)
-        | ExecCommand::Tick(_) => return None,
+        | ExecCommand::LoanEvents(..)
+        | ExecCommand::AdvanceClock(_) => return None,
     })
 }
 
@@ -175,8 +183,8 @@ pub(crate) fn read_operation_for_command(command: &ExecCommand) -> Option<Operat
 pub(crate) fn read_operation_for_report(report: &Report) -> Operation {
     match report.subject() {
         ReportSubject::Account | ReportSubject::Receivable => Operation::ReadAccounts,
-        ReportSubject::Loan | ReportSubject::Decision => Operation::ReadLoans,
-        ReportSubject::Model | ReportSubject::Portfolio => Operation::ReadSums,
+        ReportSubject::Loan | ReportSubject::CreditDecision => Operation::ReadLoans,
+        ReportSubject::CreditModel | ReportSubject::Portfolio => Operation::ReadSums,
         ReportSubject::Product => Operation::ReadProducts,
     }
 }
@@ -185,32 +193,32 @@ impl CommandContent<'_> {
     /// Returns whether ids make the command idempotent.
     pub(crate) fn is_idempotent(&self) -> bool {
         match self {
-            Self::Records(number, _) => *number != kind::SET_LIMITS,
-            Self::Orders(_) => true,
-            Self::Agreements(orders) => orders.iter().all(|order| {
+            Self::PackedRecords(number, _) => *number != kind::SET_LIMITS,
+            Self::LoanEvents(_) => true,
+            Self::AgreementOperations(orders) => orders.iter().all(|order| {
                 let has_id =
                     |action: &MicrofinanceAction| action.new_loan_id().or(action.payment_id()).is_some();
                 matches!(order.act, AgreementAction::Receivable(_))
                     || order.act.as_microfinance().is_some_and(has_id)
             }),
-            Self::Product(_) | Self::DepositProduct(_) | Self::Change(_) => false,
+            Self::LoanProduct(_) | Self::DepositProduct(_) | Self::DirectoryChange(_) => false,
         }
     }
 
     /// Returns the amounts that each event moves. Posting a chain may move several currencies.
     pub(crate) fn moved_amounts(&self, facts: &GatewayAuthorisationFacts<'_>) -> Vec<Vec<MovedAmount>> {
         let moved = match self {
-            Self::Records(kind::END_CHAINS, bytes) => {
+            Self::PackedRecords(kind::END_CHAINS, bytes) => {
                 let mut moved = vec![Vec::new(); self.event_count()];
                 for (index, amount) in amounts_moved_by_chain_ends(bytes, facts) {
                     moved[index].push(amount);
                 }
                 return moved;
             }
-            Self::Records(number, bytes) => amounts_moved_by_records(*number, bytes, facts),
-            Self::Orders(orders) => amounts_moved_by_loan_events(orders, facts),
-            Self::Agreements(orders) => amounts_moved_by_agreements(orders, facts),
-            Self::Product(_) | Self::DepositProduct(_) | Self::Change(_) => Vec::new(),
+            Self::PackedRecords(number, bytes) => amounts_moved_by_records(*number, bytes, facts),
+            Self::LoanEvents(orders) => amounts_moved_by_loan_events(orders, facts),
+            Self::AgreementOperations(orders) => amounts_moved_by_agreements(orders, facts),
+            Self::LoanProduct(_) | Self::DepositProduct(_) | Self::DirectoryChange(_) => Vec::new(),
         };
         moved.into_iter().map(|amount| vec![amount]).collect()
     }
@@ -223,7 +231,7 @@ impl CommandContent<'_> {
     /// Returns the number of events.
     pub(crate) fn event_count(&self) -> usize {
         match self {
-            Self::Records(number, bytes) => {
+            Self::PackedRecords(number, bytes) => {
                 let record_size = match *number {
                     kind::OPEN_ACCOUNTS => size_of::<AccountOpening>(),
                     kind::SET_LIMITS => size_of::<LimitChange>(),
@@ -232,54 +240,54 @@ impl CommandContent<'_> {
                 };
                 bytes.len() / record_size
             }
-            Self::Orders(orders) => orders.len(),
-            Self::Agreements(orders) => orders.len(),
-            Self::Product(_) | Self::DepositProduct(_) | Self::Change(_) => 1,
+            Self::LoanEvents(orders) => orders.len(),
+            Self::AgreementOperations(orders) => orders.len(),
+            Self::LoanProduct(_) | Self::DepositProduct(_) | Self::DirectoryChange(_) => 1,
         }
     }
 
     /// Returns the command's operation. With several events, that of the first.
     pub(crate) fn access_operation(&self) -> Operation {
         match self {
-            Self::Records(number, _) => operation_for_record_kind(*number),
-            Self::Orders(orders) => {
+            Self::PackedRecords(number, _) => operation_for_record_kind(*number),
+            Self::LoanEvents(orders) => {
                 orders.first().map_or(Operation::Repay, |order| classify_loan_event(&order.act).0)
             }
-            Self::Product(_) | Self::DepositProduct(_) => Operation::PutProduct,
-            Self::Agreements(orders) => {
+            Self::LoanProduct(_) | Self::DepositProduct(_) => Operation::PutProduct,
+            Self::AgreementOperations(orders) => {
                 orders.first().map_or(Operation::OpenDeposit, |order| agreement_operation(&order.act))
             }
-            Self::Change(change) => change.access_operation(),
+            Self::DirectoryChange(change) => change.access_operation(),
         }
     }
 
     /// Checks that a principal is authorised for the entire command.
     pub(crate) fn authorise(&self, authoriser: &CommandAuthoriser<'_>) -> Result<(), AccessDenial> {
         let admit = |operation, touched: Option<EventAttributes>| {
-            authoriser.holders.authorize(
+            authoriser.permissions.authorize(
                 authoriser.principal,
-                authoriser.approval,
+                authoriser.approval_role,
                 operation,
                 touched.into_iter(),
             )
         };
         match self {
-            Self::Records(number, bytes) => authoriser.authorise_records(*number, bytes),
-            Self::Orders(orders) => authoriser.check_loan_events(orders),
-            Self::Product(product) => authoriser.authorise_product_activation(product),
+            Self::PackedRecords(number, bytes) => authoriser.authorise_records(*number, bytes),
+            Self::LoanEvents(orders) => authoriser.check_loan_events(orders),
+            Self::LoanProduct(product) => authoriser.authorise_product_activation(product),
             Self::DepositProduct(product) => {
                 let touched = EventAttributes { ledger: product.ledger.get(), ..EventAttributes::default() };
                 admit(Operation::PutProduct, Some(touched))
             }
-            Self::Agreements(orders) => authoriser.authorise_agreements(orders),
-            Self::Change(_) => admit(self.access_operation(), None),
+            Self::AgreementOperations(orders) => authoriser.authorise_agreements(orders),
+            Self::DirectoryChange(_) => admit(self.access_operation(), None),
         }
     }
 
     /// Describes the command for the approver and for the audit stream.
     pub(crate) fn describe(&self) -> String {
         match self {
-            Self::Records(kind::CREATE_ACCOUNTS, bytes) => {
+            Self::PackedRecords(kind::CREATE_ACCOUNTS, bytes) => {
                 describe_first_events(iter_packed_records::<Account>(bytes), |account| {
                     let limit = describe_overdraft_limit(&account, || "no overdraft".to_owned());
                     format!(
@@ -290,7 +298,7 @@ impl CommandContent<'_> {
                     )
                 })
             }
-            Self::Records(kind::OPEN_ACCOUNTS, bytes) => {
+            Self::PackedRecords(kind::OPEN_ACCOUNTS, bytes) => {
                 describe_first_events(iter_packed_records::<AccountOpening>(bytes), |opening| {
                     let balance = opening.opening_debit.get().max(opening.opening_credit.get());
                     let ledger = opening.account.ledger.get();
@@ -311,12 +319,12 @@ impl CommandContent<'_> {
                     )
                 })
             }
-            Self::Records(kind::SET_LIMITS, bytes) => {
+            Self::PackedRecords(kind::SET_LIMITS, bytes) => {
                 describe_first_events(iter_packed_records::<LimitChange>(bytes), |change| {
                     format!("account {} has the limit {}", change.account_id, change.limit)
                 })
             }
-            Self::Records(kind::END_CHAINS, bytes) => {
+            Self::PackedRecords(kind::END_CHAINS, bytes) => {
                 describe_first_events(iter_packed_records::<ChainEnd>(bytes), |end| {
                     format!(
                         "{} of all reservations made with {}",
@@ -325,7 +333,7 @@ impl CommandContent<'_> {
                     )
                 })
             }
-            Self::Records(_transfers, bytes) => {
+            Self::PackedRecords(_transfers, bytes) => {
                 describe_first_events(iter_packed_records::<Transfer>(bytes), |transfer| {
                     if transfer.flags.intersects(POST_OR_VOID_FLAGS) {
                         return format!(
@@ -351,7 +359,7 @@ impl CommandContent<'_> {
                     )
                 })
             }
-            Self::Orders(orders) => describe_first_events(orders.iter(), |order| {
+            Self::LoanEvents(orders) => describe_first_events(orders.iter(), |order| {
                 let (operation, _, amount) = classify_loan_event(&order.act);
                 let amount = if amount.is_zero() || amount == ALL_AMOUNTS_DUE {
                     String::new()
@@ -363,37 +371,37 @@ impl CommandContent<'_> {
             Self::DepositProduct(product) => {
                 format!("deposit product {} (ledger {})", product.id, product.ledger)
             }
-            Self::Agreements(orders) => describe_first_events(orders.iter(), |order| {
+            Self::AgreementOperations(orders) => describe_first_events(orders.iter(), |order| {
                 let name = agreement_operation(&order.act).name();
                 if let AgreementAction::Receivable(receivable) = &order.act {
                     return format!("{name}, receivable {}", receivable.receivable_id);
                 }
                 format!("{name} on account {}", order.account_id)
             }),
-            Self::Product(product) => format!("product {} (ledger {})", product.id, product.ledger),
-            Self::Change(change) => change.describe(),
+            Self::LoanProduct(product) => format!("product {} (ledger {})", product.id, product.ledger),
+            Self::DirectoryChange(change) => change.describe(),
         }
     }
 
     /// Converts the command to the form stored in a proposal.
     pub(crate) fn proposed_command(&self) -> ProposedCommand {
         match self {
-            Self::Records(kind, records) => {
-                ProposedCommand::Records { kind: *kind, records: HEXLOWER.encode(records) }
+            Self::PackedRecords(kind, records) => {
+                ProposedCommand::PackedRecords { kind: *kind, records: HEXLOWER.encode(records) }
             }
-            Self::Orders(orders) => {
+            Self::LoanEvents(orders) => {
                 ProposedCommand::Loans(HEXLOWER.encode(&LoanCommand::Orders(orders.to_vec()).encode()))
             }
             Self::DepositProduct(product) => ProposedCommand::Agreements(
                 HEXLOWER.encode(&AgreementCommand::PutProduct(Box::new((*product).clone())).encode()),
             ),
-            Self::Agreements(orders) => ProposedCommand::Agreements(
+            Self::AgreementOperations(orders) => ProposedCommand::Agreements(
                 HEXLOWER.encode(&AgreementCommand::Orders(orders.to_vec()).encode()),
             ),
-            Self::Product(product) => ProposedCommand::Loans(
+            Self::LoanProduct(product) => ProposedCommand::Loans(
                 HEXLOWER.encode(&LoanCommand::PutProduct(Box::new((*product).clone())).encode()),
             ),
-            Self::Change(change) => ProposedCommand::Change((*change).clone()),
+            Self::DirectoryChange(change) => ProposedCommand::DirectoryChange((*change).clone()),
         }
     }
 }
@@ -433,42 +441,43 @@ fn describe_first_events<T>(events: impl Iterator<Item = T>, describe: impl Fn(T
 #[derive(Debug)]
 pub(crate) enum DecodedProposal {
     /// Packed records of one kind.
-    Records(u16, Bytes),
+    PackedRecords(u16, Bytes),
     /// A loan command.
     Loans(LoanCommand),
     /// An agreement command.
     Agreements(AgreementCommand),
     /// A change to the cluster directory.
-    Change(DirectoryChange),
+    DirectoryChange(DirectoryChange),
 }
 
 /// The reason why a proposal's content cannot be decoded.
 #[derive(Debug, Error)]
 pub(crate) enum ProposalDecodeError {
     #[error("the proposal was created by a different release and cannot be read by this one")]
-    OtherRelease,
+    FromDifferentRelease,
     #[error(transparent)]
-    Command(BoxError),
+    MalformedCommand(BoxError),
 }
 
 impl DecodedProposal {
     /// Decodes a proposal's content.
     pub(crate) fn decode(content: &str) -> Result<Self, ProposalDecodeError> {
-        let from_hex =
-            |text: &str| HEXLOWER.decode(text.as_bytes()).map_err(|_| ProposalDecodeError::OtherRelease);
-        Ok(match serde_json::from_str(content).map_err(|_| ProposalDecodeError::OtherRelease)? {
-            ProposedCommand::Records { kind, records } => {
-                Self::Records(kind, Bytes::from(from_hex(&records)?))
+        let from_hex = |text: &str| {
+            HEXLOWER.decode(text.as_bytes()).map_err(|_| ProposalDecodeError::FromDifferentRelease)
+        };
+        Ok(match serde_json::from_str(content).map_err(|_| ProposalDecodeError::FromDifferentRelease)? {
+            ProposedCommand::PackedRecords { kind, records } => {
+                Self::PackedRecords(kind, Bytes::from(from_hex(&records)?))
             }
             ProposedCommand::Agreements(bytes) => Self::Agreements(
                 AgreementCommand::decode(&from_hex(&bytes)?)
-                    .map_err(|error| ProposalDecodeError::Command(error.into()))?,
+                    .map_err(|error| ProposalDecodeError::MalformedCommand(error.into()))?,
             ),
             ProposedCommand::Loans(bytes) => Self::Loans(
                 LoanCommand::decode(&from_hex(&bytes)?)
-                    .map_err(|error| ProposalDecodeError::Command(error.into()))?,
+                    .map_err(|error| ProposalDecodeError::MalformedCommand(error.into()))?,
             ),
-            ProposedCommand::Change(change) => Self::Change(change),
+            ProposedCommand::DirectoryChange(change) => Self::DirectoryChange(change),
         })
     }
 
@@ -476,18 +485,18 @@ impl DecodedProposal {
     /// a day-end step.
     pub(crate) fn command_content(&self) -> Option<CommandContent<'_>> {
         Some(match self {
-            Self::Records(kind, records) => CommandContent::Records(*kind, records),
-            Self::Agreements(AgreementCommand::Orders(orders)) => CommandContent::Agreements(orders),
+            Self::PackedRecords(kind, records) => CommandContent::PackedRecords(*kind, records),
+            Self::Agreements(AgreementCommand::Orders(orders)) => CommandContent::AgreementOperations(orders),
             Self::Agreements(AgreementCommand::PutProduct(product)) => {
                 CommandContent::DepositProduct(product)
             }
-            Self::Loans(LoanCommand::Orders(orders)) => CommandContent::Orders(orders),
-            Self::Loans(LoanCommand::PutProduct(product)) => CommandContent::Product(product),
+            Self::Loans(LoanCommand::Orders(orders)) => CommandContent::LoanEvents(orders),
+            Self::Loans(LoanCommand::PutProduct(product)) => CommandContent::LoanProduct(product),
             // A loan that awaits approval is stored without its credit decision, which needs no approval.
             Self::Loans(LoanCommand::DayEnd { .. }) | Self::Agreements(AgreementCommand::Lend(_)) => {
                 return None;
             }
-            Self::Change(change) => CommandContent::Change(change),
+            Self::DirectoryChange(change) => CommandContent::DirectoryChange(change),
         })
     }
 }

@@ -28,23 +28,23 @@ const DAILY_LIMIT_MESSAGE: &str = "the total of all payments on one of this inst
 
 /// The part of its submitter's daily limit that a file uses once it is registered.
 pub(super) struct FileDailyLimitUsage {
-    person: Principal,
-    day: i32,
+    submitter: Principal,
+    business_day: i32,
     ledger: u32,
     amount: u128,
 }
 
 impl FileDailyLimitUsage {
     pub(super) fn add_to_daily_totals(&self, sums: &mut DailyTotals) {
-        sums.add(&self.person, self.day, (self.ledger, DailyTotalKind::Paid), self.amount);
+        sums.add(&self.submitter, self.business_day, (self.ledger, DailyTotalKind::Paid), self.amount);
     }
 }
 
 /// A submitter and their earlier submissions.
 struct SubmitterHistory<'a> {
-    person: &'a Principal,
-    registry: &'a Batches,
-    files: &'a DailyTotals,
+    submitter: &'a Principal,
+    payment_file_registry: &'a Batches,
+    daily_file_totals: &'a DailyTotals,
     today: BusinessDate,
 }
 
@@ -66,15 +66,16 @@ impl SubmitterHistory<'_> {
     /// Returns the submitter's active instructions.
     fn active_instructions(&self, ledger: LedgerCode) -> Vec<&Instruction> {
         let yesterday = BusinessDate::new(self.today.get().saturating_sub(1));
-        let all = self.registry.standing_instructions().after("", InstructionFilter::All);
-        all.filter(|candidate| candidate.ledger == ledger && self.person.matches_name(&candidate.given_by))
+        let all = self.payment_file_registry.standing_instructions().after("", InstructionFilter::All);
+        all.filter(|candidate| candidate.ledger == ledger && self.submitter.matches_name(&candidate.given_by))
             .filter(|candidate| candidate.next_after(yesterday).is_some())
             .collect()
     }
 
     /// Returns the total of the files and these instructions on a day.
     fn total_for_day(&self, day: BusinessDate, ledger: LedgerCode, instructions: &[&Instruction]) -> u128 {
-        let files = self.files.total_for(self.person, day.get(), ledger.get(), DailyTotalKind::Paid);
+        let files =
+            self.daily_file_totals.total_for(self.submitter, day.get(), ledger.get(), DailyTotalKind::Paid);
         let paying = instructions.iter().filter(|candidate| candidate.is_due_on(day));
         paying.fold(files, |sum, candidate| sum.saturating_add(instruction_amount(candidate)))
     }
@@ -97,7 +98,7 @@ impl Directory {
     /// log time.
     fn date_for_daily_limits(&self, now: u64) -> BusinessDate {
         let by_clock = || i32::try_from(now / NANOSECONDS_PER_DAY).unwrap_or(i32::MAX);
-        BusinessDate::new(self.closed_through.map_or_else(by_clock, |closed| closed.saturating_add(1)))
+        BusinessDate::new(self.last_closed_day.map_or_else(by_clock, |closed| closed.saturating_add(1)))
     }
 
     /// Checks a command against its submitter's daily limit. A file over the limit is marked as needing
@@ -106,26 +107,28 @@ impl Directory {
         &self,
         by: &str,
         command: &mut BatchOrder,
-        (registry, files): (&Batches, &DailyTotals),
+        (payment_file_registry, daily_file_totals): (&Batches, &DailyTotals),
         now: u64,
     ) -> Result<Option<FileDailyLimitUsage>, AccessDenial> {
         let requesters = RequesterAndApprover::parse(by);
-        let is_enforced = self.access.enforcement_mode() == EnforcementMode::Closed
-            && Behaviour::new(self.behaviour).enforces_daily_limits();
+        let is_enforced = self.access_control.enforcement_mode() == EnforcementMode::Enforced
+            && Behaviour::new(self.behaviour_version).enforces_daily_limits();
         let Some(principal) = requesters.requester.filter(|_| is_enforced) else { return Ok(None) };
         let permissions = self
-            .access
+            .access_control
             .permission_table()
             .get(&principal)
             .filter(|permissions| permissions.has_daily_limit());
         let Some(permissions) = permissions else { return Ok(None) };
-        let (person, today) = (self.access.resolve_person_alias(&principal), self.date_for_daily_limits(now));
-        let submitter = SubmitterHistory { person, registry, files, today };
+        let (person, today) =
+            (self.access_control.resolve_person_alias(&principal), self.date_for_daily_limits(now));
+        let submitter =
+            SubmitterHistory { submitter: person, payment_file_registry, daily_file_totals, today };
         match command {
             BatchOrder::Enter(file)
                 if !file.needs_release
                     && !is_standing_instruction_file(file)
-                    && registry.get(file.key).is_none() =>
+                    && payment_file_registry.get(file.key).is_none() =>
             {
                 // A file in several currencies has no meaningful total.
                 let amount = if file.ledger.is_zero() { u128::MAX } else { file.sum.get() };
@@ -134,13 +137,14 @@ impl Directory {
                 file.needs_release =
                     needs_approval(permissions, file.ledger, amount, before.saturating_add(amount));
                 let (person, ledger) = (person.clone(), file.ledger.get());
-                let usage = FileDailyLimitUsage { person, day: today.get(), ledger, amount };
+                let usage =
+                    FileDailyLimitUsage { submitter: person, business_day: today.get(), ledger, amount };
                 Ok((!file.needs_release).then_some(usage))
             }
             // Invalid and already registered instructions are not checked here: the registry handles them.
             BatchOrder::Instruct(candidate)
                 if candidate.violated_invariant(&candidate.name).is_none()
-                    && find_standing_instruction(registry, &candidate.name).is_none() =>
+                    && find_standing_instruction(payment_file_registry, &candidate.name).is_none() =>
             {
                 if needs_approval(
                     permissions,

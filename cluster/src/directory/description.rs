@@ -7,7 +7,7 @@ impl DirectoryChange {
     /// Returns a human-readable description of the change.
     pub(crate) fn describe(&self) -> String {
         match self {
-            Self::Asked { change, .. } => change.describe(),
+            Self::WithCaller { change, .. } => change.describe(),
             Self::Join { node, entry } => format!("node {node} joins, at {}", entry.peer_address),
             Self::Replace { lost, node, entry } => {
                 format!("node {node}, at {}, takes the place of node {lost}", entry.peer_address)
@@ -27,19 +27,19 @@ impl DirectoryChange {
             Self::Found { .. }
             | Self::FoundAtVersion { .. }
             | Self::Split { .. }
-            | Self::SplitReleased { .. }
-            | Self::ReplicasReady { .. }
-            | Self::Open { .. }
+            | Self::ParentReleasedSlots { .. }
+            | Self::NewShardReplicasReady { .. }
+            | Self::OpenNewShard { .. }
             | Self::SplitDone { .. }
-            | Self::MembersLeft { .. }
-            | Self::Retire { .. }
-            | Self::Identify { .. }
+            | Self::DepartingReplicasRemoved { .. }
+            | Self::NodeRemovalCompleted { .. }
+            | Self::RecordDataDirectoryId { .. }
             | Self::PutProduct(_)
             | Self::ProductsRegistered { .. }
             | Self::RaiseBehaviour { .. }
-            | Self::BehaviourReached { .. }
+            | Self::ShardBehaviourVersionReached { .. }
             | Self::CloseDay { .. }
-            | Self::Granted { .. }
+            | Self::ShardGrantsVersionReached { .. }
             | Self::CommandFailed { .. }
             | Self::Site(_)
             | Self::Access(_) => "the directory changes".to_owned(),

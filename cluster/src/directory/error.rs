@@ -20,9 +20,9 @@ pub(crate) enum ChangeError {
     Unauthorised(AccessDenial),
     /// Access control rejected a change to its own state.
     #[error(transparent)]
-    Access(fen_access::AccessChangeError),
+    AccessChangeRejected(fen_access::AccessChangeError),
     #[error("ledger_must_not_change")]
-    CurrencyChanged,
+    ProductCurrencyChanged,
     #[error("a cluster can store at most {max} products, counting each version")]
     TooManyProducts { max: usize },
     #[error("node: 0 is not a valid node id; ids start at 1")]
@@ -36,17 +36,17 @@ pub(crate) enum ChangeError {
     #[error("node {node}: there is no such node")]
     UnknownNode { node: u64 },
     #[error("node {node} cannot be replaced: it does not exist or is already leaving")]
-    NotReplaceable { node: u64 },
+    NodeNotReplaceable { node: u64 },
     #[error("cannot remove node {node}: no such node")]
     UnknownNodeToRemove { node: u64 },
     #[error("cannot remove node {node}: it is the last one in the cluster")]
-    LastNode { node: u64 },
+    CannotRemoveLastNode { node: u64 },
     #[error("node {node} is not being removed, or still has a shard replica")]
-    NotRetirable { node: u64 },
+    NodeRemovalNotReady { node: u64 },
     #[error("there is no shard {group}")]
     UnknownShard { group: u32 },
     #[error("shard {group}: no other node can host it")]
-    NoOtherHost { group: u32 },
+    NoOtherNodeForShard { group: u32 },
     #[error("node {node}: there is no such node; add it first")]
     UnknownTargetNode { node: u64 },
     #[error("node {node} has no replica of shard {group}")]
@@ -68,11 +68,11 @@ pub(crate) enum ChangeError {
     #[error("the split was aborted")]
     SplitAborted,
     #[error("the split has taken effect: shard {group} can no longer be cancelled")]
-    SplitTookEffect { group: u32 },
+    SplitTooLateToCancel { group: u32 },
     #[error("this site is a standby: it follows the splits of its primary")]
     SplitOnStandby,
     #[error("this site is not following a split that creates shard {group}")]
-    SplitNotFollowed { group: u32 },
+    SplitUnknownToStandby { group: u32 },
     #[error("only a standby can apply replicated entries")]
     ReplicationOnPrimary,
     #[error("this site is a standby and needs no fence: stop its nodes instead")]

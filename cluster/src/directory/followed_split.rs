@@ -26,28 +26,32 @@ pub(crate) const SHARD_COPY_LOG_INDEX: u64 = 1;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum SplitEvent {
     Requested,
-    Release { group: u32, parent: u32 },
-    Copied(SplitCopyOrigin),
-    Open(u32),
+    ParentReleasesSlots { group: u32, parent: u32 },
+    ParentCopied(SplitCopyOrigin),
+    NewShardOpened(u32),
     Done(u32),
 }
 
 impl SplitEvent {
     pub(crate) fn from_change(change: &DirectoryChange) -> Option<Self> {
-        if let DirectoryChange::Asked { change, .. } = change {
+        if let DirectoryChange::WithCaller { change, .. } = change {
             return Self::from_change(change);
         }
         if let DirectoryChange::Split { group, change } = change {
             return match *change {
-                SplitChange::Release { parent } => Some(Self::Release { group: *group, parent }),
-                SplitChange::Copied { parent, at } => {
-                    Some(Self::Copied(SplitCopyOrigin { group: *group, parent, at }))
+                SplitChange::Release { parent } => Some(Self::ParentReleasesSlots { group: *group, parent }),
+                SplitChange::Copied { parent, copied_parent_log_index } => {
+                    Some(Self::ParentCopied(SplitCopyOrigin {
+                        new_shard: *group,
+                        parent_shard: parent,
+                        copied_parent_log_index,
+                    }))
                 }
                 SplitChange::Cancel | SplitChange::Restart { .. } => None,
             };
         }
-        if let DirectoryChange::Open { group } = change {
-            return Some(Self::Open(*group));
+        if let DirectoryChange::OpenNewShard { group } = change {
+            return Some(Self::NewShardOpened(*group));
         }
         if let DirectoryChange::SplitDone { group } = change {
             return Some(Self::Done(*group));
@@ -60,47 +64,49 @@ impl Directory {
     /// On a standby: applies a step of the primary's split.
     pub(super) fn apply_primary_split_event(&mut self, event: SplitEvent) {
         match event {
-            SplitEvent::Release { group, parent } if group >= self.next_shard_number() => {
+            SplitEvent::ParentReleasesSlots { group, parent } if group >= self.next_shard_number() => {
                 self.begin_replicated_split(group, parent);
             }
-            SplitEvent::Open(group) => self.activate_split_shard(group),
+            SplitEvent::NewShardOpened(group) => self.activate_split_shard(group),
             SplitEvent::Done(group) => {
-                self.shard_split.take_if(|split| split.end.is_some() && split.shard.group == group);
+                self.split_in_progress
+                    .take_if(|split| split.outcome.is_some() && split.new_shard.group == group);
                 self.highest_aborted_shard = self.highest_aborted_shard.max(group);
             }
-            SplitEvent::Requested | SplitEvent::Release { .. } | SplitEvent::Copied(_) => {}
+            SplitEvent::Requested | SplitEvent::ParentReleasesSlots { .. } | SplitEvent::ParentCopied(_) => {}
         }
     }
 
-    fn begin_replicated_split(&mut self, group: u32, parent: u32) {
-        let shard = ShardEntry {
+    fn begin_replicated_split(&mut self, group: u32, parent_shard: u32) {
+        let new_shard = ShardEntry {
             group,
             bootstrap_nodes: Vec::new(),
-            holders: Vec::new(),
-            wanted: Vec::new(),
+            replica_nodes: Vec::new(),
+            desired_voters: Vec::new(),
             registered_product_count: 0,
-            is_copy: true,
-            behaviour: INITIAL_BEHAVIOUR,
-            grants: 0,
+            is_copied_from_parent: true,
+            behaviour_version: INITIAL_BEHAVIOUR,
+            grants_version: 0,
         };
-        self.shard_split = Some(ShardSplit {
-            shard,
-            parent,
-            slots: self.slots_to_split_off(parent),
-            is_releasing: true,
-            released_at: None,
+        self.split_in_progress = Some(ShardSplit {
+            new_shard,
+            parent_shard,
+            moving_slots: self.slots_to_split_off(parent_shard),
+            is_slot_release_requested: true,
+            parent_release_log_index: None,
             is_fully_replicated: false,
-            copied_at: None,
-            end: Some(SplitOutcome::GivenUp),
-            restart_on: Vec::new(),
+            copied_parent_log_index: None,
+            outcome: Some(SplitOutcome::Aborted),
+            retry_on_nodes: Vec::new(),
         });
         self.highest_aborted_shard = group;
     }
 
     /// On a standby: returns the shard of a split whose outcome the standby has not applied yet.
     pub(crate) fn shard_of_pending_split(&self) -> Option<u32> {
-        let split = self.shard_split.as_ref().filter(|split| split.end == Some(SplitOutcome::GivenUp))?;
-        Some(split.shard.group)
+        let split =
+            self.split_in_progress.as_ref().filter(|split| split.outcome == Some(SplitOutcome::Aborted))?;
+        Some(split.new_shard.group)
     }
 
     /// On a standby: makes the nodes of the parent shard copy its ledger. The copy must match entry `copy.at`
@@ -110,33 +116,36 @@ impl Directory {
         copy: SplitCopyOrigin,
         own_index: u64,
     ) -> Result<(), ChangeError> {
-        if self.shard_entry(GroupId(copy.group)).is_some() {
+        if self.shard_entry(GroupId(copy.new_shard)).is_some() {
             return Ok(());
         }
-        let nodes = self.shard_entry(GroupId(copy.parent)).map(|parent| parent.wanted.clone());
-        let split = self.shard_split.as_mut().filter(|split| split.shard.group == copy.group);
+        let nodes = self.shard_entry(GroupId(copy.parent_shard)).map(|parent| parent.desired_voters.clone());
+        let split = self.split_in_progress.as_mut().filter(|split| split.new_shard.group == copy.new_shard);
         let (Some(standby), Some(split), Some(nodes)) = (&mut self.standby, split, nodes) else {
-            return Err(ChangeError::SplitNotFollowed { group: copy.group });
+            return Err(ChangeError::SplitUnknownToStandby { group: copy.new_shard });
         };
-        (split.shard.bootstrap_nodes, split.shard.holders, split.shard.wanted) =
+        (split.new_shard.bootstrap_nodes, split.new_shard.replica_nodes, split.new_shard.desired_voters) =
             (nodes.clone(), nodes.clone(), nodes);
-        (split.released_at, split.copied_at, split.end) = (Some(own_index), Some(copy.at), None);
-        standby.places.insert(copy.group, SHARD_COPY_LOG_INDEX);
+        (split.parent_release_log_index, split.copied_parent_log_index, split.outcome) =
+            (Some(own_index), Some(copy.copied_parent_log_index), None);
+        standby.primary_log_indexes.insert(copy.new_shard, SHARD_COPY_LOG_INDEX);
         Ok(())
     }
 
     /// In a point-in-time restore: aborts a split whose new shard cannot have taken over yet. Returns `false` if the
     /// split in progress can be neither aborted nor reproduced.
     pub(super) fn try_abort_split_for_restore(&mut self) -> bool {
-        let unrecorded =
-            self.shard_split.as_mut().filter(|split| split.end.is_none() && split.copied_at.is_none());
+        let unrecorded = self
+            .split_in_progress
+            .as_mut()
+            .filter(|split| split.outcome.is_none() && split.copied_parent_log_index.is_none());
         let Some(split) = unrecorded else { return true };
         // Before behaviour version 6, the directory did not record the copy, so the new shard may already have
         // taken over.
-        if split.is_fully_replicated && !split.is_releasing {
+        if split.is_fully_replicated && !split.is_slot_release_requested {
             return false;
         }
-        (split.end, self.highest_aborted_shard) = (Some(SplitOutcome::GivenUp), split.shard.group);
+        (split.outcome, self.highest_aborted_shard) = (Some(SplitOutcome::Aborted), split.new_shard.group);
         true
     }
 }
@@ -167,16 +176,16 @@ mod tests {
             DirectoryChange::SplitDone { group: 3 },
             split(3, SplitChange::Release { parent: 2 }),
             split(4, SplitChange::Release { parent: 2 }),
-            DirectoryChange::ReplicasReady { group: 4 },
-            split(4, SplitChange::Copied { parent: 2, at: 70 }),
-            DirectoryChange::Open { group: 4 },
+            DirectoryChange::NewShardReplicasReady { group: 4 },
+            split(4, SplitChange::Copied { parent: 2, copied_parent_log_index: 70 }),
+            DirectoryChange::OpenNewShard { group: 4 },
             DirectoryChange::SplitDone { group: 4 },
         ];
         let mut undecided = Vec::new();
         for change in log {
             let event = SplitEvent::from_change(&change);
             let _rejected = primary.apply_change(change);
-            if let Some(SplitEvent::Copied(copy)) = event {
+            if let Some(SplitEvent::ParentCopied(copy)) = event {
                 standby.start_standby_shard_copy(copy, 90).unwrap();
             }
             if let Some(event) = event {
@@ -186,9 +195,9 @@ mod tests {
         }
         assert_eq!(undecided, [0, 3, 3, 0, 0, 4, 4, 0, 0, 0]);
         assert_eq!(
-            (&standby.slots, standby.next_shard_number(), &standby.shard_split),
-            (&primary.slots, 5, &None)
+            (&standby.slot_ranges, standby.next_shard_number(), &standby.split_in_progress),
+            (&primary.slot_ranges, 5, &None)
         );
-        assert_eq!(standby.shards[2].wanted, standby.shards[1].wanted);
+        assert_eq!(standby.shards[2].desired_voters, standby.shards[1].desired_voters);
     }
 }

@@ -99,18 +99,18 @@ pub(crate) fn log_time_of(entry_batch: &EntryBatch) -> u64 {
 
 /// The cluster directory as a replicated state machine.
 pub struct DirectoryMachine {
-    directory: Directory,
-    batches: Batches,
+    cluster_directory: Directory,
+    payment_file_registry: Batches,
     /// The amounts submitted today without approval, for users whose grants have a daily limit.
-    submitted: DailyTotals,
+    submitted_daily_totals: DailyTotals,
     /// The last timestamp given to the registry. Timestamps increase monotonically, regardless of the
     /// leaders' clocks.
-    clock: u64,
+    last_registry_timestamp: u64,
     /// The last entry that may have changed the state, and the latest log time up to it.
-    applied: Option<LogPosition>,
-    latest: u64,
+    last_applied_position: Option<LogPosition>,
+    latest_applied_log_time: u64,
     log_time: LogTime,
-    published: watch::Sender<Arc<Directory>>,
+    directory_publisher: watch::Sender<Arc<Directory>>,
     snapshot_meta: SnapshotMetadata,
     disk: Arc<dyn Disk>,
     path: PathBuf,
@@ -122,14 +122,18 @@ struct StoredDirectory {
     term: Option<u64>,
     index: Option<u64>,
     membership: Vec<u8>,
-    directory: Directory,
+    #[serde(rename = "directory")]
+    cluster_directory: Directory,
     /// The encoded registry, in hex.
     #[serde(default)]
-    batches: String,
+    #[serde(rename = "batches")]
+    payment_file_registry_hex: String,
     #[serde(default, skip_serializing_if = "DailyTotals::is_empty")]
-    submitted: DailyTotals,
+    #[serde(rename = "submitted")]
+    submitted_daily_totals: DailyTotals,
     #[serde(default)]
-    clock: u64,
+    #[serde(rename = "clock")]
+    last_registry_timestamp: u64,
     #[serde(default)]
     log_time: u64,
 }
@@ -142,16 +146,16 @@ impl DirectoryMachine {
     ) -> io::Result<(Self, watch::Receiver<Arc<Directory>>)> {
         disk.create_dir(directory)?;
         let path = directory.join("directory.json");
-        let (published, changes) = watch::channel(Arc::default());
+        let (directory_publisher, changes) = watch::channel(Arc::default());
         let mut machine = Self {
-            directory: Directory::default(),
-            batches: Batches::default(),
-            submitted: DailyTotals::default(),
-            clock: 0,
-            applied: None,
-            latest: 0,
+            cluster_directory: Directory::default(),
+            payment_file_registry: Batches::default(),
+            submitted_daily_totals: DailyTotals::default(),
+            last_registry_timestamp: 0,
+            last_applied_position: None,
+            latest_applied_log_time: 0,
             log_time: LogTime::default(),
-            published,
+            directory_publisher,
             snapshot_meta: SnapshotMetadata::default(),
             disk,
             path,
@@ -165,7 +169,7 @@ impl DirectoryMachine {
     /// Attaches the node's log time.
     #[must_use]
     pub(crate) fn with_log_time(mut self, log_time: LogTime) -> Self {
-        log_time.observe(self.latest);
+        log_time.observe(self.latest_applied_log_time);
         self.log_time = log_time;
         self
     }
@@ -185,17 +189,17 @@ impl DirectoryMachine {
         let stored = parse_stored_directory(bytes)?;
         let position = stored.term.zip(stored.index).map(|(term, index)| LogPosition { term, index });
         self.snapshot_meta = SnapshotMetadata { position, membership: Bytes::from(stored.membership) };
-        (self.applied, self.latest) = (position, stored.log_time);
-        self.log_time.observe(self.latest);
+        (self.last_applied_position, self.latest_applied_log_time) = (position, stored.log_time);
+        self.log_time.observe(self.latest_applied_log_time);
         let bytes = HEXLOWER
-            .decode(stored.batches.as_bytes())
+            .decode(stored.payment_file_registry_hex.as_bytes())
             .map_err(|_| io::Error::other("the payment file registry is not valid hex"))?;
-        self.batches = Batches::from_bytes(&bytes).map_err(io::Error::other)?;
-        self.submitted = stored.submitted;
-        self.clock = stored.clock;
-        self.directory = stored.directory;
-        self.directory.fill_legacy_defaults();
-        self.published.send_replace(Arc::new(self.directory.clone()));
+        self.payment_file_registry = Batches::from_bytes(&bytes).map_err(io::Error::other)?;
+        self.submitted_daily_totals = stored.submitted_daily_totals;
+        self.last_registry_timestamp = stored.last_registry_timestamp;
+        self.cluster_directory = stored.cluster_directory;
+        self.cluster_directory.fill_legacy_defaults();
+        self.directory_publisher.send_replace(Arc::new(self.cluster_directory.clone()));
         Ok(())
     }
 
@@ -204,11 +208,11 @@ impl DirectoryMachine {
             term: snapshot_meta.position.map(|position| position.term),
             index: snapshot_meta.position.map(|position| position.index),
             membership: snapshot_meta.membership.to_vec(),
-            directory: self.directory.clone(),
-            batches: HEXLOWER.encode(&self.batches.to_bytes()),
-            submitted: self.submitted.clone(),
-            clock: self.clock,
-            log_time: self.latest,
+            cluster_directory: self.cluster_directory.clone(),
+            payment_file_registry_hex: HEXLOWER.encode(&self.payment_file_registry.to_bytes()),
+            submitted_daily_totals: self.submitted_daily_totals.clone(),
+            last_registry_timestamp: self.last_registry_timestamp,
+            log_time: self.latest_applied_log_time,
         };
         serde_json::to_vec(&stored).expect("the directory is plain data")
     }
@@ -230,12 +234,15 @@ impl DirectoryMachine {
     /// Serialises the complete state for a backup, including the position at which the log continues. The
     /// bytes are identical while nothing changes.
     pub(crate) fn encode_for_backup(&self) -> Vec<u8> {
-        self.encode_state(&SnapshotMetadata { position: self.applied, ..SnapshotMetadata::default() })
+        self.encode_state(&SnapshotMetadata {
+            position: self.last_applied_position,
+            ..SnapshotMetadata::default()
+        })
     }
 
     /// The registry of payment files.
     pub(crate) fn payment_file_registry(&self) -> &Batches {
-        &self.batches
+        &self.payment_file_registry
     }
 
     /// Executes the entry batch if it is a registry command.
@@ -264,8 +271,8 @@ impl DirectoryMachine {
     }
 
     fn apply_registry_command(&mut self, command: &BatchOrder, timestamp: u64) -> BatchReply {
-        self.clock = timestamp.max(self.clock + 1);
-        self.batches.take(command, Timestamp::new(self.clock))
+        self.last_registry_timestamp = timestamp.max(self.last_registry_timestamp + 1);
+        self.payment_file_registry.take(command, Timestamp::new(self.last_registry_timestamp))
     }
 
     /// Authorises and executes a registry command that names its requester.
@@ -274,16 +281,21 @@ impl DirectoryMachine {
         let (length, rest) = rest.split_first().ok_or_else(truncated)?;
         let (requester, command) = rest.split_at_checked(usize::from(*length)).ok_or_else(truncated)?;
         let mut command = BatchOrder::decode(command).map_err(newer_release_error)?;
-        let (requester, submitted) = (String::from_utf8_lossy(requester), (&self.batches, &self.submitted));
-        let authorised = self.directory.authorise_registry_command(&requester, &command, &self.batches);
-        let now = timestamp.max(self.clock + 1);
+        let (requester, submitted) =
+            (String::from_utf8_lossy(requester), (&self.payment_file_registry, &self.submitted_daily_totals));
+        let authorised = self.cluster_directory.authorise_registry_command(
+            &requester,
+            &command,
+            &self.payment_file_registry,
+        );
+        let now = timestamp.max(self.last_registry_timestamp + 1);
         match authorised
-            .and_then(|()| self.directory.check_daily_limit(&requester, &mut command, submitted, now))
+            .and_then(|()| self.cluster_directory.check_daily_limit(&requester, &mut command, submitted, now))
         {
             Ok(file) => {
                 let reply = self.apply_registry_command(&command, timestamp);
                 if let Some(file) = file.filter(|_| reply.outcome.status == BatchStatus::Created) {
-                    file.add_to_daily_totals(&mut self.submitted);
+                    file.add_to_daily_totals(&mut self.submitted_daily_totals);
                 }
                 Ok(MachineResponse(Bytes::from(reply.encode())))
             }
@@ -293,9 +305,9 @@ impl DirectoryMachine {
 
     fn apply_change_atomically(&mut self, change: DirectoryChange) -> Result<(), ChangeError> {
         // A rejected change leaves the state unmodified.
-        let mut next = self.directory.clone();
+        let mut next = self.cluster_directory.clone();
         next.apply_change(change)?;
-        self.directory = next;
+        self.cluster_directory = next;
         Ok(())
     }
 }
@@ -310,24 +322,24 @@ impl DirectoryBackup {
     }
 
     pub(crate) fn directory(&self) -> &Directory {
-        &self.0.directory
+        &self.0.cluster_directory
     }
 
     /// Bootstraps the directory on these nodes. Slots, shards, products, business dates and payment files are
     /// preserved.
     pub(crate) fn bootstrap_on_nodes(mut self, nodes: BTreeMap<u64, NodeEntry>) -> Result<Self, ChangeError> {
-        self.0.directory = self.0.directory.with_new_nodes(nodes)?;
+        self.0.cluster_directory = self.0.cluster_directory.with_new_nodes(nodes)?;
         Ok(self)
     }
 
     /// Aborts a split that cannot be continued on other nodes. Returns `false` if it is too late for that.
     pub(crate) fn try_abort_split_for_restore(&mut self) -> bool {
-        self.0.directory.try_abort_split_for_restore()
+        self.0.cluster_directory.try_abort_split_for_restore()
     }
 
     /// Marks the directory as a standby that continues from the log of the backed-up cluster.
     pub(crate) fn into_standby(mut self, standby: Standby) -> Self {
-        self.0.directory.standby = Some(standby);
+        self.0.cluster_directory.standby = Some(standby);
         self
     }
 
@@ -365,10 +377,10 @@ fn newer_release_error(error: impl std::fmt::Display) -> io::Error {
 /// Parses the stored directory, provided that this release supports its version.
 fn parse_stored_directory(bytes: &[u8]) -> io::Result<StoredDirectory> {
     let stored: StoredDirectory = serde_json::from_slice(bytes).map_err(io::Error::other)?;
-    if stored.directory.version > DIRECTORY_FORMAT_VERSION {
+    if stored.cluster_directory.format_version > DIRECTORY_FORMAT_VERSION {
         return Err(io::Error::other(format!(
             "the cluster directory has version {}; this release supports up to {DIRECTORY_FORMAT_VERSION}",
-            stored.directory.version
+            stored.cluster_directory.format_version
         )));
     }
     Ok(stored)
@@ -387,12 +399,12 @@ impl StateMachine for DirectoryMachine {
         entry_batch: &EntryBatch,
         _audience: ResponseRecipient,
     ) -> io::Result<MachineResponse> {
-        self.latest = self.latest.max(log_time_of(entry_batch));
-        self.log_time.observe(self.latest);
+        self.latest_applied_log_time = self.latest_applied_log_time.max(log_time_of(entry_batch));
+        self.log_time.observe(self.latest_applied_log_time);
         if entry_batch.body.first() == Some(&IDLE_ENTRY_TAG) {
             return Ok(MachineResponse::default());
         }
-        self.applied = Some(position);
+        self.last_applied_position = Some(position);
         if let Some(result) = self.apply_if_registry_command(entry_batch) {
             return result;
         }
@@ -400,15 +412,16 @@ impl StateMachine for DirectoryMachine {
         // replica diverge.
         let change = DirectoryChange::decode(&entry_batch.body).map_err(newer_release_error)?;
         if let Some(response) = self.apply_if_from_primary_site(&change)? {
-            self.published.send_replace(Arc::new(self.directory.clone()));
+            self.directory_publisher.send_replace(Arc::new(self.cluster_directory.clone()));
             return Ok(response);
         }
-        let rejected = self.directory.read_only_reason().filter(|_| change.is_replicated_to_standby());
+        let rejected =
+            self.cluster_directory.read_only_reason().filter(|_| change.is_replicated_to_standby());
         let rejected = rejected.or_else(|| Some(self.apply_change_atomically(change).err()?.to_string()));
         if let Some(reason) = rejected {
             return Ok(MachineResponse(Bytes::from(reason)));
         }
-        self.published.send_replace(Arc::new(self.directory.clone()));
+        self.directory_publisher.send_replace(Arc::new(self.cluster_directory.clone()));
         Ok(MachineResponse::default())
     }
 
@@ -522,25 +535,25 @@ mod tests {
         let stored = machine.payment_file_registry().clone();
         let (reopened, changes) = DirectoryMachine::open(disk, Path::new("d")).unwrap();
         assert_eq!((reopened.meta(), changes.borrow().clone()), (snapshot_meta, directory));
-        assert_eq!((reopened.payment_file_registry(), reopened.clock), (&stored, 91));
+        assert_eq!((reopened.payment_file_registry(), reopened.last_registry_timestamp), (&stored, 91));
     }
 
     /// Returns enforced grants in which a submitter may move 3.00 a day without approval.
     fn sample_enforced_access_control() -> AccessControl {
         let (mut access, all) = (AccessControl::default(), Scope::default());
-        let daily_limit = Scope { per_day: Some(300), ..Scope::default() };
+        let daily_limit = Scope { daily_limit: Some(300), ..Scope::default() };
         for (name, role, scope) in [
             ("sun", Role::SecurityOfficer, all.clone()),
             ("wu", Role::SecurityOfficer, all),
-            ("li", Role::Submitter, daily_limit),
+            ("li", Role::PaymentFileSubmitter, daily_limit),
         ] {
             let command =
                 AccessCommand::Grant { principal: name.parse().unwrap(), role, scope, person: None };
             access
-                .apply_change(AccessChange::Order { order: command, by: None, at: 1, proposal: None })
+                .apply_change(AccessChange::GrantOrRevokeRole { command, by: None, at: 1, proposal: None })
                 .unwrap();
         }
-        access.apply_change(AccessChange::Close { by: "sun".parse().unwrap(), at: 2 }).unwrap();
+        access.apply_change(AccessChange::EnforceGrants { by: "sun".parse().unwrap(), at: 2 }).unwrap();
         access
     }
 
@@ -558,9 +571,12 @@ mod tests {
     fn machine_with_submitter() -> DirectoryMachine {
         let disk = Arc::new(MemoryDisk::new());
         let (mut machine, _changes) = DirectoryMachine::open(disk, Path::new("d")).unwrap();
-        let behaviour = Behaviour::FIFTH.get();
-        machine.directory =
-            Directory { behaviour, access: sample_enforced_access_control(), ..Directory::default() };
+        let behaviour_version = Behaviour::FIFTH.get();
+        machine.cluster_directory = Directory {
+            behaviour_version,
+            access_control: sample_enforced_access_control(),
+            ..Directory::default()
+        };
         machine
     }
 
@@ -596,7 +612,7 @@ mod tests {
             "a file that awaits approval does not count towards the limit"
         );
         // After the first day-end, the business date applies regardless of the clock.
-        machine.directory.closed_through = Some(40);
+        machine.cluster_directory.last_closed_day = Some(40);
         assert_eq!(submit(&mut machine, 8, 300, next_day), running);
         let stored = machine.encode_for_backup();
         machine.load(&stored).unwrap();

@@ -10,14 +10,14 @@ impl Directory {
         if node == 0 {
             return Err(ChangeError::ZeroNodeId);
         }
-        if self.retired.contains(&node) || self.nodes.contains_key(&node) {
+        if self.removed_nodes.contains(&node) || self.nodes.contains_key(&node) {
             return Err(ChangeError::NodeIdTaken { node });
         }
         let is_taken = |other: &NodeEntry| {
             other.peer_address == entry.peer_address || other.client_address == entry.client_address
         };
         if let Some((other, _)) =
-            self.nodes.iter().find(|(id, other)| is_taken(other) && !self.leaving.contains(id))
+            self.nodes.iter().find(|(id, other)| is_taken(other) && !self.departing_nodes.contains(id))
         {
             return Err(ChangeError::JoinAddressTaken { node, other: *other });
         }
@@ -26,7 +26,7 @@ impl Directory {
     }
 
     pub(super) fn join_node(&mut self, node: u64, entry: NodeEntry) -> Result<(), ChangeError> {
-        if self.nodes.get(&node) == Some(&entry) && !self.leaving.contains(&node) {
+        if self.nodes.get(&node) == Some(&entry) && !self.departing_nodes.contains(&node) {
             return Ok(());
         }
         self.add_new_node(node, entry)?;
@@ -36,9 +36,9 @@ impl Directory {
         }
         let replicas = self.desired_replica_count();
         for shard in &mut self.shards {
-            if shard.wanted.len() < replicas {
-                shard.wanted.push(node);
-                shard.holders.push(node);
+            if shard.desired_voters.len() < replicas {
+                shard.desired_voters.push(node);
+                shard.replica_nodes.push(node);
             }
         }
         Ok(())
@@ -50,14 +50,14 @@ impl Directory {
         node: u64,
         entry: NodeEntry,
     ) -> Result<(), ChangeError> {
-        let is_leaving = self.retired.contains(&lost) || self.leaving.contains(&lost);
+        let is_leaving = self.removed_nodes.contains(&lost) || self.departing_nodes.contains(&lost);
         if is_leaving && self.nodes.get(&node) == Some(&entry) {
             return Ok(());
         }
         if is_leaving || !self.nodes.contains_key(&lost) {
-            return Err(ChangeError::NotReplaceable { node: lost });
+            return Err(ChangeError::NodeNotReplaceable { node: lost });
         }
-        self.leaving.insert(lost);
+        self.departing_nodes.insert(lost);
         self.add_new_node(node, entry)?;
         let swap = |ids: &mut Vec<u64>| match ids.iter_mut().find(|id| **id == lost) {
             Some(id) => {
@@ -68,34 +68,35 @@ impl Directory {
         };
         swap(&mut self.directory_voters);
         // If the lost node held the only copy of the new shard's ledger, abort the split.
-        if let Some(shard_split) = &mut self.shard_split
-            && shard_split.end.is_none()
+        if let Some(shard_split) = &mut self.split_in_progress
+            && shard_split.outcome.is_none()
             && !shard_split.is_fully_replicated
-            && shard_split.copied_at.is_none()
-            && shard_split.shard.bootstrap_nodes.first() == Some(&lost)
+            && shard_split.copied_parent_log_index.is_none()
+            && shard_split.new_shard.bootstrap_nodes.first() == Some(&lost)
         {
-            shard_split.end = Some(SplitOutcome::GivenUp);
-            self.highest_aborted_shard = shard_split.shard.group;
+            shard_split.outcome = Some(SplitOutcome::Aborted);
+            self.highest_aborted_shard = shard_split.new_shard.group;
         }
         let open_split = self
-            .shard_split
+            .split_in_progress
             .as_mut()
-            .filter(|shard_split| shard_split.end.is_none())
-            .map(|shard_split| &mut shard_split.shard);
+            .filter(|shard_split| shard_split.outcome.is_none())
+            .map(|shard_split| &mut shard_split.new_shard);
         for shard in self.shards.iter_mut().chain(open_split) {
-            if swap(&mut shard.wanted) {
-                shard.holders.push(node);
+            if swap(&mut shard.desired_voters) {
+                shard.replica_nodes.push(node);
             }
         }
         Ok(())
     }
 
     pub(super) fn move_replica(&mut self, group: u32, from: u64, to: u64) -> Result<(), ChangeError> {
-        if !self.nodes.contains_key(&to) || self.leaving.contains(&to) {
+        if !self.nodes.contains_key(&to) || self.departing_nodes.contains(&to) {
             return Err(ChangeError::UnknownTargetNode { node: to });
         }
         let shard = self.shard_mut(group)?;
-        let (has_source, has_target) = (shard.wanted.contains(&from), shard.wanted.contains(&to));
+        let (has_source, has_target) =
+            (shard.desired_voters.contains(&from), shard.desired_voters.contains(&to));
         if !has_source && has_target {
             return Ok(());
         }
@@ -105,25 +106,25 @@ impl Directory {
         if has_target {
             return Err(ChangeError::ReplicaExists { node: to, group });
         }
-        shard.wanted.retain(|node| *node != from);
-        shard.wanted.push(to);
-        if !shard.holders.contains(&to) {
-            shard.holders.push(to);
+        shard.desired_voters.retain(|node| *node != from);
+        shard.desired_voters.push(to);
+        if !shard.replica_nodes.contains(&to) {
+            shard.replica_nodes.push(to);
         }
         Ok(())
     }
 
     pub(super) fn finish_node_removal(&mut self, node: u64) -> Result<(), ChangeError> {
-        if !self.leaving.contains(&node)
-            || self.all_shard_entries().any(|shard| shard.holders.contains(&node))
+        if !self.departing_nodes.contains(&node)
+            || self.all_shard_entries().any(|shard| shard.replica_nodes.contains(&node))
         {
-            return Err(ChangeError::NotRetirable { node });
+            return Err(ChangeError::NodeRemovalNotReady { node });
         }
-        self.leaving.remove(&node);
+        self.departing_nodes.remove(&node);
         self.nodes.remove(&node);
-        self.folders.remove(&node);
-        self.balancer.zones.remove(&node);
-        self.retired.insert(node);
+        self.data_dir_ids_by_node.remove(&node);
+        self.balancer.zones_by_node.remove(&node);
+        self.removed_nodes.insert(node);
         Ok(())
     }
 }

@@ -12,37 +12,37 @@ pub(crate) const NODE_REMOVAL_BEHAVIOUR_MIN: u16 = 2;
 impl Directory {
     /// Starts the permanent removal of a node, reassigning all its replicas.
     pub(super) fn start_node_removal(&mut self, node: u64) -> Result<(), ChangeError> {
-        if self.retired.contains(&node) || self.leaving.contains(&node) {
+        if self.removed_nodes.contains(&node) || self.departing_nodes.contains(&node) {
             return Ok(());
         }
         if !self.nodes.contains_key(&node) {
             return Err(ChangeError::UnknownNodeToRemove { node });
         }
         if let Some(shard_split) = self.active_split() {
-            return Err(ChangeError::SplitInProgress { group: shard_split.shard.group });
+            return Err(ChangeError::SplitInProgress { group: shard_split.new_shard.group });
         }
         let others: Vec<u64> = self
             .nodes
             .keys()
             .copied()
-            .filter(|other| *other != node && !self.leaving.contains(other))
+            .filter(|other| *other != node && !self.departing_nodes.contains(other))
             .collect();
         if others.is_empty() {
-            return Err(ChangeError::LastNode { node });
+            return Err(ChangeError::CannotRemoveLastNode { node });
         }
         for index in 0..self.shards.len() {
-            if self.shards[index].wanted.contains(&node) {
+            if self.shards[index].desired_voters.contains(&node) {
                 let replacement = self.choose_replacement(&self.shards[index], node, &others);
                 let shard = &mut self.shards[index];
-                shard.wanted.retain(|replica| *replica != node);
+                shard.desired_voters.retain(|replica| *replica != node);
                 if let Some(replacement) = replacement {
-                    shard.wanted.push(replacement);
-                    if !shard.holders.contains(&replacement) {
-                        shard.holders.push(replacement);
+                    shard.desired_voters.push(replacement);
+                    if !shard.replica_nodes.contains(&replacement) {
+                        shard.replica_nodes.push(replacement);
                     }
                 }
-                if shard.wanted.is_empty() {
-                    return Err(ChangeError::NoOtherHost { group: shard.group });
+                if shard.desired_voters.is_empty() {
+                    return Err(ChangeError::NoOtherNodeForShard { group: shard.group });
                 }
             }
         }
@@ -51,7 +51,7 @@ impl Directory {
         if self.directory_voters.len() < DIRECTORY_VOTERS {
             self.directory_voters.extend(next);
         }
-        self.leaving.insert(node);
+        self.departing_nodes.insert(node);
         Ok(())
     }
 
@@ -63,12 +63,14 @@ impl Directory {
         departing: u64,
         candidates: &[u64],
     ) -> Option<u64> {
-        let staying: Vec<u64> = shard.wanted.iter().copied().filter(|node| *node != departing).collect();
+        let staying: Vec<u64> =
+            shard.desired_voters.iter().copied().filter(|node| *node != departing).collect();
         let rank = |node: &u64| {
-            let replica_count = self.shards.iter().filter(|shard| shard.wanted.contains(node)).count();
+            let replica_count =
+                self.shards.iter().filter(|shard| shard.desired_voters.contains(node)).count();
             (self.replicas_in_zone_of(*node, &staying), replica_count)
         };
-        candidates.iter().copied().filter(|other| !shard.wanted.contains(other)).min_by_key(rank)
+        candidates.iter().copied().filter(|other| !shard.desired_voters.contains(other)).min_by_key(rank)
     }
 
     /// Changes a node's addresses.
@@ -87,7 +89,7 @@ impl Directory {
     /// Records the id of the data directory with which a node was first seen.
     pub(super) fn record_data_directory_id(&mut self, node: u64, data_directory_id: u64) {
         if self.nodes.contains_key(&node) && data_directory_id != 0 {
-            self.folders.entry(node).or_insert(data_directory_id);
+            self.data_dir_ids_by_node.entry(node).or_insert(data_directory_id);
         }
     }
 }
@@ -114,24 +116,29 @@ mod tests {
         let remove = DirectoryChange::Remove { node: 2 };
         directory.apply_change(remove.clone()).unwrap();
         directory.apply_change(remove.clone()).unwrap();
-        assert!(directory.shards.iter().all(|shard| shard.wanted.len() == 3 && !shard.wanted.contains(&2)));
+        assert!(
+            directory
+                .shards
+                .iter()
+                .all(|shard| shard.desired_voters.len() == 3 && !shard.desired_voters.contains(&2))
+        );
         assert_eq!(directory.directory_voters, [1, 3, 4]);
         assert!(
-            directory.clone().apply_change(DirectoryChange::Retire { node: 2 }).is_err(),
+            directory.clone().apply_change(DirectoryChange::NodeRemovalCompleted { node: 2 }).is_err(),
             "the node still hosts shards"
         );
         for group in [1, 2] {
-            directory.apply_change(DirectoryChange::MembersLeft { group }).unwrap();
+            directory.apply_change(DirectoryChange::DepartingReplicasRemoved { group }).unwrap();
         }
-        directory.apply_change(DirectoryChange::Retire { node: 2 }).unwrap();
+        directory.apply_change(DirectoryChange::NodeRemovalCompleted { node: 2 }).unwrap();
         directory.apply_change(remove).unwrap();
         // With three nodes there is no replacement, so two replicas remain.
         directory.apply_change(DirectoryChange::Remove { node: 1 }).unwrap();
-        assert!(directory.shards.iter().all(|shard| shard.wanted.len() == 2));
+        assert!(directory.shards.iter().all(|shard| shard.desired_voters.len() == 2));
         let mut last = bootstrapped_directory(1);
         assert!(matches!(
             last.apply_change(DirectoryChange::Remove { node: 1 }),
-            Err(ChangeError::LastNode { node: 1 })
+            Err(ChangeError::CannotRemoveLastNode { node: 1 })
         ));
         assert!(matches!(
             last.apply_change(DirectoryChange::Remove { node: 7 }),
@@ -149,16 +156,21 @@ mod tests {
             .apply_change(DirectoryChange::Readdress { node: 2, entry: sample_node_entry(10) });
         assert!(matches!(taken, Err(ChangeError::NewAddressTaken { node: 2, other: 1 })));
         for data_directory_id in [5, 6] {
-            directory.apply_change(DirectoryChange::Identify { node: 2, folder: data_directory_id }).unwrap();
+            directory
+                .apply_change(DirectoryChange::RecordDataDirectoryId {
+                    node: 2,
+                    data_dir_id: data_directory_id,
+                })
+                .unwrap();
         }
-        assert_eq!(directory.folders[&2], 5);
+        assert_eq!(directory.data_dir_ids_by_node[&2], 5);
         directory
             .apply_change(DirectoryChange::Replace { lost: 2, node: 9, entry: sample_node_entry(90) })
             .unwrap();
         for group in [1, 2] {
-            directory.apply_change(DirectoryChange::MembersLeft { group }).unwrap();
+            directory.apply_change(DirectoryChange::DepartingReplicasRemoved { group }).unwrap();
         }
-        directory.apply_change(DirectoryChange::Retire { node: 2 }).unwrap();
-        assert!(directory.folders.is_empty());
+        directory.apply_change(DirectoryChange::NodeRemovalCompleted { node: 2 }).unwrap();
+        assert!(directory.data_dir_ids_by_node.is_empty());
     }
 }

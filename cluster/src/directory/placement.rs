@@ -33,7 +33,7 @@ pub(crate) struct ClusterPlacement {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct PlacedNode {
     pub(crate) zone: Option<String>,
-    pub(crate) state: NodeState,
+    pub(crate) availability: NodeState,
 }
 
 /// A node's fitness for replicas and leaderships.
@@ -52,7 +52,7 @@ pub(crate) enum NodeState {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct PlacedShard {
     pub(crate) group: u32,
-    pub(crate) replicas: Vec<u64>,
+    pub(crate) replica_nodes: Vec<u64>,
     /// `None` if the shard has no leader, so that its membership cannot change.
     pub(crate) leader: Option<u64>,
     /// Whether an operator has placed the shard recently. Only its lost replicas are moved.
@@ -63,18 +63,18 @@ pub(crate) struct PlacedShard {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct PlannedMove {
     pub(crate) group: u32,
-    pub(crate) from: u64,
-    pub(crate) to: u64,
+    pub(crate) source_node: u64,
+    pub(crate) target_node: u64,
     pub(crate) reason: MovePurpose,
 }
 
-/// The purpose of a move. Only [`Self::Leaders`] copies no data.
+/// The purpose of a move. Only [`Self::BalanceLeaderCounts`] copies no data.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum MovePurpose {
-    LostNode,
-    Zones,
-    Replicas,
-    Leaders,
+    ReplaceLostNode,
+    SpreadAcrossZones,
+    BalanceReplicaCounts,
+    BalanceLeaderCounts,
 }
 
 impl NodeState {
@@ -95,32 +95,35 @@ impl NodeState {
 impl MovePurpose {
     pub(crate) fn name(self) -> &'static str {
         match self {
-            Self::LostNode => "lost_node",
-            Self::Zones => "zones",
-            Self::Replicas => "replicas",
-            Self::Leaders => "leaders",
+            Self::ReplaceLostNode => "lost_node",
+            Self::SpreadAcrossZones => "zones",
+            Self::BalanceReplicaCounts => "replicas",
+            Self::BalanceLeaderCounts => "leaders",
         }
     }
 }
 
 impl fmt::Display for PlannedMove {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { group, from, to, reason } = self;
+        let Self { group, source_node, target_node, reason } = self;
         let (subject, purpose) = match reason {
-            MovePurpose::LostNode => ("a replica", "because its node is lost"),
-            MovePurpose::Zones => ("a replica", "to spread it over zones"),
-            MovePurpose::Replicas => ("a replica", "to even out replicas"),
-            MovePurpose::Leaders => ("the leadership", "to even out leaders"),
+            MovePurpose::ReplaceLostNode => ("a replica", "because its node is lost"),
+            MovePurpose::SpreadAcrossZones => ("a replica", "to spread it over zones"),
+            MovePurpose::BalanceReplicaCounts => ("a replica", "to even out replicas"),
+            MovePurpose::BalanceLeaderCounts => ("the leadership", "to even out leaders"),
         };
-        write!(formatter, "shard {group}: move {subject} from node {from} to node {to}, {purpose}")
+        write!(
+            formatter,
+            "shard {group}: move {subject} from node {source_node} to node {target_node}, {purpose}"
+        )
     }
 }
 
 /// A possible replica move and its effect.
 struct ReplicaMoveCandidate {
-    planned: PlannedMove,
+    planned_move: PlannedMove,
     /// The decrease in the number of pairs of the shard's replicas that share a zone.
-    zone_gain: usize,
+    zone_spread_gain: usize,
     source_load: usize,
     target_load: usize,
     moves_leader: bool,
@@ -141,27 +144,27 @@ impl ClusterPlacement {
     /// Returns the replacement of a lost replica in one of the selected shards.
     pub(crate) fn next_repair(&self, is_selected: impl Fn(u32) -> bool) -> Option<PlannedMove> {
         let has_quorum =
-            |shard: &PlacedShard| self.responsive_replica_count(shard) * 2 > shard.replicas.len();
+            |shard: &PlacedShard| self.responsive_replica_count(shard) * 2 > shard.replica_nodes.len();
         let is_source = |shard: &PlacedShard, node| {
             self.node_state(node) == NodeState::Lost && is_selected(shard.group) && has_quorum(shard)
         };
         let best = self
             .replica_move_candidates(is_source)
-            .min_by_key(|option| (Reverse(option.zone_gain), option.target_load))?;
-        Some(PlannedMove { reason: MovePurpose::LostNode, ..best.planned })
+            .min_by_key(|option| (Reverse(option.zone_spread_gain), option.target_load))?;
+        Some(PlannedMove { reason: MovePurpose::ReplaceLostNode, ..best.planned_move })
     }
 
     /// Returns a responsive node that has no zone although others have one. Its failure domain is unknown, so
     /// replicas move only to replace lost ones.
     pub(crate) fn node_without_zone(&self) -> Option<u64> {
         let unlabelled =
-            self.nodes.iter().find(|(_, node)| node.zone.is_none() && node.state.is_responsive());
+            self.nodes.iter().find(|(_, node)| node.zone.is_none() && node.availability.is_responsive());
         unlabelled.map(|(id, _)| *id).filter(|_| self.has_zones())
     }
 
     /// Returns the number of replicas on each node.
     pub(crate) fn replica_counts(&self) -> BTreeMap<u64, usize> {
-        self.count_per_node(self.shards.iter().flat_map(|shard| shard.replicas.iter().copied()))
+        self.count_per_node(self.shards.iter().flat_map(|shard| shard.replica_nodes.iter().copied()))
     }
 
     /// Returns the number of shards that each node leads.
@@ -178,7 +181,7 @@ impl ClusterPlacement {
     }
 
     fn node_state(&self, node: u64) -> NodeState {
-        self.nodes.get(&node).map_or(NodeState::Down, |node| node.state)
+        self.nodes.get(&node).map_or(NodeState::Down, |node| node.availability)
     }
 
     fn node_zone(&self, node: u64) -> Option<&str> {
@@ -190,7 +193,7 @@ impl ClusterPlacement {
     }
 
     fn responsive_replica_count(&self, shard: &PlacedShard) -> usize {
-        shard.replicas.iter().filter(|node| self.node_state(**node).is_responsive()).count()
+        shard.replica_nodes.iter().filter(|node| self.node_state(**node).is_responsive()).count()
     }
 
     fn next_replica_move(&self) -> Option<PlannedMove> {
@@ -199,15 +202,15 @@ impl ClusterPlacement {
         }
         // A shard that has lost a replica is left alone: a membership change would add to its risk.
         let is_source = |shard: &PlacedShard, _node| {
-            !shard.is_pinned && self.responsive_replica_count(shard) == shard.replicas.len()
+            !shard.is_pinned && self.responsive_replica_count(shard) == shard.replica_nodes.len()
         };
         self.replica_move_candidates(is_source)
-            .filter(|option| option.zone_gain > 0 || option.source_load > option.target_load + 1)
+            .filter(|option| option.zone_spread_gain > 0 || option.source_load > option.target_load + 1)
             .min_by_key(|option| {
                 let load = (option.target_load, Reverse(option.source_load));
-                (Reverse(option.zone_gain), load, option.moves_leader)
+                (Reverse(option.zone_spread_gain), load, option.moves_leader)
             })
-            .map(|option| option.planned)
+            .map(|option| option.planned_move)
     }
 
     /// Returns all moves of the selected replicas that do not crowd a shard into fewer zones.
@@ -216,30 +219,44 @@ impl ClusterPlacement {
         is_source: impl Fn(&PlacedShard, u64) -> bool,
     ) -> impl Iterator<Item = ReplicaMoveCandidate> {
         let (loads, has_zones) = (self.replica_counts(), self.has_zones());
-        let is_target = |node: &PlacedNode| node.state == NodeState::Up && node.zone.is_some() == has_zones;
+        let is_target =
+            |node: &PlacedNode| node.availability == NodeState::Up && node.zone.is_some() == has_zones;
         let targets = self.nodes.iter().filter(|(_, node)| is_target(node));
         let targets: Vec<_> = targets.map(|(id, node)| (*id, node.zone.as_deref(), loads[id])).collect();
         let shards = self.shards.iter().filter(|shard| shard.leader.is_some());
-        let sources = shards.flat_map(|shard| shard.replicas.iter().map(move |from| (shard, *from)));
-        sources.filter(move |(shard, from)| is_source(shard, *from)).flat_map(move |(shard, from)| {
-            let others = shard.replicas.iter().filter(|node| **node != from);
-            let other_zones: Vec<Option<&str>> = others.map(|node| self.node_zone(*node)).collect();
-            let sharing = |zone: Option<&str>| other_zones.iter().filter(|other| **other == zone).count();
-            let (source_sharing, source_load) = (sharing(self.node_zone(from)), loads[&from]);
-            let option = |(to, zone, target_load): &(u64, Option<&str>, usize)| {
-                let zone_gain = source_sharing.checked_sub(sharing(*zone))?;
-                let reason = if zone_gain > 0 { MovePurpose::Zones } else { MovePurpose::Replicas };
-                Some(ReplicaMoveCandidate {
-                    planned: PlannedMove { group: shard.group, from, to: *to, reason },
-                    zone_gain,
-                    source_load,
-                    target_load: *target_load,
-                    moves_leader: shard.leader == Some(from),
-                })
-            };
-            let free = targets.iter().filter(|(to, ..)| !shard.replicas.contains(to));
-            free.filter_map(option).collect::<Vec<_>>()
-        })
+        let sources =
+            shards.flat_map(|shard| shard.replica_nodes.iter().map(move |source_node| (shard, *source_node)));
+        sources.filter(move |(shard, source_node)| is_source(shard, *source_node)).flat_map(
+            move |(shard, source_node)| {
+                let others = shard.replica_nodes.iter().filter(|node| **node != source_node);
+                let other_zones: Vec<Option<&str>> = others.map(|node| self.node_zone(*node)).collect();
+                let sharing = |zone: Option<&str>| other_zones.iter().filter(|other| **other == zone).count();
+                let (source_sharing, source_load) =
+                    (sharing(self.node_zone(source_node)), loads[&source_node]);
+                let option = |(to, zone, target_load): &(u64, Option<&str>, usize)| {
+                    let zone_spread_gain = source_sharing.checked_sub(sharing(*zone))?;
+                    let reason = if zone_spread_gain > 0 {
+                        MovePurpose::SpreadAcrossZones
+                    } else {
+                        MovePurpose::BalanceReplicaCounts
+                    };
+                    Some(ReplicaMoveCandidate {
+                        planned_move: PlannedMove {
+                            group: shard.group,
+                            source_node,
+                            target_node: *to,
+                            reason,
+                        },
+                        zone_spread_gain,
+                        source_load,
+                        target_load: *target_load,
+                        moves_leader: shard.leader == Some(source_node),
+                    })
+                };
+                let free = targets.iter().filter(|(to, ..)| !shard.replica_nodes.contains(to));
+                free.filter_map(option).collect::<Vec<_>>()
+            },
+        )
     }
 
     /// Returns the next leadership transfer. A node that leads many shards may share no shard with one that
@@ -249,25 +266,31 @@ impl ClusterPlacement {
         let counts = self.leader_counts();
         let mut transfers: BTreeMap<u64, Vec<PlannedMove>> = BTreeMap::new();
         for shard in self.shards.iter().filter(|shard| !shard.is_pinned) {
-            let Some(from) = shard.leader else { continue };
-            let targets =
-                shard.replicas.iter().filter(|to| **to != from && self.node_state(**to) == NodeState::Up);
-            let transfer =
-                |to: &u64| PlannedMove { group: shard.group, from, to: *to, reason: MovePurpose::Leaders };
-            transfers.entry(from).or_default().extend(targets.map(transfer));
+            let Some(source_node) = shard.leader else { continue };
+            let targets = shard
+                .replica_nodes
+                .iter()
+                .filter(|to| **to != source_node && self.node_state(**to) == NodeState::Up);
+            let transfer = |to: &u64| PlannedMove {
+                group: shard.group,
+                source_node,
+                target_node: *to,
+                reason: MovePurpose::BalanceLeaderCounts,
+            };
+            transfers.entry(source_node).or_default().extend(targets.map(transfer));
         }
         for options in transfers.values_mut() {
-            options.sort_by_key(|planned| counts[&planned.to]);
+            options.sort_by_key(|planned| counts[&planned.target_node]);
         }
         let shortest_chain = |source: &u64| {
             let (mut queue, mut seen) = (VecDeque::from([(*source, 1)]), BTreeSet::from([*source]));
             while let Some((node, length)) = queue.pop_front() {
                 for planned in transfers.get(&node).into_iter().flatten() {
-                    if counts[&planned.to] + 1 < counts[source] {
+                    if counts[&planned.target_node] + 1 < counts[source] {
                         return Some(((length, Reverse(counts[source])), *planned));
                     }
-                    if seen.insert(planned.to) {
-                        queue.push_back((planned.to, length + 1));
+                    if seen.insert(planned.target_node) {
+                        queue.push_back((planned.target_node, length + 1));
                     }
                 }
             }
@@ -279,12 +302,12 @@ impl ClusterPlacement {
     /// Applies a move. A leader whose replica moves is assumed to hand over to the new replica.
     fn apply(&mut self, planned: &PlannedMove) {
         let Some(shard) = self.shards.iter_mut().find(|shard| shard.group == planned.group) else { return };
-        if planned.reason != MovePurpose::Leaders {
-            shard.replicas.retain(|node| *node != planned.from);
-            shard.replicas.push(planned.to);
+        if planned.reason != MovePurpose::BalanceLeaderCounts {
+            shard.replica_nodes.retain(|node| *node != planned.source_node);
+            shard.replica_nodes.push(planned.target_node);
         }
-        if shard.leader == Some(planned.from) {
-            shard.leader = Some(planned.to);
+        if shard.leader == Some(planned.source_node) {
+            shard.leader = Some(planned.target_node);
         }
     }
 }

@@ -9,8 +9,8 @@ use fen_net::INITIAL_BEHAVIOUR;
 impl ShardSplit {
     /// Returns the nodes that make the final copy now. They are the new shard's first voters.
     pub(crate) fn nodes_making_final_copy(&self) -> &[u64] {
-        let bootstrap_nodes = &self.shard.bootstrap_nodes[..];
-        match (self.released_at, self.copied_at) {
+        let bootstrap_nodes = &self.new_shard.bootstrap_nodes[..];
+        match (self.parent_release_log_index, self.copied_parent_log_index) {
             (Some(_), None) => bootstrap_nodes.get(..1).unwrap_or_default(),
             // A standby pauses the parent at the entry to be copied, so all nodes make identical copies.
             (Some(_), Some(_)) if !self.is_fully_replicated => bootstrap_nodes,
@@ -22,9 +22,9 @@ impl ShardSplit {
 impl Directory {
     /// Returns the split that creates this shard, if the shard is not serving yet.
     pub(super) fn active_split_mut(&mut self, group: u32) -> Option<&mut ShardSplit> {
-        self.shard_split
+        self.split_in_progress
             .as_mut()
-            .filter(|shard_split| shard_split.end.is_none() && shard_split.shard.group == group)
+            .filter(|shard_split| shard_split.outcome.is_none() && shard_split.new_shard.group == group)
     }
 
     /// Starts a split, in which a new shard takes over the upper half of an existing shard's slots.
@@ -34,18 +34,17 @@ impl Directory {
         nodes: Vec<u64>,
         from: u32,
     ) -> Result<(), ChangeError> {
-        if self
-            .all_shard_entries()
-            .any(|shard| shard.group == group && shard.is_copy && shard.bootstrap_nodes == nodes)
-        {
+        if self.all_shard_entries().any(|shard| {
+            shard.group == group && shard.is_copied_from_parent && shard.bootstrap_nodes == nodes
+        }) {
             return Ok(());
         }
-        if let Some(shard_split) = &self.shard_split {
+        if let Some(shard_split) = &self.split_in_progress {
             // A retry of the split that is already in progress.
-            if shard_split.end.is_none() && shard_split.shard.bootstrap_nodes == nodes {
+            if shard_split.outcome.is_none() && shard_split.new_shard.bootstrap_nodes == nodes {
                 return Ok(());
             }
-            return Err(ChangeError::SplitInProgress { group: shard_split.shard.group });
+            return Err(ChangeError::SplitInProgress { group: shard_split.new_shard.group });
         }
         let next = self.next_shard_number();
         if group != next || next > SHARDS_MAX {
@@ -54,42 +53,42 @@ impl Directory {
         let mut distinct = nodes.clone();
         distinct.sort_unstable();
         distinct.dedup();
-        let is_active = |node: &u64| self.nodes.contains_key(node) && !self.leaving.contains(node);
+        let is_active = |node: &u64| self.nodes.contains_key(node) && !self.departing_nodes.contains(node);
         if nodes.is_empty() || distinct.len() != nodes.len() || !nodes.iter().all(is_active) {
             return Err(ChangeError::InvalidShardNodes);
         }
-        let slots = |shard: &&ShardEntry| self.slots_of_shard(shard.group).count();
+        let moving_slots = |shard: &&ShardEntry| self.slots_of_shard(shard.group).count();
         let parent = match from {
-            0 => self.shards.iter().rev().max_by_key(slots).map_or(0, |shard| shard.group),
+            0 => self.shards.iter().rev().max_by_key(moving_slots).map_or(0, |shard| shard.group),
             from => from,
         };
-        let slots = self.slots_to_split_off(parent);
-        if slots.is_empty() {
+        let moving_slots = self.slots_to_split_off(parent);
+        if moving_slots.is_empty() {
             return Err(ChangeError::NotSplittable { parent });
         }
         let shard = ShardEntry {
             group,
             bootstrap_nodes: nodes.clone(),
-            holders: nodes.clone(),
-            wanted: nodes,
+            replica_nodes: nodes.clone(),
+            desired_voters: nodes,
             registered_product_count: 0,
-            is_copy: true,
+            is_copied_from_parent: true,
             // The copy starts with the parent's version. The reconciler appends any version activated since
             // then to the new shard's log.
-            behaviour: INITIAL_BEHAVIOUR,
+            behaviour_version: INITIAL_BEHAVIOUR,
             // Grant changes that were delivered before the split are counted in the parent's entry.
-            grants: 0,
+            grants_version: 0,
         };
-        self.shard_split = Some(ShardSplit {
-            shard,
-            parent,
-            slots,
-            is_releasing: false,
-            released_at: None,
+        self.split_in_progress = Some(ShardSplit {
+            new_shard: shard,
+            parent_shard: parent,
+            moving_slots,
+            is_slot_release_requested: false,
+            parent_release_log_index: None,
             is_fully_replicated: false,
-            copied_at: None,
-            end: None,
-            restart_on: Vec::new(),
+            copied_parent_log_index: None,
+            outcome: None,
+            retry_on_nodes: Vec::new(),
         });
         self.record_manual_placement(group);
         Ok(())
@@ -104,9 +103,9 @@ impl Directory {
     /// Adds the new shard to the list of shards and assigns its slots.
     pub(super) fn activate_split_shard(&mut self, group: u32) {
         let Some(shard_split) = self.active_split_mut(group) else { return };
-        shard_split.end = Some(SplitOutcome::Open);
+        shard_split.outcome = Some(SplitOutcome::NewShardServing);
         let (mut shard, parent, moved) =
-            (shard_split.shard.clone(), shard_split.parent, shard_split.slots.clone());
+            (shard_split.new_shard.clone(), shard_split.parent_shard, shard_split.moving_slots.clone());
         // No product was registered on the parent since the copy was made, so the parent's count of registered
         // products applies to both shards.
         shard.registered_product_count = self
@@ -116,17 +115,21 @@ impl Directory {
             .map_or(0, |other| other.registered_product_count);
         self.shards.push(shard);
         let owner = |slot: u16| {
-            let after = self.slots.partition_point(|run| run.first <= slot);
-            let before = after.checked_sub(1).and_then(|run| self.slots.get(run));
-            if moved.binary_search(&slot).is_ok() { group } else { before.map_or(group, |run| run.group) }
+            let after = self.slot_ranges.partition_point(|run| run.first_slot <= slot);
+            let before = after.checked_sub(1).and_then(|run| self.slot_ranges.get(run));
+            if moved.binary_search(&slot).is_ok() {
+                group
+            } else {
+                before.map_or(group, |run| run.owner_group)
+            }
         };
         let mut runs: Vec<SlotRange> = Vec::new();
-        for first in 0..SLOTS {
-            let group = owner(first);
-            if runs.last().is_none_or(|run| run.group != group) {
-                runs.push(SlotRange { first, group });
+        for first_slot in 0..SLOTS {
+            let group = owner(first_slot);
+            if runs.last().is_none_or(|run| run.owner_group != group) {
+                runs.push(SlotRange { first_slot, owner_group: group });
             }
         }
-        self.slots = runs;
+        self.slot_ranges = runs;
     }
 }

@@ -23,53 +23,62 @@ const PROMOTION_REQUEST_TTL_MS: u64 = 3_600_000;
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub struct Standby {
     /// This site's name.
-    pub site: String,
+    #[serde(rename = "site")]
+    pub site_name: String,
     /// The id of the primary cluster, in hex.
-    pub cluster: String,
+    #[serde(rename = "cluster")]
+    pub primary_cluster_id: String,
     /// The path of the primary's log archive on this site's nodes.
-    pub archive: PathBuf,
+    #[serde(rename = "archive")]
+    pub primary_archive_path: PathBuf,
     /// For each group, the last entry of the primary's log at log time `reached`. The directory is group 0.
-    pub(crate) places: BTreeMap<u32, u64>,
+    #[serde(rename = "places")]
+    pub(crate) primary_log_indexes: BTreeMap<u32, u64>,
     /// The log time up to which all shards and the directory match the primary.
-    pub(crate) reached: u64,
+    #[serde(rename = "reached")]
+    pub(crate) replicated_log_time: u64,
     /// The user who requested promotion, and when, in milliseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    asked: Option<(Option<Principal>, u64)>,
+    #[serde(rename = "asked")]
+    promotion_request: Option<(Option<Principal>, u64)>,
     /// When the promotion started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) promoted_at: Option<u64>,
+    #[serde(rename = "promoted_at")]
+    pub(crate) promotion_started_at: Option<u64>,
     /// Whether the request in `asked` accepts data loss.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    asked_with_data_loss: bool,
+    #[serde(rename = "asked_with_data_loss")]
+    request_accepts_data_loss: bool,
     /// Whether the promotion may complete although data is known to be missing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) accepts_data_loss: bool,
+    #[serde(rename = "accepts_data_loss")]
+    pub(crate) promotion_may_lose_data: bool,
 }
 
 impl Standby {
     /// Creates a standby restored from a backup that covers these log entries and this log time.
     pub(crate) fn from_backup(
-        (site, cluster): (&str, &str),
-        archive: PathBuf,
-        (places, reached): (BTreeMap<u32, u64>, u64),
+        (site_name, primary_cluster_id): (&str, &str),
+        primary_archive_path: PathBuf,
+        (primary_log_indexes, replicated_log_time): (BTreeMap<u32, u64>, u64),
     ) -> Self {
-        let (site, cluster) = (site.to_owned(), cluster.to_owned());
+        let (site_name, primary_cluster_id) = (site_name.to_owned(), primary_cluster_id.to_owned());
         Self {
-            site,
-            cluster,
-            archive,
-            places,
-            reached,
-            asked: None,
-            promoted_at: None,
-            asked_with_data_loss: false,
-            accepts_data_loss: false,
+            site_name,
+            primary_cluster_id,
+            primary_archive_path,
+            primary_log_indexes,
+            replicated_log_time,
+            promotion_request: None,
+            promotion_started_at: None,
+            request_accepts_data_loss: false,
+            promotion_may_lose_data: false,
         }
     }
 
     /// Whether a promotion is approved; with `accept_data_loss`, one that may lose data.
     pub(crate) fn is_promotion_approved(&self, accept_data_loss: bool) -> bool {
-        self.promoted_at.is_some() && (self.accepts_data_loss || !accept_data_loss)
+        self.promotion_started_at.is_some() && (self.promotion_may_lose_data || !accept_data_loss)
     }
 }
 
@@ -78,48 +87,61 @@ impl Standby {
 pub struct SiteFence {
     /// The replacing site, or empty if it was not specified.
     #[serde(default)]
-    pub site: String,
+    #[serde(rename = "site")]
+    pub new_primary_site: String,
     /// The number of failovers, including this one.
     #[serde(default)]
-    pub term: u64,
+    #[serde(rename = "term")]
+    pub site_failover_count: u64,
 }
 
 /// A record of this site's takeover from another site.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub struct Takeover {
     /// This site's name.
-    pub site: String,
+    #[serde(rename = "site")]
+    pub new_primary_site: String,
     /// The former primary cluster.
-    pub cluster: String,
+    #[serde(rename = "cluster")]
+    pub former_primary_cluster_id: String,
     /// The log time up to which it was replicated.
-    pub at: u64,
+    #[serde(rename = "at")]
+    pub replicated_log_time: u64,
     /// The position at which that cluster's feed continues.
-    pub feed: String,
+    #[serde(rename = "feed")]
+    pub change_feed_resume_cursor: String,
     /// Why that cluster may still accept writes; empty if it confirmed the fence.
     #[serde(default)]
-    pub fence_fault: String,
+    #[serde(rename = "fence_fault")]
+    pub unconfirmed_fence_reason: String,
     /// The log time at which that cluster stopped, if it confirmed the fence before the takeover.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub stopped_at: Option<u64>,
+    #[serde(rename = "stopped_at")]
+    pub primary_stopped_log_time: Option<u64>,
 }
 
 /// An entry of the primary's directory log.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub struct PrimarySiteEntry {
     /// The entry's timestamp.
-    pub(crate) stamp: u64,
+    #[serde(rename = "stamp")]
+    pub(crate) timestamp: u64,
     /// The entry's bytes, in hex.
-    pub(crate) body: String,
+    #[serde(rename = "body")]
+    pub(crate) body_hex: String,
 }
 
 /// The origin of a shard that a split created.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub struct SplitCopyOrigin {
     /// The new shard.
-    pub(crate) group: u32,
-    pub(crate) parent: u32,
+    #[serde(rename = "group")]
+    pub(crate) new_shard: u32,
+    #[serde(rename = "parent")]
+    pub(crate) parent_shard: u32,
     /// The last entry of the parent's log that the copy contains; 0 if an earlier release made the copy.
-    pub(crate) at: u64,
+    #[serde(rename = "at")]
+    pub(crate) copied_parent_log_index: u64,
 }
 
 /// A directory change for two-site operation.
@@ -127,13 +149,17 @@ pub struct SplitCopyOrigin {
 #[serde(rename_all = "snake_case")]
 pub enum SiteChange {
     /// The primary's directory entries after a given entry. All shards have replicated up to the log time.
-    Followed {
+    #[serde(rename = "followed")]
+    PrimaryEntriesReplicated {
         /// The entry that precedes them.
-        after: u64,
+        #[serde(rename = "after")]
+        after_log_index: u64,
         /// See [`Standby`].
-        places: BTreeMap<u32, u64>,
+        #[serde(rename = "places")]
+        primary_log_indexes: BTreeMap<u32, u64>,
         /// The log time.
-        reached: u64,
+        #[serde(rename = "reached")]
+        replicated_log_time: u64,
         /// The entries that may have changed the state.
         entries: Vec<PrimarySiteEntry>,
     },
@@ -142,7 +168,8 @@ pub enum SiteChange {
         /// The shard and its origin in the primary's logs.
         copy: SplitCopyOrigin,
         /// An entry of the parent's log on this site at which it has reached that origin.
-        own_index: u64,
+        #[serde(rename = "own_index")]
+        local_parent_log_index: u64,
     },
     /// A request to promote the standby.
     Promote {
@@ -156,14 +183,17 @@ pub enum SiteChange {
     },
     /// The failover is complete, and all shards are serving.
     TakenOver {
-        /// See [`Takeover::feed`].
-        feed: String,
-        /// See [`Takeover::fence_fault`].
+        /// See [`Takeover::change_feed_resume_cursor`].
+        #[serde(rename = "feed")]
+        change_feed_resume_cursor: String,
+        /// See [`Takeover::unconfirmed_fence_reason`].
         #[serde(default)]
-        fence_fault: String,
-        /// See [`Takeover::stopped_at`].
+        #[serde(rename = "fence_fault")]
+        unconfirmed_fence_reason: String,
+        /// See [`Takeover::primary_stopped_log_time`].
         #[serde(default, skip_serializing_if = "Option::is_none")]
-        stopped_at: Option<u64>,
+        #[serde(rename = "stopped_at")]
+        primary_stopped_log_time: Option<u64>,
     },
     /// Fences this site.
     Fence(SiteFence),
@@ -172,38 +202,57 @@ pub enum SiteChange {
 impl Directory {
     /// Returns the reason why this site rejects changes to the ledger, or `None` if it accepts them.
     pub(crate) fn read_only_reason(&self) -> Option<String> {
-        if let Some(fence) = &self.fence {
+        if let Some(fence) = &self.site_fence {
             return Some(fence.rejection_message());
         }
         let standby = self.standby.as_ref()?;
-        Some(if standby.promoted_at.is_some() {
-            format!("site {} is taking over: retry shortly", standby.site)
+        Some(if standby.promotion_started_at.is_some() {
+            format!("site {} is taking over: retry shortly", standby.site_name)
         } else {
             format!(
                 "site {} is a standby: it serves reads and rejects changes until `fen cluster promote`",
-                standby.site
+                standby.site_name
             )
         })
     }
 
     /// Returns whether this standby is being promoted and will serve customers shortly.
     pub(crate) fn is_taking_over(&self) -> bool {
-        self.fence.is_none() && self.standby.as_ref().is_some_and(|standby| standby.promoted_at.is_some())
+        self.site_fence.is_none()
+            && self.standby.as_ref().is_some_and(|standby| standby.promotion_started_at.is_some())
     }
 
     /// Applies a two-site change.
     pub(super) fn apply_site_change(&mut self, change: SiteChange) -> Result<(), ChangeError> {
         match change {
-            SiteChange::Followed { .. } => Err(ChangeError::ReplicationOnPrimary),
-            SiteChange::CopyShard { copy, own_index } => self.start_standby_shard_copy(copy, own_index),
+            SiteChange::PrimaryEntriesReplicated { .. } => Err(ChangeError::ReplicationOnPrimary),
+            SiteChange::CopyShard { copy, local_parent_log_index } => {
+                self.start_standby_shard_copy(copy, local_parent_log_index)
+            }
             SiteChange::Promote { by, at, accept_data_loss } => {
                 self.promote_standby(by, at, accept_data_loss)
             }
-            SiteChange::TakenOver { feed, fence_fault: fence_error, stopped_at } => {
-                if let Some(Standby { site, cluster, reached: at, .. }) = self.standby.take() {
-                    self.term += 1;
-                    self.takeover =
-                        Some(Takeover { site, cluster, at, feed, fence_fault: fence_error, stopped_at });
+            SiteChange::TakenOver {
+                change_feed_resume_cursor,
+                unconfirmed_fence_reason: fence_error,
+                primary_stopped_log_time,
+            } => {
+                if let Some(Standby {
+                    site_name: site,
+                    primary_cluster_id: cluster,
+                    replicated_log_time: at,
+                    ..
+                }) = self.standby.take()
+                {
+                    self.site_failover_count += 1;
+                    self.site_takeover = Some(Takeover {
+                        new_primary_site: site,
+                        former_primary_cluster_id: cluster,
+                        replicated_log_time: at,
+                        change_feed_resume_cursor,
+                        unconfirmed_fence_reason: fence_error,
+                        primary_stopped_log_time,
+                    });
                 }
                 Ok(())
             }
@@ -211,8 +260,10 @@ impl Directory {
                 if self.standby.is_some() {
                     return Err(ChangeError::FenceOnStandby);
                 }
-                let current = self.fence.get_or_insert_with(SiteFence::default);
-                if current.site.is_empty() || fence.term > current.term {
+                let current = self.site_fence.get_or_insert_with(SiteFence::default);
+                if current.new_primary_site.is_empty()
+                    || fence.site_failover_count > current.site_failover_count
+                {
                     *current = fence;
                 }
                 Ok(())
@@ -226,7 +277,7 @@ impl Directory {
         at: u64,
         accept_data_loss: bool,
     ) -> Result<(), ChangeError> {
-        let is_enforced = self.access.enforcement_mode() == EnforcementMode::Closed;
+        let is_enforced = self.access_control.enforcement_mode() == EnforcementMode::Enforced;
         let standby = self.standby.as_mut().ok_or(ChangeError::PromotionOfPrimary)?;
         if standby.is_promotion_approved(accept_data_loss) {
             return Ok(());
@@ -234,37 +285,40 @@ impl Directory {
         let mut is_loss_approved = accept_data_loss;
         if is_enforced {
             let principal = by.as_ref().ok_or(ChangeError::AnonymousPromotion)?;
-            self.access
+            self.access_control
                 .authorize(Some(principal), Operation::SwitchSites)
                 .map_err(ChangeError::PromotionDenied)?;
-            let person = |principal| self.access.resolve_person_alias(principal);
+            let person = |principal| self.access_control.resolve_person_alias(principal);
             let pending = standby
-                .asked
+                .promotion_request
                 .as_ref()
                 .filter(|(_, since)| at.saturating_sub(*since) < PROMOTION_REQUEST_TTL_MS);
             let is_second_user = pending.is_some_and(|(first, _)| {
                 first.as_ref().is_some_and(|first| person(first) != person(principal))
             });
             // Data loss needs the approval of both operators, too.
-            is_loss_approved &= is_second_user && standby.asked_with_data_loss;
+            is_loss_approved &= is_second_user && standby.request_accepts_data_loss;
             if pending.is_none() || is_second_user {
-                standby.asked = Some((by, at));
+                standby.promotion_request = Some((by, at));
             }
-            standby.asked_with_data_loss = accept_data_loss;
+            standby.request_accepts_data_loss = accept_data_loss;
             if !is_second_user {
                 return Ok(());
             }
         }
-        standby.promoted_at.get_or_insert(at);
-        standby.accepts_data_loss = is_loss_approved;
+        standby.promotion_started_at.get_or_insert(at);
+        standby.promotion_may_lose_data = is_loss_approved;
         Ok(())
     }
 }
 
 impl SiteFence {
     pub(crate) fn rejection_message(&self) -> String {
-        let successor =
-            if self.site.is_empty() { "another site".to_owned() } else { format!("site {}", self.site) };
+        let successor = if self.new_primary_site.is_empty() {
+            "another site".to_owned()
+        } else {
+            format!("site {}", self.new_primary_site)
+        };
         format!("this site is fenced: {successor} takes its place, send requests there")
     }
 }
@@ -295,18 +349,18 @@ mod tests {
         open.apply_site_change(SiteChange::Promote { by: None, at: 5, accept_data_loss: false }).unwrap();
         assert!(open.read_only_reason().unwrap().contains("taking over"));
         open.apply_site_change(SiteChange::TakenOver {
-            feed: "1:1.1.1".into(),
-            fence_fault: String::new(),
-            stopped_at: None,
+            change_feed_resume_cursor: "1:1.1.1".into(),
+            unconfirmed_fence_reason: String::new(),
+            primary_stopped_log_time: None,
         })
         .unwrap();
-        assert_eq!((open.read_only_reason(), open.term), (None, 1));
-        assert_eq!(open.takeover.as_ref().map(|takeover| takeover.at), Some(70));
+        assert_eq!((open.read_only_reason(), open.site_failover_count), (None, 1));
+        assert_eq!(open.site_takeover.as_ref().map(|takeover| takeover.replicated_log_time), Some(70));
 
         let mut closed = sample_standby_directory();
         let principal = |name: &str| -> Principal { name.parse().unwrap() };
-        let grant = |name: &str, role| AccessChange::Order {
-            order: AccessCommand::Grant {
+        let grant = |name: &str, role| AccessChange::GrantOrRevokeRole {
+            command: AccessCommand::Grant {
                 principal: principal(name),
                 role,
                 scope: Scope::default(),
@@ -322,9 +376,12 @@ mod tests {
             ("chen", Role::SecurityOfficer),
             ("zhou", Role::SecurityOfficer),
         ] {
-            closed.access.apply_change(grant(name, role)).unwrap();
+            closed.access_control.apply_change(grant(name, role)).unwrap();
         }
-        closed.access.apply_change(AccessChange::Close { by: principal("chen"), at: 2 }).unwrap();
+        closed
+            .access_control
+            .apply_change(AccessChange::EnforceGrants { by: principal("chen"), at: 2 })
+            .unwrap();
         let request_promotion = |directory: &mut Directory, name: &str, at| {
             directory.apply_site_change(SiteChange::Promote {
                 by: Some(principal(name)),
@@ -336,29 +393,31 @@ mod tests {
         for at in [6, 7, 8 + PROMOTION_REQUEST_TTL_MS] {
             request_promotion(&mut closed, "li", at).unwrap();
             assert_eq!(
-                closed.standby.as_ref().unwrap().promoted_at,
+                closed.standby.as_ref().unwrap().promotion_started_at,
                 None,
                 "the same user, or the request expired"
             );
         }
         request_promotion(&mut closed, "wang", 9 + PROMOTION_REQUEST_TTL_MS).unwrap();
-        assert!(closed.standby.as_ref().unwrap().promoted_at.is_some());
+        assert!(closed.standby.as_ref().unwrap().promotion_started_at.is_some());
 
         for (name, is_approved) in [("li", false), ("li", false), ("wang", true)] {
             let (by, at) = (Some(principal(name)), 10 + PROMOTION_REQUEST_TTL_MS);
             closed.apply_site_change(SiteChange::Promote { by, at, accept_data_loss: true }).unwrap();
-            assert_eq!(closed.standby.as_ref().unwrap().accepts_data_loss, is_approved, "after {name}");
+            assert_eq!(closed.standby.as_ref().unwrap().promotion_may_lose_data, is_approved, "after {name}");
         }
     }
 
     #[test]
     fn fence_is_permanent_and_the_highest_term_wins() {
         let mut directory = sample_standby_directory();
-        let fence = |site: &str, term| SiteChange::Fence(SiteFence { site: site.into(), term });
+        let fence = |site: &str, site_failover_count| {
+            SiteChange::Fence(SiteFence { new_primary_site: site.into(), site_failover_count })
+        };
         assert!(matches!(directory.apply_site_change(fence("south", 1)), Err(ChangeError::FenceOnStandby)));
         directory.standby = None;
-        for (site, term) in [("", 0), ("south", 2), ("east", 1)] {
-            directory.apply_site_change(fence(site, term)).unwrap();
+        for (site, site_failover_count) in [("", 0), ("south", 2), ("east", 1)] {
+            directory.apply_site_change(fence(site, site_failover_count)).unwrap();
         }
         assert!(directory.read_only_reason().unwrap().contains("site south takes its place"));
     }

@@ -26,10 +26,12 @@ pub struct SkippedCommand {
     /// The shard.
     pub group: u32,
     /// The command and the reason for its failure.
-    pub failed: FailedCommand,
+    #[serde(rename = "failed")]
+    pub failed_command: FailedCommand,
     /// Whether the command belongs to the log of the cluster that was backed up, not of this one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_of_another_log: bool,
+    #[serde(rename = "is_of_another_log")]
+    pub predates_restore: bool,
 }
 
 /// A command at which some replicas have stopped.
@@ -38,9 +40,11 @@ pub struct ReportedCommandFailure {
     /// The shard.
     pub group: u32,
     /// The command and the reason for its failure.
-    pub failed: FailedCommand,
+    #[serde(rename = "failed")]
+    pub failed_command: FailedCommand,
     /// The nodes whose replicas failed.
-    pub nodes: BTreeSet<u64>,
+    #[serde(rename = "nodes")]
+    pub failing_nodes: BTreeSet<u64>,
 }
 
 impl Directory {
@@ -50,8 +54,8 @@ impl Directory {
     }
 
     fn skip_list_of(&self, group: u32) -> impl Iterator<Item = &FailedCommand> {
-        let is_own = move |listed: &&SkippedCommand| listed.group == group && !listed.is_of_another_log;
-        self.passed_over.iter().filter(is_own).map(|listed| &listed.failed)
+        let is_own = move |listed: &&SkippedCommand| listed.group == group && !listed.predates_restore;
+        self.skipped_commands.iter().filter(is_own).map(|listed| &listed.failed_command)
     }
 
     /// Returns whether a shard's log has any skipped commands.
@@ -73,43 +77,47 @@ impl Directory {
         &mut self,
         group: u32,
         node: u64,
-        failed: FailedCommand,
+        failed_command: FailedCommand,
     ) -> Result<(), ChangeError> {
         let shard = self.shard_entry(GroupId(group)).ok_or(ChangeError::UnknownShard { group })?;
-        let voters: BTreeSet<u64> = shard.wanted.iter().copied().collect();
-        if self.skipped_commands_of_shard(group).iter().any(|listed| listed.is_same_failure(&failed)) {
+        let voters: BTreeSet<u64> = shard.desired_voters.iter().copied().collect();
+        if self.skipped_commands_of_shard(group).iter().any(|listed| listed.is_same_failure(&failed_command))
+        {
             return Ok(());
         }
-        let existing =
-            self.failures.iter_mut().find(|existing| existing.group == group && existing.failed == failed);
+        let existing = self
+            .reported_command_failures
+            .iter_mut()
+            .find(|existing| existing.group == group && existing.failed_command == failed_command);
         let nodes = if let Some(existing) = existing {
-            existing.nodes.insert(node);
-            existing.nodes.clone()
+            existing.failing_nodes.insert(node);
+            existing.failing_nodes.clone()
         } else {
             let nodes = BTreeSet::from([node]);
-            self.failures.push(ReportedCommandFailure {
+            self.reported_command_failures.push(ReportedCommandFailure {
                 group,
-                failed: failed.clone(),
-                nodes: nodes.clone(),
+                failed_command: failed_command.clone(),
+                failing_nodes: nodes.clone(),
             });
-            let excess = self.failures.len().saturating_sub(UNCONFIRMED_FAILURES_MAX);
-            self.failures.drain(..excess);
+            let excess = self.reported_command_failures.len().saturating_sub(UNCONFIRMED_FAILURES_MAX);
+            self.reported_command_failures.drain(..excess);
             nodes
         };
         let has_quorum = nodes.intersection(&voters).count() * 2 > voters.len();
-        if has_quorum && failed.can_be_skipped() {
-            self.failures
-                .retain(|existing| existing.group != group || !existing.failed.is_same_failure(&failed));
-            self.passed_over.push(SkippedCommand { group, failed, is_of_another_log: false });
+        if has_quorum && failed_command.can_be_skipped() {
+            self.reported_command_failures.retain(|existing| {
+                existing.group != group || !existing.failed_command.is_same_failure(&failed_command)
+            });
+            self.skipped_commands.push(SkippedCommand { group, failed_command, predates_restore: false });
         }
         Ok(())
     }
 
     /// Resets the list for a cluster restored from a backup, whose shard logs restart at zero.
     pub(super) fn reset_for_restore(&mut self) {
-        self.failures.clear();
-        for listed in &mut self.passed_over {
-            listed.is_of_another_log = true;
+        self.reported_command_failures.clear();
+        for listed in &mut self.skipped_commands {
+            listed.predates_restore = true;
         }
     }
 }
@@ -130,11 +138,11 @@ mod tests {
 
     fn sample_failed_command(reason: &str) -> FailedCommand {
         FailedCommand {
-            entry: 8,
-            command: 1,
-            op: "write_off".to_owned(),
+            log_index: 8,
+            index_in_entry: 1,
+            operation_name: "write_off".to_owned(),
             reason: reason.to_owned(),
-            set_aside: None,
+            quarantined_item: None,
             digest: String::new(),
         }
     }
@@ -144,7 +152,9 @@ mod tests {
         let mut directory = bootstrapped_directory();
         let mut report = |node, reason| {
             let failed = Box::new(sample_failed_command(reason));
-            directory.apply_change(DirectoryChange::CommandFailed { group: 2, node, failed }).unwrap();
+            directory
+                .apply_change(DirectoryChange::CommandFailed { group: 2, node, failed_command: failed })
+                .unwrap();
             directory.skipped_commands_of_shard(2).len()
         };
         assert_eq!(report(1, "a sum"), 0, "one report is not a quorum");
@@ -152,8 +162,11 @@ mod tests {
         assert_eq!(report(2, "another sum"), 0, "different failures are not a quorum");
         assert_eq!(report(3, "a sum"), 1);
         assert_eq!(report(2, "a sum"), 1, "listed once");
-        assert_eq!((directory.skipped_commands_of_shard(1).len(), directory.failures.len()), (0, 0));
+        assert_eq!(
+            (directory.skipped_commands_of_shard(1).len(), directory.reported_command_failures.len()),
+            (0, 0)
+        );
         directory.reset_for_restore();
-        assert_eq!((directory.skipped_commands_of_shard(2).len(), directory.passed_over.len()), (0, 1));
+        assert_eq!((directory.skipped_commands_of_shard(2).len(), directory.skipped_commands.len()), (0, 1));
     }
 }

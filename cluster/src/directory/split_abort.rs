@@ -23,7 +23,8 @@ pub enum SplitChange {
         /// The parent, for readers of the log.
         parent: u32,
         /// The last entry of the parent's log that the copy contains.
-        at: u64,
+        #[serde(rename = "at")]
+        copied_parent_log_index: u64,
     },
     /// Aborts the split.
     Cancel,
@@ -42,44 +43,48 @@ impl Directory {
         }
 
         if self.shards.iter().any(|shard| shard.group == group) {
-            return Err(ChangeError::SplitTookEffect { group });
+            return Err(ChangeError::SplitTooLateToCancel { group });
         }
-        let Some(split) = self.shard_split.as_mut().filter(|split| split.shard.group == group) else {
+        let Some(split) = self.split_in_progress.as_mut().filter(|split| split.new_shard.group == group)
+        else {
             // A retried abort succeeds if the split is already gone. If the split was restarted meanwhile, the
             // caller gets an error.
-            let is_over = self.shard_split.is_none() && group != 0 && group == self.highest_aborted_shard;
+            let is_over =
+                self.split_in_progress.is_none() && group != 0 && group == self.highest_aborted_shard;
             return if is_over { Ok(()) } else { Err(ChangeError::UnknownSplit { group }) };
         };
         let restart_on = match change {
-            SplitChange::Release { .. } if split.end.is_some() => {
+            SplitChange::Release { .. } if split.outcome.is_some() => {
                 return Err(ChangeError::SplitAborted);
             }
-            SplitChange::Copied { at, .. } => {
-                split.copied_at = Some(at);
+            SplitChange::Copied { copied_parent_log_index, .. } => {
+                split.copied_parent_log_index = Some(copied_parent_log_index);
                 return Ok(());
             }
             SplitChange::Release { .. } => {
-                split.is_releasing = true;
+                split.is_slot_release_requested = true;
                 return Ok(());
             }
             SplitChange::Cancel | SplitChange::Restart { .. } if split.is_fully_replicated => {
-                return Err(ChangeError::SplitTookEffect { group });
+                return Err(ChangeError::SplitTooLateToCancel { group });
             }
-            SplitChange::Restart { .. } if split.end.is_some() => return Ok(()),
+            SplitChange::Restart { .. } if split.outcome.is_some() => return Ok(()),
             SplitChange::Restart { nodes } => nodes,
             SplitChange::Cancel => Vec::new(),
         };
-        (split.end, split.restart_on) = (Some(SplitOutcome::GivenUp), restart_on);
+        (split.outcome, split.retry_on_nodes) = (Some(SplitOutcome::Aborted), restart_on);
         self.highest_aborted_shard = group;
         Ok(())
     }
 
     /// Removes a split whose parent has resumed, and starts the next attempt if a restart was requested.
     pub(super) fn finish_split(&mut self, group: u32) {
-        let finished = self.shard_split.take_if(|split| split.end.is_some() && split.shard.group == group);
-        if let Some(split) = finished.filter(|split| !split.restart_on.is_empty()) {
+        let finished =
+            self.split_in_progress.take_if(|split| split.outcome.is_some() && split.new_shard.group == group);
+        if let Some(split) = finished.filter(|split| !split.retry_on_nodes.is_empty()) {
             // If one of the nodes has been removed meanwhile, the split stays aborted.
-            let _rejected = self.start_shard_split(self.next_shard_number(), split.restart_on, split.parent);
+            let _rejected =
+                self.start_shard_split(self.next_shard_number(), split.retry_on_nodes, split.parent_shard);
         }
     }
 }
@@ -106,20 +111,22 @@ mod tests {
         let mut cancelled = directory_during_split();
         cancelled.change_split(2, SplitChange::Cancel).unwrap();
         assert!(cancelled.clone().change_split(2, SplitChange::Release { parent: 1 }).is_err());
-        for late in [DirectoryChange::ReplicasReady { group: 2 }, DirectoryChange::Open { group: 2 }] {
+        for late in
+            [DirectoryChange::NewShardReplicasReady { group: 2 }, DirectoryChange::OpenNewShard { group: 2 }]
+        {
             cancelled.apply_change(late).unwrap();
         }
-        assert!(!cancelled.shard_split.as_ref().unwrap().is_fully_replicated);
+        assert!(!cancelled.split_in_progress.as_ref().unwrap().is_fully_replicated);
         cancelled.finish_split(2);
         cancelled.change_split(2, SplitChange::Cancel).expect("a retry succeeds");
         assert_eq!((cancelled.all_shard_entries().count(), cancelled.next_shard_number()), (1, 3));
 
         let mut whole = directory_during_split();
-        whole.apply_change(DirectoryChange::ReplicasReady { group: 2 }).unwrap();
+        whole.apply_change(DirectoryChange::NewShardReplicasReady { group: 2 }).unwrap();
         for change in [SplitChange::Cancel, SplitChange::Restart { nodes: vec![1, 2, 3] }] {
             assert!(matches!(
                 whole.clone().change_split(2, change),
-                Err(ChangeError::SplitTookEffect { group: 2 })
+                Err(ChangeError::SplitTooLateToCancel { group: 2 })
             ));
         }
         assert!(matches!(
@@ -136,12 +143,15 @@ mod tests {
         let mut cancelled = restarted.clone();
         restarted.finish_split(2);
         let split = restarted.active_split().unwrap();
-        assert_eq!((split.shard.group, split.parent, &split.shard.wanted[..]), (3, 1, &[1, 2, 3][..]));
+        assert_eq!(
+            (split.new_shard.group, split.parent_shard, &split.new_shard.desired_voters[..]),
+            (3, 1, &[1, 2, 3][..])
+        );
         assert!(restarted.change_split(2, SplitChange::Cancel).is_err(), "the next attempt is still running");
 
         cancelled.change_split(2, SplitChange::Cancel).unwrap();
         cancelled.change_split(2, restart).unwrap();
         cancelled.finish_split(2);
-        assert_eq!(cancelled.shard_split, None);
+        assert_eq!(cancelled.split_in_progress, None);
     }
 }

@@ -28,38 +28,43 @@ type RecordWords = [u64; RECORD_WORDS];
 /// The bytes of one word that differ between records.
 #[derive(Clone, Copy)]
 struct VaryingBytes {
-    word: usize,
+    word_index: usize,
     shift_bits: u32,
     mask: u64,
     /// The position of these bytes in a compressed record.
-    offset: usize,
+    compressed_offset: usize,
 }
 
 /// The layout of the compressed records.
 struct RecordLayout {
-    fields: Vec<VaryingBytes>,
-    record_bytes: usize,
+    varying_bytes: Vec<VaryingBytes>,
+    compressed_record_bytes: usize,
 }
 
 impl RecordLayout {
     /// Returns `None` if a range exceeds its word.
     fn decode(ranges: &[u8; RECORD_WORDS]) -> Option<Self> {
-        let mut layout = Self { fields: Vec::with_capacity(RECORD_WORDS), record_bytes: 0 };
-        for (word, range) in ranges.iter().enumerate().filter(|(_, range)| **range != 0) {
+        let mut layout = Self { varying_bytes: Vec::with_capacity(RECORD_WORDS), compressed_record_bytes: 0 };
+        for (word_index, range) in ranges.iter().enumerate().filter(|(_, range)| **range != 0) {
             let (first, count) = (range >> 4, range & 15);
             if count == 0 || usize::from(first + count) > WORD_BYTES {
                 return None;
             }
             let (shift_bits, mask) = (8 * u32::from(first), u64::MAX >> (64 - 8 * count));
-            layout.fields.push(VaryingBytes { word, shift_bits, mask, offset: layout.record_bytes });
-            layout.record_bytes += usize::from(count);
+            layout.varying_bytes.push(VaryingBytes {
+                word_index,
+                shift_bits,
+                mask,
+                compressed_offset: layout.compressed_record_bytes,
+            });
+            layout.compressed_record_bytes += usize::from(count);
         }
         Some(layout)
     }
 
     fn compressed_size_bytes(&self, original_bytes: usize) -> usize {
         let (records, remainder) = (original_bytes / RECORD_BYTES, original_bytes % RECORD_BYTES);
-        COMPRESSED_HEADER_BYTES + records * self.record_bytes + remainder + WORD_BYTES
+        COMPRESSED_HEADER_BYTES + records * self.compressed_record_bytes + remainder + WORD_BYTES
     }
 }
 
@@ -106,12 +111,13 @@ pub(super) fn append_compressed(body: &[u8], out: &mut BytesMut) -> bool {
     // previous one.
     let mut compressed = [0; RECORD_BYTES + WORD_BYTES];
     for record in records {
-        for field in &layout.fields {
-            let varying =
-                (word_at(record, field.word) ^ first[field.word % RECORD_WORDS]) >> field.shift_bits;
-            compressed[field.offset % RECORD_BYTES..][..WORD_BYTES].copy_from_slice(&varying.to_le_bytes());
+        for field in &layout.varying_bytes {
+            let varying = (word_at(record, field.word_index) ^ first[field.word_index % RECORD_WORDS])
+                >> field.shift_bits;
+            compressed[field.compressed_offset % RECORD_BYTES..][..WORD_BYTES]
+                .copy_from_slice(&varying.to_le_bytes());
         }
-        out.extend_from_slice(&compressed[..layout.record_bytes]);
+        out.extend_from_slice(&compressed[..layout.compressed_record_bytes]);
     }
     out.put_slice(remainder);
     out.put_bytes(0, WORD_BYTES);
@@ -131,12 +137,13 @@ pub(super) fn decompress(compressed: &[u8], original_bytes: usize) -> Option<Vec
         let start = body.len();
         body.extend_from_slice(first);
         let (words, _) = body[start..].first_chunk_mut::<RECORD_BYTES>()?.as_chunks_mut::<WORD_BYTES>();
-        for field in &layout.fields {
-            let varying = u64::from_le_bytes(*rest.get(field.offset..)?.first_chunk()?) & field.mask;
-            let word = field.word % RECORD_WORDS;
+        for field in &layout.varying_bytes {
+            let varying =
+                u64::from_le_bytes(*rest.get(field.compressed_offset..)?.first_chunk()?) & field.mask;
+            let word = field.word_index % RECORD_WORDS;
             words[word] = (first_words[word] ^ varying << field.shift_bits).to_le_bytes();
         }
-        rest = &rest[layout.record_bytes..];
+        rest = &rest[layout.compressed_record_bytes..];
     }
     body.extend_from_slice(&rest[..original_bytes % RECORD_BYTES]);
     Some(body)

@@ -74,13 +74,13 @@ pub enum ConfigError {
     },
     /// The balancer would not wait for an unresponsive node.
     #[error("balancer: lost_seconds and split_seconds must be at least 1")]
-    ZeroGracePeriod,
+    ZeroBalancerGracePeriod,
     /// The archive interval is out of range.
     #[error("archive.every_seconds: must be 1 to 60")]
-    ArchiveInterval,
+    InvalidArchiveInterval,
     /// The log archive cannot be opened.
     #[error("archive.directory: {directory}: {source}")]
-    ArchiveDirectory {
+    CannotOpenArchive {
         /// The directory or URL.
         directory: PathBuf,
         /// The cause.

@@ -31,8 +31,10 @@ const MERGED_BATCH_REJECTION: &str =
 /// Whether a client may merge this caller's calls. A daily limit is charged per request, so a call that is
 /// sent first in a merged batch and then alone would be charged twice.
 pub(super) fn may_merge_calls(directory: &Directory, caller: &Caller) -> bool {
-    let permissions =
-        caller.principal.as_ref().and_then(|principal| directory.access.permission_table().get(principal));
+    let permissions = caller
+        .principal
+        .as_ref()
+        .and_then(|principal| directory.access_control.permission_table().get(principal));
     !permissions.is_some_and(EffectivePermissions::has_daily_limit)
 }
 
@@ -40,9 +42,12 @@ impl Gateway {
     /// Runs `work` on behalf of a principal, as if a certificate had authenticated them. For in-process
     /// callers.
     pub async fn run_as_principal<T>(&self, principal: &Principal, work: impl Future<Output = T>) -> T {
-        Arc::new(Caller::in_process(principal, known_grants_version(&self.context.router.directory())))
-            .run_in_scope(work)
-            .await
+        Arc::new(Caller::in_process(
+            principal,
+            known_grants_version(&self.node_context.shard_router.directory()),
+        ))
+        .run_in_scope(work)
+        .await
     }
 
     /// Authorises an operation whose permission does not depend on the request's content.
@@ -52,13 +57,13 @@ impl Gateway {
         operation: Operation,
     ) -> Result<(), ServeError> {
         caller.record_operation(operation, String::new);
-        let directory = self.context.router.directory();
-        let mode = directory.access.enforcement_mode();
-        if mode == EnforcementMode::Open || caller.is_approved {
+        let directory = self.node_context.shard_router.directory();
+        let mode = directory.access_control.enforcement_mode();
+        if mode == EnforcementMode::Unrestricted || caller.has_second_user_approval {
             return Ok(());
         }
-        let decision =
-            directory.access.authorize(caller.principal.as_ref(), operation).and_then(|permissions| {
+        let decision = directory.access_control.authorize(caller.principal.as_ref(), operation).and_then(
+            |permissions| {
                 let principal = caller
                     .principal
                     .as_ref()
@@ -74,8 +79,9 @@ impl Gateway {
                     }
                     _any => Ok(()),
                 }
-            });
-        caller.record_authorisation(directory.access.grants_version(), None);
+            },
+        );
+        caller.record_authorisation(directory.access_control.grants_version(), None);
         self.enforce_access_decision(caller, mode, decision)
     }
 
@@ -92,8 +98,8 @@ impl Gateway {
     ) -> Result<(), ServeError> {
         let Err(rejection) = decision else { return Ok(()) };
         let message = rejection.to_string();
-        if mode == EnforcementMode::Watched {
-            self.context.access.warn_unenforced_rejection(caller, &message);
+        if mode == EnforcementMode::LogOnly {
+            self.node_context.access_control.warn_unenforced_rejection(caller, &message);
             return Ok(());
         }
         caller.record_rejection(message.clone());
@@ -110,13 +116,13 @@ impl Gateway {
     ) -> Result<(), ServeError> {
         let Some(caller) = Caller::current() else { return Ok(()) };
         let operation = content.access_operation();
-        let directory = self.context.router.directory();
-        let mode = directory.access.enforcement_mode();
-        if mode == EnforcementMode::Open || caller.is_approved {
+        let directory = self.node_context.shard_router.directory();
+        let mode = directory.access_control.enforcement_mode();
+        if mode == EnforcementMode::Unrestricted || caller.has_second_user_approval {
             caller.record_operation(operation, String::new);
             return Ok(());
         }
-        if caller.is_merged && !may_merge_calls(&directory, &caller) {
+        if caller.is_merged_batch && !may_merge_calls(&directory, &caller) {
             return Err(forbidden_error(MERGED_BATCH_REJECTION));
         }
         // Transfers by programs are only recorded in the ledger; those by people are also described in the
@@ -136,7 +142,7 @@ impl Gateway {
             None
         };
         let decision = match (&caller.principal, revealed) {
-            (Some(principal), None) if mode == EnforcementMode::Closed => {
+            (Some(principal), None) if mode == EnforcementMode::Enforced => {
                 let check = Box::pin(self.authorise_daily_limit(
                     &directory,
                     &content,
@@ -154,8 +160,8 @@ impl Gateway {
                 )
                 .and(revealed.map_or(Ok(()), Err)),
         };
-        let grants = directory.access.grants_version();
-        if let (Err(rejection @ AccessDenial::NeedsApproval { .. }), EnforcementMode::Closed, Some(_)) =
+        let grants = directory.access_control.grants_version();
+        if let (Err(rejection @ AccessDenial::NeedsApproval { .. }), EnforcementMode::Enforced, Some(_)) =
             (&decision, mode, &caller.principal)
         {
             let approver = self.require_approval(&content, &rejection.to_string(), call).await?;
@@ -177,12 +183,14 @@ impl Gateway {
         self.authorise_command(content, call).await?;
         let result = Box::pin(work()).await;
         self.settle_daily_allowance(&result, call).await;
-        let Some(caller) = Caller::current().filter(|caller| !caller.is_approved) else { return result };
+        let Some(caller) = Caller::current().filter(|caller| !caller.has_second_user_approval) else {
+            return result;
+        };
         match result {
             Err(ServeError::NeedsApproval(message)) => {
                 let approver = self.require_approval(&content, &message, call).await?;
                 caller.record_authorisation(
-                    self.context.router.directory().access.grants_version(),
+                    self.node_context.shard_router.directory().access_control.grants_version(),
                     Some(&approver),
                 );
                 Box::pin(work()).await
@@ -203,15 +211,15 @@ impl Gateway {
         let caller = Caller::current();
         // A merged batch cannot become a proposal: none of its callers would receive the proposal's id, and
         // approving it would post the transfers of all of them.
-        if caller.as_ref().is_some_and(|caller| caller.is_merged) {
+        if caller.as_ref().is_some_and(|caller| caller.is_merged_batch) {
             return Err(forbidden_error(MERGED_BATCH_REJECTION));
         }
         let principal = caller
             .as_ref()
             .and_then(|caller| caller.principal.clone())
             .ok_or_else(|| forbidden_error(reason))?;
-        let directory = self.context.router.directory();
-        if let Some(permissions) = directory.access.permission_table().get(&principal)
+        let directory = self.node_context.shard_router.directory();
+        if let Some(permissions) = directory.access_control.permission_table().get(&principal)
             && let Some(scope) = self.find_out_of_scope_object(content, permissions, call).await?
         {
             return Err(forbidden_error(AccessDenial::OutOfScope {
@@ -223,9 +231,12 @@ impl Gateway {
         let stored = serde_json::to_string(&content.proposed_command()).map_err(forbidden_error)?;
         let text = Box::pin(self.describe_proposal(content, call)).await;
         let proposal = Proposal::new(content.access_operation(), text, stored, principal, self.now_ms());
-        let directory = self.context.router.directory();
-        let approver =
-            directory.access.proposals().approver_of_duplicate(&proposal).filter(|_| content.is_idempotent());
+        let directory = self.node_context.shard_router.directory();
+        let approver = directory
+            .access_control
+            .proposals()
+            .approver_of_duplicate(&proposal)
+            .filter(|_| content.is_idempotent());
         if let Some(approver) = approver {
             return Ok(approver.clone());
         }
@@ -234,7 +245,7 @@ impl Gateway {
     }
 
     pub(super) fn now_ms(&self) -> u64 {
-        self.context.router.clocks().now() / 1_000_000
+        self.node_context.shard_router.clocks().now() / 1_000_000
     }
 
     pub(super) async fn change_access(
@@ -242,45 +253,45 @@ impl Gateway {
         change: AccessChange,
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        let active = self.context.router.directory().behaviour;
+        let active = self.node_context.shard_router.directory().behaviour_version;
         if active < LEAVING_SINCE {
-            return Err(ServeError::Rejected(format!(
+            return Err(ServeError::InvalidRequest(format!(
                 "grants require behaviour version {LEAVING_SINCE}, but {active} is active: install \
                  the newer release on all nodes, then run fen cluster upgrade"
             )));
         }
-        self.context
-            .router
+        self.node_context
+            .shard_router
             .submit_directory_change(&DirectoryChange::Access(Box::new(change)), call.deadline)
             .await?;
         // Refresh, so that the next call to this node is authorised against the change.
-        self.context.router.read_latest_directory(call.deadline).await.map(|_| ())
+        self.node_context.shard_router.read_latest_directory(call.deadline).await.map(|_| ())
     }
 
     /// Requires a retry if the grants have changed since the caller was authorised. Used for commands that
     /// this node handles alone, which no shard authorises again.
     pub(super) async fn check_grants_unchanged(&self, call: &CallContext) -> Result<(), ServeError> {
-        let router = &self.context.router;
+        let router = &self.node_context.shard_router;
         let recorded = Caller::current().and_then(|caller| caller.logged_identity());
-        let Some(recorded) =
-            recorded.filter(|_| router.directory().access.enforcement_mode() == EnforcementMode::Closed)
+        let Some(recorded) = recorded
+            .filter(|_| router.directory().access_control.enforcement_mode() == EnforcementMode::Enforced)
         else {
             return Ok(());
         };
-        let current = router.read_latest_directory(call.deadline).await?.access.grants_version();
+        let current = router.read_latest_directory(call.deadline).await?.access_control.grants_version();
         if current > recorded.grants_version() { Err(ServeError::Busy) } else { Ok(()) }
     }
 
     /// Waits until every shard enforces the current grants, so that a revoked role is revoked everywhere.
     pub(super) async fn wait_for_grants_on_all_shards(&self, call: &CallContext) -> Result<(), ServeError> {
-        let directory = self.context.router.read_latest_directory(call.deadline).await?;
-        let version = directory.access.grants_version();
-        if directory.behaviour < GRANTS_SINCE {
+        let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
+        let version = directory.access_control.grants_version();
+        if directory.behaviour_version < GRANTS_SINCE {
             return Ok(());
         }
         let is_propagated =
-            |directory: &Directory| directory.shards.iter().all(|shard| shard.grants >= version);
-        if self.context.router.wait_for_directory(is_propagated, call.deadline).await {
+            |directory: &Directory| directory.shards.iter().all(|shard| shard.grants_version >= version);
+        if self.node_context.shard_router.wait_for_directory(is_propagated, call.deadline).await {
             return Ok(());
         }
         Err(ServeError::Unavailable(
@@ -299,21 +310,28 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<(), ServeError> {
         // Nodes of an earlier release do not support reasons.
-        if Behaviour::new(self.context.router.directory().behaviour).records_proposal_reasons() {
-            proposal.reason = caller.map_or_else(String::new, |caller| caller.reason.clone());
+        if Behaviour::new(self.node_context.shard_router.directory().behaviour_version)
+            .records_proposal_reasons()
+        {
+            proposal.justification =
+                caller.map_or_else(String::new, |caller| caller.reason_for_approver.clone());
         }
         // The cluster directory checks this too, but a large request would not fit in its log.
         proposal.check_size().map_err(ServeError::rejected)?;
         self.change_access(AccessChange::Propose(proposal.clone()), call).await?;
-        let directory = self.context.router.read_latest_directory(call.deadline).await?;
-        let id = directory.access.proposals().find_pending_duplicate(&proposal).map(|proposal| proposal.id);
+        let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
+        let id = directory
+            .access_control
+            .proposals()
+            .find_pending_duplicate(&proposal)
+            .map(|proposal| proposal.id);
         let id =
             id.ok_or_else(|| ServeError::Unavailable("the proposal was decided in the meantime".to_owned()))?;
         let message = pending_message(reason, id);
         if let Some(caller) = caller {
             caller.record_rejection(message.clone());
         }
-        Err(ServeError::AwaitingApproval { proposal: id, message })
+        Err(ServeError::AwaitingApproval { proposal_id: id, message })
     }
 
     /// Authorises a command to the payment file registry, and checks that the user name in it is the
@@ -321,9 +339,9 @@ impl Gateway {
     pub(super) fn authorize_batch_command(&self, mut command: BatchOrder) -> Result<BatchOrder, ServeError> {
         Self::set_audit_subject(|| describe_batch_command(&command));
         self.authorize_current_caller(payment_file_operation(&command))?;
-        let directory = self.context.router.directory();
-        let (Some(caller), EnforcementMode::Watched | EnforcementMode::Closed) =
-            (Caller::current(), directory.access.enforcement_mode())
+        let directory = self.node_context.shard_router.directory();
+        let (Some(caller), EnforcementMode::LogOnly | EnforcementMode::Enforced) =
+            (Caller::current(), directory.access_control.enforcement_mode())
         else {
             return Ok(command);
         };
@@ -340,19 +358,19 @@ impl Gateway {
                 return Ok(command);
             }
         };
-        let person = directory.access.resolve_person_alias(principal);
+        let person = directory.access_control.resolve_person_alias(principal);
         let is_own_name =
             actor_name.is_empty() || principal.matches_name(actor_name) || person.matches_name(actor_name);
-        let mode = directory.access.enforcement_mode();
+        let mode = directory.access_control.enforcement_mode();
         if !is_own_name {
             let message =
                 format!("by '{actor_name}': the caller is {principal} and cannot act under another name");
-            if mode == EnforcementMode::Closed {
+            if mode == EnforcementMode::Enforced {
                 caller.record_rejection(message.clone());
                 return Err(forbidden_error(message));
             }
-            self.context.access.warn_unenforced_rejection(&caller, &message);
-        } else if mode == EnforcementMode::Closed {
+            self.node_context.access_control.warn_unenforced_rejection(&caller, &message);
+        } else if mode == EnforcementMode::Enforced {
             // The registry compares names, so a person must have the same name whichever certificate they use.
             *actor_name = person.short_name();
         }

@@ -39,7 +39,7 @@ use thiserror::Error;
 #[derive(Clone, Debug)]
 pub(crate) struct ClientPeer {
     /// The remote address.
-    pub(crate) from: IpAddr,
+    pub(crate) remote_ip: IpAddr,
     /// The credential that it presented.
     pub(crate) credential: PresentedCredential,
 }
@@ -55,7 +55,7 @@ pub(crate) enum PresentedCredential {
     Certificate(Option<Principal>, Option<CertificateId>),
     /// A console login by link: the principal that it was created for, if any, and the certificate that
     /// requested it.
-    Link(Option<Principal>, Option<CertificateId>),
+    ConsoleLoginLink(Option<Principal>, Option<CertificateId>),
 }
 
 impl PresentedCredential {
@@ -97,9 +97,9 @@ pub(crate) fn authenticate_caller(
     peer: Option<&ClientPeer>,
     headers: &HeaderMap,
 ) -> Result<Caller, AuthError> {
-    let from = peer.map(|peer| peer.from);
+    let from = peer.map(|peer| peer.remote_ip);
     if let (Some(issuer), Some(authorization)) =
-        (context.access.token_validator(), headers.get(header::AUTHORIZATION))
+        (context.access_control.token_validator(), headers.get(header::AUTHORIZATION))
     {
         let token = authorization.to_str().ok().and_then(|text| text.split_once(' '));
         let token = token.filter(|(kind, _)| kind.eq_ignore_ascii_case("bearer"));
@@ -109,7 +109,7 @@ pub(crate) fn authenticate_caller(
     }
     let from_certificate =
         |principal: &Option<Principal>, certificate: &Option<CertificateId>, auth_method| {
-            let credentials = context.health.tls_credentials();
+            let credentials = context.health_probe.tls_credentials();
             let is_revoked =
                 |id: &CertificateId| credentials.is_some_and(|credentials| credentials.is_revoked(id));
             if certificate.as_ref().is_some_and(is_revoked) {
@@ -123,7 +123,7 @@ pub(crate) fn authenticate_caller(
         Some(PresentedCredential::Certificate(principal, certificate)) => {
             from_certificate(principal, certificate, "certificate")
         }
-        Some(PresentedCredential::Link(principal, certificate)) => {
+        Some(PresentedCredential::ConsoleLoginLink(principal, certificate)) => {
             from_certificate(principal, certificate, "link")
         }
     }
@@ -173,8 +173,8 @@ pub(crate) async fn authorise_and_forward_call(
     next: Next,
 ) -> Response {
     let context = gateway.context();
-    let (control, directory) = (&context.access, context.router.directory());
-    let mode = directory.access.enforcement_mode();
+    let (control, directory) = (&context.access_control, context.shard_router.directory());
+    let mode = directory.access_control.enforcement_mode();
     let headers = request.headers();
     let matched = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str);
     let (named_call, call) = call_operations::classify_call(request.method(), request.uri().path(), matched);
@@ -195,18 +195,18 @@ pub(crate) async fn authorise_and_forward_call(
         Err(error) => {
             let reason = error.to_string();
             let anonymous =
-                Caller::new(None, "", request.extensions().get::<ClientPeer>().map(|peer| peer.from));
+                Caller::new(None, "", request.extensions().get::<ClientPeer>().map(|peer| peer.remote_ip));
             anonymous.record_rejection(reason.clone());
             control.audit_call(&anonymous, mode, call, "refused");
             return rejection_response(headers, StatusCode::UNAUTHORIZED, &reason);
         }
     };
     let decision = match named_call {
-        CallAccess::Operation(operation) => gateway.authorize_operation(&caller, operation),
-        CallAccess::Unknown if mode == EnforcementMode::Closed => {
+        CallAccess::RequiresPermission(operation) => gateway.authorize_operation(&caller, operation),
+        CallAccess::UnknownCall if mode == EnforcementMode::Enforced => {
             return rest::handle_unknown_path(headers.clone()).await;
         }
-        CallAccess::Unrestricted | CallAccess::ByContent | CallAccess::Unknown => Ok(()),
+        CallAccess::Unrestricted | CallAccess::DependsOnRequestBody | CallAccess::UnknownCall => Ok(()),
     };
     let decision = decision.map_err(|error| error.to_string());
     let mut response =
@@ -225,7 +225,7 @@ pub(crate) async fn authorise_and_forward_call(
     }
     control.audit_call(&caller, mode, call, call_outcome_label(&response));
     if let Some(rejection) = control.rejection_event(&caller) {
-        context.router.recent_activity().record_event(EventKind::Refusal, rejection);
+        context.shard_router.recent_activity().record_event(EventKind::Refusal, rejection);
     }
     response
 }

@@ -87,7 +87,7 @@ impl Gateway {
         }
         let command = AgreementCommand::PutProduct(Box::new(product.clone())).encode();
         let (id, ledger) = (deposit_product_key(product.id), product.ledger.get());
-        let entry = ProductEntry { id, ledger, command: HEXLOWER.encode(&command) };
+        let entry = ProductEntry { id, ledger, encoded_command_hex: HEXLOWER.encode(&command) };
         let accounts =
             DepositRole::ALL.map(|role| deposit_control_account(product.id, role).get()).into_iter();
         let existing = directory.products.iter().rev().find(|existing| existing.id == entry.id);
@@ -119,7 +119,7 @@ impl Gateway {
                 .await?;
         }
         let operations = self.resolve_debtors_and_holders(&directory, operations, call).await?;
-        let content = CommandContent::Agreements(&operations);
+        let content = CommandContent::AgreementOperations(&operations);
         self.authorize_and_run(content, call, || {
             self.apply_agreements_in_sub_batches(&directory, &operations, call)
         })
@@ -226,7 +226,7 @@ impl Gateway {
         let mut results = self.submit_routed_commands(operations, kind::AGREEMENTS, encode, call).await?;
         // If a split has happened meanwhile, the lookup may have missed customers who moved to the new shard,
         // so the caller must retry. On retry, each operation reports whether it was applied.
-        if has_claims && self.context.router.directory().shards.len() != directory.shards.len() {
+        if has_claims && self.node_context.shard_router.directory().shards.len() != directory.shards.len() {
             return Err(ServeError::Busy);
         }
         if !sales.is_empty() && directory.shards.len() > 1 {
@@ -244,8 +244,8 @@ impl Gateway {
         let directory = self.directory_supporting_behaviour(Behaviour::FOURTH, call).await?;
         let decisions: Vec<AgreementOrder> = loans.iter().map(DecidedLoan::recorded).collect();
         let operations: Vec<LoanOrder> = loans.iter().map(|loan| loan.order.clone()).collect();
-        self.authorise_command(CommandContent::Agreements(&decisions), call).await?;
-        if let Err(rejection) = self.authorise_command(CommandContent::Orders(&operations), call).await {
+        self.authorise_command(CommandContent::AgreementOperations(&decisions), call).await?;
+        if let Err(rejection) = self.authorise_command(CommandContent::LoanEvents(&operations), call).await {
             // The decision is recorded even if the caller may not disburse or the loan needs approval.
             self.apply_agreements(decisions, call).await?;
             return Err(rejection);
@@ -308,7 +308,12 @@ impl Gateway {
         if should_locate_by_home_shard(directory) {
             let wanted = ids.iter().map(|id| (*id, None)).collect();
             let shards = self
-                .locate_owning_shards(directory, IdKind::Decision, wanted, &call.with_leader_only_reads())
+                .locate_owning_shards(
+                    directory,
+                    IdKind::CreditDecision,
+                    wanted,
+                    &call.with_leader_only_reads(),
+                )
                 .await?;
             for (position, id) in indexes.into_iter().zip(&ids) {
                 if let Some(holder) = shards.get(id)
@@ -369,7 +374,7 @@ fn shard_for_agreement(directory: &Directory, account: AccountId) -> Result<Grou
         directory.shards.first().map(|shard| GroupId(shard.group)).ok_or_else(not_bootstrapped_error)?;
     match home(account) {
         Home::Slot(slot) => directory.shard_of_slot(slot).ok_or_else(not_bootstrapped_error),
-        Home::Everywhere if directory.shards.len() > 1 => Err(ServeError::Rejected(format!(
+        Home::Everywhere if directory.shards.len() > 1 => Err(ServeError::InvalidRequest(format!(
             "account_id: {account} is an internal bank account with a part on every shard: \
              agreements require a customer account"
         ))),

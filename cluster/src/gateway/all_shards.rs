@@ -31,13 +31,18 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Bytes, ServeError> {
         if !call.allows_replica_reads && query.blocks_commands() {
-            return self.context.router.read_from_follower(group, query, call.deadline).await;
+            return self.node_context.shard_router.read_from_follower(group, query, call.deadline).await;
         }
         if !call.allows_replica_reads {
             let query = PeerRequest::Read(query.clone());
-            return Ok(self.context.router.request_from_leader(group, &query, call.deadline).await?.bytes);
+            return Ok(self
+                .node_context
+                .shard_router
+                .request_from_leader(group, &query, call.deadline)
+                .await?
+                .bytes);
         }
-        let (bytes, age_ms) = self.context.router.stale_read(group, query, call.deadline).await?;
+        let (bytes, age_ms) = self.node_context.shard_router.stale_read(group, query, call.deadline).await?;
         call.record_staleness(age_ms);
         Ok(bytes)
     }
@@ -85,7 +90,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<ShardResponses, ServeError> {
         let reads = self.prepare_shard_reads(&self.home_shards(u128::MAX)?, query, call);
-        self.context.router.gather_shard_reads(reads, is_certain).await
+        self.node_context.shard_router.gather_shard_reads(reads, is_certain).await
     }
 
     /// Queries all shards and omits those that are down, unless all are. For data that every shard has, and for
@@ -101,7 +106,7 @@ impl Gateway {
             if shards.len() > 1 {
                 let mut reads = Vec::with_capacity(shards.len());
                 for read in self.prepare_shard_reads(&shards, query, call) {
-                    reads.push(self.context.router.read_unless_shard_down(read));
+                    reads.push(self.node_context.shard_router.read_unless_shard_down(read));
                 }
                 let results = join_all(reads).await;
                 for (group, result) in shards.iter().zip(results) {
@@ -127,7 +132,7 @@ impl Gateway {
         &self,
         ids: &wire::Ids,
     ) -> Result<BTreeMap<GroupId, Vec<usize>>, ServeError> {
-        let directory = self.context.router.directory();
+        let directory = self.node_context.shard_router.directory();
         let mut indexes: BTreeMap<GroupId, Vec<usize>> = BTreeMap::new();
         for (index, id) in ids.ids.iter().enumerate() {
             match home::home(AccountId::new(records::u128_from_wire(Some(*id)))) {
@@ -235,7 +240,7 @@ impl Gateway {
         found: &mut [wire::Position],
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        let directory = self.context.router.directory();
+        let directory = self.node_context.shard_router.directory();
         let mut open: Vec<(wire::Uint128, &mut wire::Position)> = ids
             .ids
             .iter()
@@ -324,12 +329,16 @@ impl Gateway {
         ids: wire::Ids,
         call: &CallContext,
     ) -> Result<wire::Transfers, ServeError> {
-        let directory = self.context.router.directory();
-        if !call.allows_replica_reads && !call.wants_internal && directory.may_use_clearing_accounts() {
+        let directory = self.node_context.shard_router.directory();
+        if !call.allows_replica_reads
+            && !call.internal_transfers_only
+            && directory.may_use_clearing_accounts()
+        {
             let ids: Vec<TransferId> =
                 ids.ids.into_iter().map(|id| TransferId::new(records::u128_from_wire(Some(id)))).collect();
             let found =
-                cross_shard_transfers::lookup_transfers(&self.context.router, &ids, call.deadline).await?;
+                cross_shard_transfers::lookup_transfers(&self.node_context.shard_router, &ids, call.deadline)
+                    .await?;
             let message = |record: Option<Transfer>| wire::FoundTransfer {
                 transfer: record.as_ref().map(records::transfer_message),
             };
@@ -344,7 +353,7 @@ impl Gateway {
             home::owning_slot(&transfer).and_then(|slot| directory.shard_of_slot(slot))
         };
         let shards: Option<BTreeSet<GroupId>> =
-            if call.wants_internal { ids.ids.iter().map(internal_shard).collect() } else { None };
+            if call.internal_transfers_only { ids.ids.iter().map(internal_shard).collect() } else { None };
         let query = ShardQuery::Transfers(ids);
         let responses = match shards {
             Some(shards) => self.query_shards(shards.into_iter().collect(), &query, call).await?,
@@ -465,7 +474,7 @@ impl Gateway {
 
     /// Returns the shards that hold an account or a part of it.
     pub(super) fn home_shards(&self, account: u128) -> Result<Vec<GroupId>, ServeError> {
-        let directory = self.context.router.directory();
+        let directory = self.node_context.shard_router.directory();
         let shards: Vec<GroupId> = match home::home(AccountId::new(account)) {
             Home::Slot(slot) => directory.shard_of_slot(slot).into_iter().collect(),
             Home::Everywhere => directory.shards.iter().map(|shard| GroupId(shard.group)).collect(),
@@ -541,7 +550,7 @@ impl Gateway {
     ) -> Result<Bytes, ServeError> {
         match &self.home_shards(account)?[..] {
             [home] => self.read_shard(*home, query, call).await,
-            _several => Err(ServeError::Rejected(
+            _several => Err(ServeError::InvalidRequest(
                 "internal bank accounts have a part on every shard: use a statement to get the \
                  balance after each entry"
                     .to_owned(),
@@ -638,7 +647,7 @@ pub(super) fn sum_bank_account_parts(
     let add = |one: Option<wire::Uint128>, other: Option<wire::Uint128>| {
         let sum = records::u128_from_wire(one).checked_add(records::u128_from_wire(other));
         let overflow =
-            || ServeError::Rejected("the parts of an account add up to more than 2^128".to_owned());
+            || ServeError::InvalidRequest("the parts of an account add up to more than 2^128".to_owned());
         sum.map(records::u128_to_wire).ok_or_else(overflow)
     };
     Ok(wire::Account {

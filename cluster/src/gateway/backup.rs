@@ -25,16 +25,16 @@ const BACKUP_RETRY_DELAY: Duration = Duration::from_millis(200);
 impl Gateway {
     /// Takes a snapshot that can then be read in chunks.
     pub(super) async fn begin_backup(&self, call: &CallContext) -> Result<wire::BackupReply, ServeError> {
-        let directory = self.context.router.directory();
+        let directory = self.node_context.shard_router.directory();
         if !directory.is_initialised() {
             return Err(not_bootstrapped_error());
         }
         if directory.standby.is_some() {
             let reason = "this site is a standby: take backups on the primary site";
-            return Err(ServeError::Rejected(reason.to_owned()));
+            return Err(ServeError::InvalidRequest(reason.to_owned()));
         }
         // Fail fast if this node is rejected by its peers.
-        self.context.router.read_latest_directory(call.deadline).await?;
+        self.node_context.shard_router.read_latest_directory(call.deadline).await?;
         let (mut attempts, mut previous_imbalance) = (0, None);
         loop {
             attempts += 1;
@@ -58,12 +58,13 @@ impl Gateway {
     ) -> Result<wire::BackupPiece, ServeError> {
         let (node, group) = (NodeId(request.node), GroupId(request.group));
         let query = ShardQuery::BackupPiece(request);
-        let response = match self.context.router.query_replica(node, group, &query, call.deadline).await {
-            Err(ServeError::Rejected(reason)) => {
-                return Err(ServeError::Rejected(format!("shard {} on {node}: {reason}", group.0)));
-            }
-            response => response?,
-        };
+        let response =
+            match self.node_context.shard_router.query_replica(node, group, &query, call.deadline).await {
+                Err(ServeError::InvalidRequest(reason)) => {
+                    return Err(ServeError::InvalidRequest(format!("shard {} on {node}: {reason}", group.0)));
+                }
+                response => response?,
+            };
         peer_request::decode_message(response)
     }
 
@@ -96,7 +97,7 @@ impl Gateway {
         &self,
         deadline: Instant,
     ) -> Result<(wire::BackupReply, ConsistentCutsByShard), ServeError> {
-        let cached_directory = self.context.router.directory();
+        let cached_directory = self.node_context.shard_router.directory();
         if !cached_directory.is_initialised() {
             return Err(not_bootstrapped_error());
         }
@@ -126,7 +127,7 @@ impl Gateway {
             return Err(ServeError::Unavailable("a shard was added during the snapshot: retry".to_owned()));
         }
         if let Some(shard_split) = stored.directory().active_split() {
-            let shard = shard_split.shard.group;
+            let shard = shard_split.new_shard.group;
             return Err(ServeError::Unavailable(format!(
                 "shard {shard} is being created: retry when it is ready"
             )));
@@ -136,7 +137,7 @@ impl Gateway {
             parts.push(wire::BackupPart { group: group.0, node: finished.leader.0 });
             cuts.push((*group, peer_request::decode_message(finished.bytes)?));
         }
-        let cluster_id = self.context.cluster_id().to_owned();
+        let cluster_id = self.node_context.cluster_id().to_owned();
         let reply =
             wire::BackupReply { cluster_id, picture: snapshot, directory, parts, ..Default::default() };
         Ok((reply, cuts))
@@ -149,12 +150,16 @@ impl Gateway {
         step: PictureMove,
         deadline: Instant,
     ) -> Result<Vec<RoutedResponse>, ServeError> {
-        let query =
-            PeerRequest::Snapshot(wire::PictureRequest { picture: snapshot, r#move: step.into(), offset: 0 });
-        let directory = self.context.router.directory();
+        let query = PeerRequest::BackupSnapshotStep(wire::PictureRequest {
+            picture: snapshot,
+            r#move: step.into(),
+            offset: 0,
+        });
+        let directory = self.node_context.shard_router.directory();
         let shards = directory.shards.iter().map(|shard| GroupId(shard.group));
         // Every shard gets the request even if another fails, so that none stays paused.
-        let requests = shards.map(|shard| self.context.router.request_from_leader(shard, &query, deadline));
+        let requests =
+            shards.map(|shard| self.node_context.shard_router.request_from_leader(shard, &query, deadline));
         join_all(requests).await.into_iter().collect()
     }
 
@@ -164,9 +169,9 @@ impl Gateway {
         loop {
             let request = wire::PictureRequest { offset: directory.len() as u64, ..Default::default() };
             let response = self
-                .context
-                .router
-                .request_from_directory_leader(&PeerRequest::Snapshot(request), deadline)
+                .node_context
+                .shard_router
+                .request_from_directory_leader(&PeerRequest::BackupSnapshotStep(request), deadline)
                 .await?;
             let chunk: wire::BackupPiece = peer_request::decode_message(response)?;
             directory.extend_from_slice(&chunk.content);

@@ -30,7 +30,7 @@ pub enum BackupCheckError {
     Read(tonic::Status),
     /// A shard's table of contents cannot be decoded.
     #[error("cannot read the snapshot's table of contents")]
-    InvalidContents,
+    InvalidTableOfContents,
     /// A shard's ledger cannot be restored from its pages and segments.
     #[error(transparent)]
     Restore(io::Error),
@@ -48,10 +48,10 @@ pub async fn open_snapshot_in_memory(
 ) -> Result<Vec<ShardLedger>, BackupCheckError> {
     let mut shards = Vec::new();
     for part in &snapshot.parts {
-        let reader = ChunkReader { gateway, snapshot: snapshot.picture, part: *part };
+        let reader = ChunkReader { gateway, snapshot_id: snapshot.picture, source_replica: *part };
         let contents =
             SnapshotContents::decode(Bytes::from(reader.read_all_chunks(What::ContentsFrom).await?));
-        let contents = contents.ok_or(BackupCheckError::InvalidContents)?;
+        let contents = contents.ok_or(BackupCheckError::InvalidTableOfContents)?;
         let mut pages = Vec::new();
         for batch in contents.pages.chunks(PAGES_PER_CHUNK) {
             let ids = batch.iter().map(|page| pack_page_id(page.id)).collect();
@@ -87,14 +87,15 @@ impl SnapshotSource for Gateway {
 
 struct ChunkReader<'a> {
     gateway: &'a Gateway,
-    snapshot: u64,
-    part: wire::BackupPart,
+    snapshot_id: u64,
+    source_replica: wire::BackupPart,
 }
 
 impl ChunkReader<'_> {
     async fn read_chunk(&self, selector: What) -> Result<wire::BackupPiece, BackupCheckError> {
-        let wire::BackupPart { group, node } = self.part;
-        let request = wire::BackupPieceRequest { picture: self.snapshot, group, node, what: Some(selector) };
+        let wire::BackupPart { group, node } = self.source_replica;
+        let request =
+            wire::BackupPieceRequest { picture: self.snapshot_id, group, node, what: Some(selector) };
         let response = Cluster::read_backup(self.gateway, Request::new(request)).await;
         response.map(tonic::Response::into_inner).map_err(BackupCheckError::Read)
     }

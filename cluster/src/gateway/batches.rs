@@ -27,7 +27,7 @@ const STANDING_INSTRUCTIONS_LABEL: &str = "a day's standing instructions, which 
 enum FileVisibility {
     All,
     /// Only the files of some ledgers.
-    Scoped(Box<ReadingScope>),
+    RestrictedToLedgers(Box<ReadingScope>),
     /// Only that the files exist and what they are waiting for.
     NamesOnly,
 }
@@ -37,7 +37,7 @@ impl FileVisibility {
         let file = entry.file.as_ref()?;
         match self {
             Self::All => Some(entry),
-            Self::Scoped(scope) => scope.allows_file(file.ledger).then_some(entry),
+            Self::RestrictedToLedgers(scope) => scope.allows_file(file.ledger).then_some(entry),
             Self::NamesOnly => {
                 let redacted = wire::BatchFile {
                     initiator: String::new(),
@@ -67,7 +67,7 @@ async_service! {
             let command = batches::decode_batch_command(request.into_inner()).ok_or_else(|| {
                 Status::invalid_argument("order: missing, or not supported by this release")
             })?;
-            if !self.context.router.directory().is_initialised() {
+            if !self.node_context.shard_router.directory().is_initialised() {
                 return Err(to_grpc_status(not_bootstrapped_error()));
             }
             let command = self
@@ -75,9 +75,9 @@ async_service! {
                 .and_then(|command| self.apply_amount_limit(command))
                 .map_err(to_grpc_status)?;
             self.check_ledger_scope(&command, &call).await.map_err(to_grpc_status)?;
-            let query = PeerRequest::Batch(command.encode().into());
+            let query = PeerRequest::PaymentFileCommand(command.encode().into());
             let response =
-                self.context.router.request_from_directory_leader(&query, call.deadline).await.map_err(to_grpc_status)?;
+                self.node_context.shard_router.request_from_directory_leader(&query, call.deadline).await.map_err(to_grpc_status)?;
             if let Some(reason) = parse_rejection(&response) {
                 let error = crate::compat_0_2_0_3::decode_denial(reason);
                 record_rejection(&error);
@@ -107,7 +107,7 @@ async_service! {
             let chunk = request.into_inner();
             self.check_file_scope(Operation::KeepTexts, chunk.key, &call).await.map_err(to_grpc_status)?;
             let command = RemittanceTextsRequest::Store(chunk);
-            Ok(Response::new(self.context.router.apply_texts_on_all_nodes(&command, call.deadline).await))
+            Ok(Response::new(self.node_context.shard_router.apply_texts_on_all_nodes(&command, call.deadline).await))
         }
 
         async fn read_texts(&self, request: Request<wire::TextsQuery>) -> RpcReply<wire::TextsPiece> {
@@ -117,14 +117,14 @@ async_service! {
             if !self.is_file_visible(query.key, &call).await.map_err(to_grpc_status)? {
                 return Ok(Response::new(wire::TextsPiece::default()));
             }
-            let chunk = self.context.router.read_texts_chunk(query, call.deadline).await;
+            let chunk = self.node_context.shard_router.read_texts_chunk(query, call.deadline).await;
             Ok(Response::new(chunk.map_err(to_grpc_status)?))
         }
 
         async fn list_texts(&self, request: Request<wire::TextsQuery>) -> RpcReply<wire::Ids> {
             let call = CallContext::from_metadata(request.metadata());
             Self::set_audit_subject(|| "which payment files have texts".to_owned());
-            let found = self.context.router.list_cluster_text_keys(request.into_inner(), call.deadline).await;
+            let found = self.node_context.shard_router.list_cluster_text_keys(request.into_inner(), call.deadline).await;
             if self.caller_reading_scope(Operation::ReadTransfers).is_none() {
                 return Ok(Response::new(found));
             }
@@ -142,7 +142,7 @@ async_service! {
             let query = request.into_inner();
             self.check_file_scope(Operation::EraseTexts, query.key, &call).await.map_err(to_grpc_status)?;
             let command = RemittanceTextsRequest::Erase(query);
-            Ok(Response::new(self.context.router.apply_texts_on_all_nodes(&command, call.deadline).await))
+            Ok(Response::new(self.node_context.shard_router.apply_texts_on_all_nodes(&command, call.deadline).await))
         }
     }
 }
@@ -151,11 +151,12 @@ impl Gateway {
     /// Requires approval for a file above the submitter's limit, even if the client did not request approval. A
     /// standing instruction above the limit cannot wait for approval and is rejected.
     fn apply_amount_limit(&self, mut command: BatchOrder) -> Result<BatchOrder, ServeError> {
-        let (directory, caller) = (self.context.router.directory(), Caller::current());
+        let (directory, caller) = (self.node_context.shard_router.directory(), Caller::current());
         let principal = caller.as_ref().and_then(|caller| caller.principal.as_ref());
-        let permissions = principal.and_then(|principal| directory.access.permission_table().get(principal));
-        let (Some(principal), Some(permissions), EnforcementMode::Closed) =
-            (principal, permissions, directory.access.enforcement_mode())
+        let permissions =
+            principal.and_then(|principal| directory.access_control.permission_table().get(principal));
+        let (Some(principal), Some(permissions), EnforcementMode::Enforced) =
+            (principal, permissions, directory.access_control.enforcement_mode())
         else {
             return Ok(command);
         };
@@ -244,9 +245,9 @@ impl Gateway {
         let after = records::u128_to_wire(records::u128_from_wire(key).saturating_sub(1));
         let query = wire::BatchQuery { after, message_id: String::new(), limit: 1 };
         let response = self
-            .context
-            .router
-            .request_from_directory_leader(&PeerRequest::Batches(query), call.deadline)
+            .node_context
+            .shard_router
+            .request_from_directory_leader(&PeerRequest::ListPaymentFiles(query), call.deadline)
             .await?;
         let list: wire::BatchList = peer_request::decode_message(response)?;
         let file = list.entries.into_iter().next().and_then(|entry| entry.file);
@@ -265,10 +266,10 @@ impl Gateway {
     }
 
     fn has_role_for(&self, operation: Operation) -> bool {
-        let directory = self.context.router.directory();
+        let directory = self.node_context.shard_router.directory();
         let principal = Caller::current().and_then(|caller| caller.principal.clone());
-        directory.access.enforcement_mode() != EnforcementMode::Closed
-            || directory.access.authorize(principal.as_ref(), operation).is_ok()
+        directory.access_control.enforcement_mode() != EnforcementMode::Enforced
+            || directory.access_control.authorize(principal.as_ref(), operation).is_ok()
     }
 
     /// Returns how much of the payment files the caller may see. A caller who closes days sees which files
@@ -281,7 +282,7 @@ impl Gateway {
         self.authorize_current_caller(Operation::ReadFiles)?;
         Ok(self
             .caller_reading_scope(Operation::ReadFiles)
-            .map_or(FileVisibility::All, |scope| FileVisibility::Scoped(Box::new(scope))))
+            .map_or(FileVisibility::All, |scope| FileVisibility::RestrictedToLedgers(Box::new(scope))))
     }
 
     /// Returns a page of files. Filtering does not shorten a page, so a short page is the last one.
@@ -298,9 +299,9 @@ impl Gateway {
         let mut list = wire::BatchList::default();
         loop {
             let response = self
-                .context
-                .router
-                .request_from_directory_leader(&PeerRequest::Batches(query.clone()), call.deadline)
+                .node_context
+                .shard_router
+                .request_from_directory_leader(&PeerRequest::ListPaymentFiles(query.clone()), call.deadline)
                 .await?;
             let page: wire::BatchList = peer_request::decode_message(response)?;
             let is_last = page.entries.len() < limit;
@@ -320,7 +321,7 @@ impl Gateway {
     ) -> Result<wire::StandingList, ServeError> {
         let mut visibility = self.file_visibility()?;
         Self::set_audit_subject(|| "standing instructions".to_owned());
-        if let (true, FileVisibility::Scoped(scope)) = (query.of_day, &visibility)
+        if let (true, FileVisibility::RestrictedToLedgers(scope)) = (query.of_day, &visibility)
             && !scope.allows_file(0)
         {
             // A day's file contains every instruction due that day, so a caller who closes the day only
@@ -334,15 +335,18 @@ impl Gateway {
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
         let mut list: Option<wire::StandingList> = None;
         loop {
-            let directory_query = PeerRequest::StandingInstructions(query.clone());
-            let response =
-                self.context.router.request_from_directory_leader(&directory_query, call.deadline).await?;
+            let directory_query = PeerRequest::ListStandingInstructions(query.clone());
+            let response = self
+                .node_context
+                .shard_router
+                .request_from_directory_leader(&directory_query, call.deadline)
+                .await?;
             let mut page: wire::StandingList = peer_request::decode_message(response)?;
             let is_last = page.instructions.len() < limit;
             query.after = page.instructions.last().map(|last| last.name.clone()).unwrap_or_default();
             match &visibility {
                 FileVisibility::All => {}
-                FileVisibility::Scoped(scope) => {
+                FileVisibility::RestrictedToLedgers(scope) => {
                     page.instructions.retain(|one| scope.allows_ledger_and_product(one.ledger, 0));
                 }
                 FileVisibility::NamesOnly => {

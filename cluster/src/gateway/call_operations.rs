@@ -21,7 +21,7 @@ pub(crate) fn classify_call<'a>(
     match path.strip_prefix("/fen.v1.") {
         Some(call) => (classify_grpc(call), call),
         None => (
-            matched.map_or(CallAccess::Unknown, |route| classify_rest(method, route)),
+            matched.map_or(CallAccess::UnknownCall, |route| classify_rest(method, route)),
             matched.unwrap_or(path),
         ),
     }
@@ -30,7 +30,7 @@ pub(crate) fn classify_call<'a>(
 /// Classifies a gRPC call by its name in `fen.proto`.
 fn classify_grpc(call: &str) -> CallAccess {
     use Operation as Op;
-    CallAccess::Operation(match call {
+    CallAccess::RequiresPermission(match call {
         "Ledger/CreateAccounts"
         | "Ledger/CreateTransfers"
         | "Ledger/Submit"
@@ -52,7 +52,7 @@ fn classify_grpc(call: &str) -> CallAccess {
         | "Batches/Order"
         // A caller who closes days sees which files are due, and nothing more.
         | "Batches/List"
-        | "Batches/Standing" => return CallAccess::ByContent,
+        | "Batches/Standing" => return CallAccess::DependsOnRequestBody,
         "Ledger/LookupAccounts"
         | "Ledger/GetAccountBalances"
         | "Ledger/GetPosition"
@@ -87,7 +87,7 @@ fn classify_grpc(call: &str) -> CallAccess {
         "Cluster/Archive" | "Cluster/ArchiveTo" => Op::Archive,
         "Cluster/Upgrade" => Op::Upgrade,
         "Cluster/BeginBackup" | "Cluster/ReadBackup" | "Cluster/NoteBackup" => Op::BackUp,
-        _unknown => return CallAccess::Unknown,
+        _unknown => return CallAccess::UnknownCall,
     })
 }
 
@@ -100,7 +100,10 @@ fn classify_rest(method: &Method, path: &str) -> CallAccess {
     let route = ROUTES.iter().find(is_match).or_else(|| ROUTES.iter().find(|route| route.path == path));
     let is_command =
         || Report::REST_ROUTES.iter().any(|report| report.path == path) || is_operation_path(path);
-    route.map_or(if is_command() { CallAccess::ByContent } else { CallAccess::Unknown }, |route| route.access)
+    route.map_or(
+        if is_command() { CallAccess::DependsOnRequestBody } else { CallAccess::UnknownCall },
+        |route| route.access,
+    )
 }
 
 #[cfg(test)]
@@ -117,7 +120,7 @@ mod tests {
             }
             if let Some(name) = line.strip_prefix("rpc ").and_then(|rest| rest.split('(').next()) {
                 let path = format!("/fen.v1.{service}/{name}");
-                assert_ne!(classify_call(&Method::POST, &path, None).0, CallAccess::Unknown, "{path}");
+                assert_ne!(classify_call(&Method::POST, &path, None).0, CallAccess::UnknownCall, "{path}");
                 calls += 1;
             }
         }
@@ -127,9 +130,9 @@ mod tests {
         let routes: Vec<&str> = routes.collect();
         assert!(routes.len() > 20, "{routes:?}");
         for route in routes {
-            assert_ne!(classify_call(&Method::GET, route, Some(route)).0, CallAccess::Unknown, "{route}");
+            assert_ne!(classify_call(&Method::GET, route, Some(route)).0, CallAccess::UnknownCall, "{route}");
         }
-        assert_eq!(classify_call(&Method::POST, "/fen.v1.Ledger/Steal", None).0, CallAccess::Unknown);
-        assert_eq!(classify_call(&Method::GET, "/v1/steal", None).0, CallAccess::Unknown);
+        assert_eq!(classify_call(&Method::POST, "/fen.v1.Ledger/Steal", None).0, CallAccess::UnknownCall);
+        assert_eq!(classify_call(&Method::GET, "/v1/steal", None).0, CallAccess::UnknownCall);
     }
 }

@@ -25,14 +25,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The agreements with account holders, by account.
 struct ReceivableParties {
-    agreements: BTreeMap<AccountId, AgreementsResponse>,
-    dormant: BTreeSet<AccountId>,
+    agreements_by_account: BTreeMap<AccountId, AgreementsResponse>,
+    dormant_accounts: BTreeSet<AccountId>,
 }
 
 impl ReceivableParties {
     /// Returns the customer's state if it restricts them.
     fn restricting_customer_state(&self, account: AccountId) -> Option<&str> {
-        let customer = self.agreements.get(&account)?.customer.as_ref()?;
+        let customer = self.agreements_by_account.get(&account)?.customer.as_ref()?;
         Some(customer.state.as_str()).filter(|state| *state != CustomerState::Active.name())
     }
 
@@ -43,14 +43,16 @@ impl ReceivableParties {
             return Some(Status::CustomerIsClosed);
         }
         let assignment = operation.act.assignment()?;
-        if self.dormant.contains(&assignment.from) {
+        if self.dormant_accounts.contains(&assignment.from) {
             return Some(Status::DebitAccountIsDormant);
         }
         if self.restricting_customer_state(assignment.from).is_some() {
             return Some(Status::CustomerMayNotPay);
         }
-        let holds =
-            self.agreements.get(&assignment.from).map_or(&[][..], |agreement| agreement.holds.as_slice());
+        let holds = self
+            .agreements_by_account
+            .get(&assignment.from)
+            .map_or(&[][..], |agreement| agreement.holds.as_slice());
         let is_held = holds.iter().any(|hold| assignment.with_recourse || hold.held_minor_units().is_none());
         is_held.then_some(Status::ExceedsHolds)
     }
@@ -144,10 +146,11 @@ impl Gateway {
         let deposits = parse_documents_by_account(deposits, |deposit: &DepositResponse| &deposit.account_id)?;
         let dormant = deposits.into_iter().filter(|(_, deposit)| deposit.dormant_since.is_some());
         Ok(ReceivableParties {
-            agreements: parse_documents_by_account(agreements, |agreements: &AgreementsResponse| {
-                &agreements.account_id
-            })?,
-            dormant: dormant.map(|(account, _)| account).collect(),
+            agreements_by_account: parse_documents_by_account(
+                agreements,
+                |agreements: &AgreementsResponse| &agreements.account_id,
+            )?,
+            dormant_accounts: dormant.map(|(account, _)| account).collect(),
         })
     }
 

@@ -37,7 +37,7 @@ const ONE_SIDED_TRANSFERS_REPORTED_MAX: usize = 5;
 type ClearingTotalsByShard = Vec<(GroupId, wire::ClearingPart)>;
 
 fn comparison_skipped_result(message: String) -> (u64, Vec<Finding>) {
-    (0, vec![Finding::new(FindingCode::NotCompared, message)])
+    (0, vec![Finding::new(FindingCode::ComparisonIncomplete, message)])
 }
 
 fn unbalanced_finding(message: String) -> Finding {
@@ -195,7 +195,7 @@ impl Gateway {
             let ids = candidates
                 .iter()
                 .take(EVENTS_MAX)
-                .filter_map(|candidate| records::u128_to_wire(candidate.leg))
+                .filter_map(|candidate| records::u128_to_wire(candidate.incoming_leg_id))
                 .collect();
             let query = ShardQuery::Transfers(wire::Ids { ids });
             let Ok(responses) = self.query_all_shards(&query, call).await else { continue };
@@ -219,9 +219,9 @@ impl Gateway {
 /// A transfer that exists on one side and appears to be missing on the other.
 struct OneSidedTransfer {
     /// The id of the arriving leg. The payer's record of a payment has the same id.
-    leg: u128,
+    incoming_leg_id: u128,
     /// Whether the credit exists and the debit is missing.
-    has_arrived: bool,
+    is_credit_without_debit: bool,
     message: String,
 }
 
@@ -229,8 +229,10 @@ impl OneSidedTransfer {
     /// Returns whether `found` contains the other side's record.
     fn has_counterpart_in(&self, account: u128, found: &[wire::Transfer]) -> bool {
         found.iter().any(|record| {
-            let other = if self.has_arrived { record.credit_account_id } else { record.debit_account_id };
-            records::u128_from_wire(record.id) == self.leg && records::u128_from_wire(other) == account
+            let other =
+                if self.is_credit_without_debit { record.credit_account_id } else { record.debit_account_id };
+            records::u128_from_wire(record.id) == self.incoming_leg_id
+                && records::u128_from_wire(other) == account
         })
     }
 }
@@ -279,7 +281,7 @@ fn find_one_sided_transfers(
             records::u128_from_wire(record.credit_account_id),
             format_time(record.timestamp)
         );
-        OneSidedTransfer { leg: *leg, has_arrived: true, message }
+        OneSidedTransfer { incoming_leg_id: *leg, is_credit_without_debit: true, message }
     });
     let debits = sent
         .iter()
@@ -291,7 +293,7 @@ fn find_one_sided_transfers(
             records::u128_from_wire(record.debit_account_id),
             format_time(record.timestamp)
         );
-        OneSidedTransfer { leg: *leg, has_arrived: false, message }
+        OneSidedTransfer { incoming_leg_id: *leg, is_credit_without_debit: false, message }
     });
     credits.chain(debits).collect()
 }
@@ -312,8 +314,8 @@ fn reconcile_clearing_accounts(
     struct ClearingAccountSides {
         debits: u128,
         credits: u128,
-        sent: SettledTransferChecksum,
-        arrived: SettledTransferChecksum,
+        sent_checksum: SettledTransferChecksum,
+        received_checksum: SettledTransferChecksum,
     }
     let mut accounts: BTreeMap<u128, ClearingAccountSides> = BTreeMap::new();
     for part in parts.iter().flat_map(|(_, part)| &part.accounts) {
@@ -321,8 +323,8 @@ fn reconcile_clearing_accounts(
         let sides = accounts.entry(records::u128_from_wire(account.id)).or_default();
         sides.debits = sides.debits.wrapping_add(records::u128_from_wire(account.debits_posted));
         sides.credits = sides.credits.wrapping_add(records::u128_from_wire(account.credits_posted));
-        sides.sent.add_reported_totals(part.settled, &part.mark);
-        sides.arrived.add_reported_totals(part.arrived, &part.arrived_mark);
+        sides.sent_checksum.add_reported_totals(part.settled, &part.mark);
+        sides.received_checksum.add_reported_totals(part.arrived, &part.arrived_mark);
     }
     for step in parts.iter().filter_map(|(_, part)| part.cut.as_ref()).flat_map(|cut| &cut.steps) {
         let sides = accounts.entry(records::u128_from_wire(step.account)).or_default();
@@ -330,18 +332,20 @@ fn reconcile_clearing_accounts(
         match (step.posted, applied_steps.get(&records::u128_from_wire(step.record))) {
             (None, Some(amount)) => {
                 sides.credits = sides.credits.wrapping_add(*amount);
-                sides.sent.add_transfer(leg, Amount::new(*amount));
+                sides.sent_checksum.add_transfer(leg, Amount::new(*amount));
             }
             (Some(posted), None) => {
                 let posted = records::u128_from_wire(Some(posted));
                 sides.debits = sides.debits.wrapping_add(posted);
-                sides.arrived.add_transfer(leg, Amount::new(posted));
+                sides.received_checksum.add_transfer(leg, Amount::new(posted));
             }
             (None, None) | (Some(_), Some(_)) => {}
         }
     }
     let (mut count, mut errors) = (0, Vec::new());
-    for (id, ClearingAccountSides { debits, credits, sent, arrived }) in &accounts {
+    for (id, ClearingAccountSides { debits, credits, sent_checksum: sent, received_checksum: arrived }) in
+        &accounts
+    {
         let (source, target) = clearing_account_shards(*id);
         let name = format!(
             "{} from shard {source} to shard {target}",

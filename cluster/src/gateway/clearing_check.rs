@@ -51,8 +51,11 @@ impl Gateway {
         for (group, cut) in cuts {
             for ids in record_ids.chunks(EVENTS_MAX) {
                 let request = PeerRequest::Read(ShardQuery::Transfers(wire::Ids { ids: ids.to_vec() }));
-                let response =
-                    self.context.router.request_from_leader(*group, &request, call.deadline).await?;
+                let response = self
+                    .node_context
+                    .shard_router
+                    .request_from_leader(*group, &request, call.deadline)
+                    .await?;
                 let found: wire::Transfers = peer_request::decode_message(response.bytes)?;
                 // A payment has the same id on both sides. The payee's record is the applied step.
                 let is_leg = |record: &wire::Transfer| {

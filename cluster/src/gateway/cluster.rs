@@ -20,17 +20,17 @@ type RpcReply<T> = Result<Response<T>, Status>;
 async_service! {
     impl Cluster for Gateway {
         async fn status(&self, _request: Request<wire::StatusRequest>) -> RpcReply<wire::StatusReply> {
-            Ok(Response::new(self.context.status()))
+            Ok(Response::new(self.node_context.status()))
         }
 
         async fn health(&self, _request: Request<wire::HealthRequest>) -> RpcReply<wire::HealthReply> {
-            let (reply, findings) = self.context.health_with_findings().await;
+            let (reply, findings) = self.node_context.health_with_findings().await;
             Ok(fen_api::findings::response(reply, &findings))
         }
 
         async fn init(&self, request: Request<wire::InitRequest>) -> RpcReply<wire::InitReply> {
             let call = CallContext::from_metadata(request.metadata());
-            self.context.bootstrap(request.into_inner(), call.deadline).await.map_err(to_grpc_status)?;
+            self.node_context.bootstrap(request.into_inner(), call.deadline).await.map_err(to_grpc_status)?;
             Ok(Response::new(wire::InitReply {}))
         }
 
@@ -41,7 +41,7 @@ async_service! {
             let call = CallContext::from_metadata(request.metadata());
             let message = request.into_inner();
             let (group, to) = (GroupId(message.group), NodeId(message.to));
-            self.context.transfer_leader(group, to, call.deadline).await.map_err(to_grpc_status)?;
+            self.node_context.transfer_leader(group, to, call.deadline).await.map_err(to_grpc_status)?;
             self.record_operator_action(&format!("{}: leadership transfer to node {}", name(group.0), to.0));
             Ok(Response::new(wire::TransferLeaderReply {}))
         }
@@ -108,7 +108,7 @@ async_service! {
                 wire::RebalanceAction::Pause => BalancerChange::Pause,
                 wire::RebalanceAction::Resume => BalancerChange::Resume,
                 wire::RebalanceAction::Unspecified => {
-                    return Err(to_grpc_status(ServeError::Rejected(
+                    return Err(to_grpc_status(ServeError::InvalidRequest(
                         "action: must be run, pause or resume".to_owned(),
                     )));
                 }
@@ -121,12 +121,12 @@ async_service! {
             request: Request<wire::RebalancePlanRequest>,
         ) -> RpcReply<wire::RebalancePlan> {
             let call = CallContext::from_metadata(request.metadata());
-            Ok(Response::new(self.context.rebalance_plan(call.deadline).await.map_err(to_grpc_status)?))
+            Ok(Response::new(self.node_context.rebalance_plan(call.deadline).await.map_err(to_grpc_status)?))
         }
 
         async fn get_plan(&self, request: Request<wire::PlanRequest>) -> RpcReply<wire::PlanReply> {
             let call = CallContext::from_metadata(request.metadata());
-            Ok(Response::new(self.context.remaining_plan_steps(call.deadline).await.map_err(to_grpc_status)?))
+            Ok(Response::new(self.node_context.remaining_plan_steps(call.deadline).await.map_err(to_grpc_status)?))
         }
 
         async fn verify(&self, _request: Request<wire::VerifyRequest>) -> RpcReply<wire::VerifyReply> {
@@ -160,33 +160,33 @@ async_service! {
         }
 
         async fn releases(&self, _request: Request<wire::ReleasesRequest>) -> RpcReply<wire::ReleasesReply> {
-            Ok(Response::new(wire::ReleasesReply { nodes: self.context.fetch_node_releases().await }))
+            Ok(Response::new(wire::ReleasesReply { nodes: self.node_context.fetch_node_releases().await }))
         }
 
         async fn upgrade(&self, request: Request<wire::UpgradeRequest>) -> RpcReply<wire::ChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             let to = u16::try_from(request.into_inner().behaviour).unwrap_or(u16::MAX);
-            self.context.activate_behaviour_version((to != 0).then_some(to), call.deadline).await.map_err(to_grpc_status)?;
+            self.node_context.activate_behaviour_version((to != 0).then_some(to), call.deadline).await.map_err(to_grpc_status)?;
             self.record_operator_action("behaviour version upgrade activated");
             Ok(Response::new(wire::ChangeReply {}))
         }
 
         async fn restart(&self, request: Request<wire::RestartRequest>) -> RpcReply<wire::RestartReply> {
             let node = request.into_inner().node;
-            if node != self.context.node.0 {
-                return Err(to_grpc_status(ServeError::Rejected(format!(
+            if node != self.node_context.node_id.0 {
+                return Err(to_grpc_status(ServeError::InvalidRequest(format!(
                     "this is {}, not node {node}",
-                    self.context.node
+                    self.node_context.node_id
                 ))));
             }
-            if let Some(Err(error)) = self.context.config_file.get().map(|file| crate::Config::read(file)) {
-                return Err(to_grpc_status(ServeError::Rejected(format!(
+            if let Some(Err(error)) = self.node_context.config_file.get().map(|file| crate::Config::read(file)) {
+                return Err(to_grpc_status(ServeError::InvalidRequest(format!(
                     "node {node} was not restarted because its configuration cannot be read; if the \
                      configuration requires a newer release, restart the node manually: {error}"
                 ))));
             }
             self.record_operator_action(&format!("node {node} is restarting"));
-            self.context.restart.notify_one();
+            self.node_context.restart_requested.notify_one();
             Ok(Response::new(wire::RestartReply {}))
         }
 
@@ -238,7 +238,7 @@ async_service! {
             &self,
             request: Request<wire::BackupTakenRequest>,
         ) -> RpcReply<wire::BackupNoted> {
-            self.context.health.record_backup(request.into_inner()).await.map_err(to_grpc_status)?;
+            self.node_context.health_probe.record_backup(request.into_inner()).await.map_err(to_grpc_status)?;
             Ok(Response::new(wire::BackupNoted {}))
         }
     }
@@ -246,9 +246,10 @@ async_service! {
 
 fn member_check_status(error: MemberCheckError) -> Status {
     match error {
-        MemberCheckError::Unresponsive(cause) => {
-            fen_api::findings::with_cause(to_grpc_status(ServeError::Rejected(cause.message.clone())), &cause)
-        }
+        MemberCheckError::Unresponsive(cause) => fen_api::findings::with_cause(
+            to_grpc_status(ServeError::InvalidRequest(cause.message.clone())),
+            &cause,
+        ),
         MemberCheckError::Other(error) => to_grpc_status(error),
     }
 }
@@ -269,8 +270,10 @@ impl Gateway {
         call: &CallContext,
     ) -> RpcReply<wire::ChangeReply> {
         self.check_involved_nodes_reachable(change, call).await.map_err(member_check_status)?;
-        self.authorise_command(CommandContent::Change(change), call).await.map_err(to_grpc_status)?;
-        self.context.commit_directory_change(change, call.deadline).await.map_err(to_grpc_status)?;
+        self.authorise_command(CommandContent::DirectoryChange(change), call)
+            .await
+            .map_err(to_grpc_status)?;
+        self.node_context.commit_directory_change(change, call.deadline).await.map_err(to_grpc_status)?;
         self.record_operator_action(&change.describe());
         Ok(Response::new(wire::ChangeReply {}))
     }
@@ -281,7 +284,7 @@ impl Gateway {
         let principal = caller.as_ref().and_then(|caller| caller.principal.as_ref());
         let text =
             principal.map_or_else(|| action.to_owned(), |principal| format!("{action} (by {principal})"));
-        self.context.router.recent_activity().record_event(EventKind::Order, text);
+        self.node_context.shard_router.recent_activity().record_event(EventKind::Order, text);
     }
 
     /// Checks that the nodes involved in a change are reachable.
@@ -290,7 +293,7 @@ impl Gateway {
         change: &DirectoryChange,
         call: &CallContext,
     ) -> Result<(), MemberCheckError> {
-        let (context, deadline) = (&self.context, call.deadline);
+        let (context, deadline) = (&self.node_context, call.deadline);
         match change {
             DirectoryChange::Join { node, entry } | DirectoryChange::Replace { node, entry, .. } => {
                 context.check_reachable_and_compatible(&node_entry_to_wire(*node, entry), deadline).await
@@ -312,20 +315,20 @@ impl Gateway {
             }
             DirectoryChange::Found { .. }
             | DirectoryChange::FoundAtVersion { .. }
-            | DirectoryChange::SplitReleased { .. }
-            | DirectoryChange::ReplicasReady { .. }
-            | DirectoryChange::Open { .. }
+            | DirectoryChange::ParentReleasedSlots { .. }
+            | DirectoryChange::NewShardReplicasReady { .. }
+            | DirectoryChange::OpenNewShard { .. }
             | DirectoryChange::SplitDone { .. }
-            | DirectoryChange::MembersLeft { .. }
-            | DirectoryChange::Retire { .. }
-            | DirectoryChange::Identify { .. }
+            | DirectoryChange::DepartingReplicasRemoved { .. }
+            | DirectoryChange::NodeRemovalCompleted { .. }
+            | DirectoryChange::RecordDataDirectoryId { .. }
             | DirectoryChange::PutProduct(_)
             | DirectoryChange::ProductsRegistered { .. }
             | DirectoryChange::RaiseBehaviour { .. }
-            | DirectoryChange::BehaviourReached { .. }
-            | DirectoryChange::Granted { .. }
+            | DirectoryChange::ShardBehaviourVersionReached { .. }
+            | DirectoryChange::ShardGrantsVersionReached { .. }
             | DirectoryChange::CommandFailed { .. }
-            | DirectoryChange::Asked { .. }
+            | DirectoryChange::WithCaller { .. }
             | DirectoryChange::CloseDay { .. }
             | DirectoryChange::Site(_)
             | DirectoryChange::Access(_) => Ok(()),

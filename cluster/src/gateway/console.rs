@@ -48,26 +48,30 @@ const PLAN_FETCH_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum ListenerKind {
     /// The client listener, where the connection can identify the caller.
-    Clients {
+    ClientApi {
         /// Whether the listener uses TLS.
         is_secure: bool,
     },
     /// The browser listener on loopback, where only a login link or token identifies the caller.
-    Browsers,
+    LoopbackConsole,
 }
 
 /// The console's host on a node. See the module documentation.
 pub(crate) struct NodeConsoleHost {
-    context: Arc<NodeContext>,
+    node_context: Arc<NodeContext>,
     /// The client-facing services, including authorisation.
-    services: Router,
+    api_router: Router,
     listener_kind: ListenerKind,
     cached_report: Mutex<Option<(Instant, ClusterReport)>>,
 }
 
 impl NodeConsoleHost {
-    pub(crate) fn new(context: Arc<NodeContext>, services: Router, listener_kind: ListenerKind) -> Self {
-        Self { context, services, listener_kind, cached_report: Mutex::default() }
+    pub(crate) fn new(
+        node_context: Arc<NodeContext>,
+        api_router: Router,
+        listener_kind: ListenerKind,
+    ) -> Self {
+        Self { node_context, api_router, listener_kind, cached_report: Mutex::default() }
     }
 
     /// Builds the peer identity and headers that authenticate a connection to the services.
@@ -77,31 +81,33 @@ impl NodeConsoleHost {
         proof: Credential<'_>,
     ) -> Result<(ClientPeer, HeaderMap), AuthenticationError> {
         let peer = connection.get::<ClientPeer>();
-        let from = peer.map_or(IpAddr::V4(Ipv4Addr::LOCALHOST), |peer| peer.from);
+        let remote_ip = peer.map_or(IpAddr::V4(Ipv4Addr::LOCALHOST), |peer| peer.remote_ip);
         let mut headers = HeaderMap::new();
         let credential = match (proof, self.listener_kind) {
-            (Credential::Connection, ListenerKind::Clients { .. }) => {
+            (Credential::ClientCertificateOrNone, ListenerKind::ClientApi { .. }) => {
                 peer.map_or(PresentedCredential::NoCertificate, |peer| peer.credential.clone())
             }
-            (Credential::Connection, ListenerKind::Browsers) => PresentedCredential::NoCertificate,
+            (Credential::ClientCertificateOrNone, ListenerKind::LoopbackConsole) => {
+                PresentedCredential::NoCertificate
+            }
             (Credential::Token(token), _) => {
                 let token = HeaderValue::from_str(&format!("Bearer {token}"));
                 headers
                     .insert(header::AUTHORIZATION, token.map_err(|_| AuthenticationError::MalformedToken)?);
                 PresentedCredential::NoCertificate
             }
-            (Credential::Link { principal, certificate }, _) => {
+            (Credential::LoginLink { principal, certificate }, _) => {
                 let principal = (!principal.is_empty()).then(|| principal.parse::<Principal>()).transpose();
                 let principal = principal.map_err(AuthenticationError::InvalidPrincipal)?;
-                PresentedCredential::Link(principal, certificate.map(CertificateId::from_text))
+                PresentedCredential::ConsoleLoginLink(principal, certificate.map(CertificateId::from_text))
             }
         };
-        Ok((ClientPeer { from, credential }, headers))
+        Ok((ClientPeer { remote_ip, credential }, headers))
     }
 
     /// Creates a client of the services that acts as the given user.
     fn build_user_client(&self, peer: ClientPeer, headers: HeaderMap) -> Client {
-        let services = self.services.clone();
+        let services = self.api_router.clone();
         let connect = tower::service_fn(move |_address: Uri| {
             let (client, server) = tokio::io::duplex(IN_MEMORY_PIPE_BYTES);
             tokio::spawn(serve(server, services.clone(), peer.clone(), headers.clone()));
@@ -118,9 +124,15 @@ impl NodeConsoleHost {
     }
 
     async fn build_cluster_report(&self) -> ClusterReport {
-        let directory = self.context.router.directory();
+        let directory = self.node_context.shard_router.directory();
         let requests = directory.nodes.iter().map(|(node, entry)| async move {
-            (*node, self.context.router.fetch_node_report(fen_net::NodeId(*node), &entry.peer_address).await)
+            (
+                *node,
+                self.node_context
+                    .shard_router
+                    .fetch_node_report(fen_net::NodeId(*node), &entry.peer_address)
+                    .await,
+            )
         });
         let deadline = Instant::now() + PLAN_FETCH_TIMEOUT;
         let is_bootstrapped = directory.is_initialised();
@@ -128,11 +140,12 @@ impl NodeConsoleHost {
             if !is_bootstrapped {
                 return Vec::new();
             }
-            let plan = tokio::time::timeout_at(deadline, self.context.remaining_plan_steps(deadline)).await;
+            let plan =
+                tokio::time::timeout_at(deadline, self.node_context.remaining_plan_steps(deadline)).await;
             plan.ok().and_then(Result::ok).map(|plan| plan.steps).unwrap_or_default()
         };
         let (results, plan, releases) =
-            tokio::join!(join_all(requests), plan, self.context.fetch_node_releases());
+            tokio::join!(join_all(requests), plan, self.node_context.fetch_node_releases());
         let (mut reports, mut statuses) = (Vec::new(), Vec::new());
         for (node, report) in results {
             statuses.push((node, status_from_report(node, &report).map_err(ToString::to_string)));
@@ -140,7 +153,8 @@ impl NodeConsoleHost {
                 reports.push((node, report));
             }
         }
-        let status = ClusterStatus { plan, releases, ..ClusterStatus::of(self.context.status(), statuses) };
+        let status =
+            ClusterStatus { plan, releases, ..ClusterStatus::of(self.node_context.status(), statuses) };
         ClusterReport { standing: status, reports }
     }
 }
@@ -180,14 +194,14 @@ impl Host for NodeConsoleHost {
         proof: Credential<'_>,
     ) -> Result<User, AuthenticationError> {
         let (peer, headers) = self.credentials_for(connection, proof)?;
-        let caller = authenticate_caller(&self.context, Some(&peer), &headers)
+        let caller = authenticate_caller(&self.node_context, Some(&peer), &headers)
             .map_err(|error| AuthenticationError::Rejected(error.into()))?;
-        let directory = self.context.router.directory();
-        let permissions = match (directory.access.enforcement_mode(), &caller.principal) {
+        let directory = self.node_context.shard_router.directory();
+        let permissions = match (directory.access_control.enforcement_mode(), &caller.principal) {
             // Watched mode does not block any action, so the console offers all of them.
-            (EnforcementMode::Open | EnforcementMode::Watched, _) => all_permissions(),
-            (EnforcementMode::Closed, Some(principal)) => directory.access.permissions(principal),
-            (EnforcementMode::Closed, None) => {
+            (EnforcementMode::Unrestricted | EnforcementMode::LogOnly, _) => all_permissions(),
+            (EnforcementMode::Enforced, Some(principal)) => directory.access_control.permissions(principal),
+            (EnforcementMode::Enforced, None) => {
                 return Err(AuthenticationError::Anonymous);
             }
         };
@@ -197,40 +211,41 @@ impl Host for NodeConsoleHost {
         Ok(User {
             principal,
             permissions,
-            customers: Some(ledger.clone()),
-            books: ledger,
-            cluster: Some(client),
+            customer_file: Some(ledger.clone()),
+            ledger_connection: ledger,
+            cluster_client: Some(client),
         })
     }
 
     fn is_secure(&self) -> bool {
-        self.listener_kind == ListenerKind::Clients { is_secure: true }
+        self.listener_kind == ListenerKind::ClientApi { is_secure: true }
     }
 
     fn accepts_tokens(&self) -> bool {
-        self.context.access.accepts_tokens()
+        self.node_context.access_control.accepts_tokens()
     }
 
     fn files_directory(&self) -> Option<PathBuf> {
-        Some(self.context.files.clone())
+        Some(self.node_context.payment_files_dir.clone())
     }
 
     fn refresh_keys<'a>(&'a self, token: &'a str) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            let verified = self.context.access.token_validator().map(|issuer| issuer.authenticate(token));
+            let verified =
+                self.node_context.access_control.token_validator().map(|issuer| issuer.authenticate(token));
             if verified == Some(Err(TokenError::UnknownKey)) {
-                self.context.access.refresh_keys().await;
+                self.node_context.access_control.refresh_keys().await;
             }
         })
     }
 
     fn broadcast_login(&self, login: Login) -> BoxFuture<'_, ()> {
-        self.context.access.audit_login(&login);
-        Box::pin(self.context.broadcast_login(login))
+        self.node_context.access_control.audit_login(&login);
+        Box::pin(self.node_context.broadcast_login(login))
     }
 
     fn find_login(&self, hash: String) -> BoxFuture<'_, Option<Login>> {
-        Box::pin(self.context.find_login_on_peers(hash))
+        Box::pin(self.node_context.find_login_on_peers(hash))
     }
 
     fn cluster_report(&self) -> BoxFuture<'_, Option<ClusterReport>> {

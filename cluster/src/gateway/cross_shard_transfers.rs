@@ -101,10 +101,10 @@ pub(super) async fn submit_cross_shard(
     priority: Priority,
     deadline: Instant,
 ) -> Result<Bytes, ServeError> {
-    let is_supported = Behaviour::new(router.directory().behaviour).forwards_bulk_priority();
+    let is_supported = Behaviour::new(router.directory().behaviour_version).forwards_bulk_priority();
     let priority = if is_supported { priority } else { Priority::Normal };
     let response_bytes = router
-        .request_from_leader(source, &PeerRequest::CrossShard(batch.clone(), priority), deadline)
+        .request_from_leader(source, &PeerRequest::SubmitCrossShardBatch(batch.clone(), priority), deadline)
         .await?
         .bytes;
     let mut results = steps::decode_step_results(&response_bytes).ok_or_else(malformed_response)?;
@@ -113,8 +113,10 @@ pub(super) async fn submit_cross_shard(
         return Ok(response_bytes);
     }
     let mut events = steps::copy_unaligned_records::<Transfer>(&batch).ok_or_else(malformed_response)?;
-    let needing_code =
-        results.iter().enumerate().filter(|(_, (_, finality))| *finality == EventDisposition::NeedsCode);
+    let needing_code = results
+        .iter()
+        .enumerate()
+        .filter(|(_, (_, finality))| *finality == EventDisposition::NeedsPayeeAccountCode);
     let needing_code: Vec<usize> = needing_code.map(|(index, _)| index).collect();
     if !needing_code.is_empty() {
         let payees: Vec<AccountId> =
@@ -125,7 +127,7 @@ pub(super) async fn submit_cross_shard(
         let resubmitted: Vec<Transfer> = needing_code.iter().map(|index| events[*index]).collect();
         let resubmitted = Bytes::copy_from_slice(resubmitted.as_bytes());
         let response_bytes = router
-            .request_from_leader(source, &PeerRequest::CrossShard(resubmitted, priority), deadline)
+            .request_from_leader(source, &PeerRequest::SubmitCrossShardBatch(resubmitted, priority), deadline)
             .await?
             .bytes;
         for (index, result) in needing_code
@@ -135,8 +137,10 @@ pub(super) async fn submit_cross_shard(
             results[index] = result;
         }
     }
-    let duplicates =
-        results.iter().zip(&events).filter(|((_, finality), _)| *finality == EventDisposition::Known);
+    let duplicates = results
+        .iter()
+        .zip(&events)
+        .filter(|((_, finality), _)| *finality == EventDisposition::AlreadyDecided);
     let requested = duplicates.filter_map(|(_, event)| steps::unmark_cross_shard(event));
     let requested: Vec<(Transfer, u32)> = requested
         .map(|(requested, target)| (steps::without_ledger_initiated_flag(&requested), target))
@@ -144,7 +148,7 @@ pub(super) async fn submit_cross_shard(
     let mut duplicate_results = results_of_duplicates(router, &requested, deadline).await?.into_iter();
     let mut packed = BytesMut::with_capacity(response_bytes.len());
     for (result, finality) in results {
-        let result = if finality == EventDisposition::Known {
+        let result = if finality == EventDisposition::AlreadyDecided {
             duplicate_results.next().ok_or_else(malformed_response)?
         } else {
             result
@@ -223,7 +227,7 @@ async fn fetch_rejection_from_target(
     let verdict = verdicts.first().ok_or_else(malformed_response)?;
     // The transfer never reached this target: the first attempt named a customer of another shard, which
     // rejected it.
-    let status = if verdict.id.is_zero() { Some(Status::IdAlreadyFailed) } else { verdict.status() };
+    let status = if verdict.transfer_id.is_zero() { Some(Status::IdAlreadyFailed) } else { verdict.status() };
     let status = status.filter(|status| *status != Status::Created);
     let status = status
         .ok_or_else(|| ServeError::Unavailable("a cross-shard transfer is still in flight".to_owned()))?;

@@ -29,9 +29,9 @@ const LOOKUP_CUSTOMERS_MAX: usize = 256;
 
 /// Returns the customers for whom a command opens accounts.
 fn customers_of_new_accounts(content: &CommandContent<'_>) -> BTreeSet<u64> {
-    if let CommandContent::Records(kind::CREATE_ACCOUNTS, bytes) = content {
+    if let CommandContent::PackedRecords(kind::CREATE_ACCOUNTS, bytes) = content {
         iter_packed_records::<Account>(bytes).filter_map(|account| customer_of(account.id)).collect()
-    } else if let CommandContent::Records(kind::OPEN_ACCOUNTS, bytes) = content {
+    } else if let CommandContent::PackedRecords(kind::OPEN_ACCOUNTS, bytes) = content {
         iter_packed_records::<AccountOpening>(bytes)
             .filter_map(|opening| customer_of(opening.account.id))
             .collect()
@@ -51,11 +51,13 @@ fn describe_request_subject(request: &CustomerRequest) -> String {
         CustomerRequest::Read(customer) | CustomerRequest::Erase(customer) => {
             describe_customers(&[*customer])
         }
-        CustomerRequest::Purposes(_) => "what payments are for".to_owned(),
-        CustomerRequest::Explain { payer, .. } => format!("what a payment of customer {payer} is for"),
+        CustomerRequest::ReadPaymentPurposes(_) => "what payments are for".to_owned(),
+        CustomerRequest::SetPaymentPurpose { payer, .. } => {
+            format!("what a payment of customer {payer} is for")
+        }
         // The search text is a personal name, so omit it.
         CustomerRequest::Find { .. } => "customers by name".to_owned(),
-        CustomerRequest::Copy(_) => "the customer file".to_owned(),
+        CustomerRequest::ExportBucket(_) => "the customer file".to_owned(),
     }
 }
 
@@ -67,14 +69,14 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<AccessReply, ServeError> {
         if let Ok(request) = ClusterCustomerRequest::deserialize(&json) {
-            return self.search_or_export(request, call).await.map(AccessReply::Customers);
+            return self.search_or_export(request, call).await.map(AccessReply::CustomerFileReply);
         }
         let request: CustomerRequest =
-            serde_json::from_value(json).map_err(|error| ServeError::Rejected(error.to_string()))?;
+            serde_json::from_value(json).map_err(|error| ServeError::InvalidRequest(error.to_string()))?;
         let reply = self.execute_customer_request(request, call).await?;
         let reply =
             serde_json::to_value(&reply).map_err(|error| ServeError::Unavailable(error.to_string()))?;
-        Ok(AccessReply::Customers(reply))
+        Ok(AccessReply::CustomerFileReply(reply))
     }
 
     /// Authorises and executes a query or change of the customer file.
@@ -92,23 +94,25 @@ impl Gateway {
             }
             CustomerRequest::Change(_) => Operation::ChangeNames,
             CustomerRequest::Erase(_) => Operation::EraseCustomer,
-            CustomerRequest::Purposes(_) => Operation::ReadTexts,
-            CustomerRequest::Explain { .. } => Operation::KeepTexts,
-            CustomerRequest::Copy(_) => Operation::BackUp,
+            CustomerRequest::ReadPaymentPurposes(_) => Operation::ReadTexts,
+            CustomerRequest::SetPaymentPurpose { .. } => Operation::KeepTexts,
+            CustomerRequest::ExportBucket(_) => Operation::BackUp,
         };
         self.authorize_current_caller(operation)?;
         Self::set_audit_subject(|| describe_request_subject(&request));
         match &request {
-            CustomerRequest::Change(_) | CustomerRequest::Erase(_) | CustomerRequest::Explain { .. } => {
+            CustomerRequest::Change(_)
+            | CustomerRequest::Erase(_)
+            | CustomerRequest::SetPaymentPurpose { .. } => {
                 self.change_customers(operation, request, call).await
             }
             CustomerRequest::Names(_)
-            | CustomerRequest::Purposes(_)
+            | CustomerRequest::ReadPaymentPurposes(_)
             | CustomerRequest::Find { .. }
             | CustomerRequest::Read(_)
-            | CustomerRequest::Copy(_) => {
+            | CustomerRequest::ExportBucket(_) => {
                 let unfiltered =
-                    self.context.execute_customer_request(request.clone(), call.deadline).await?;
+                    self.node_context.execute_customer_request(request.clone(), call.deadline).await?;
                 self.filter_visible(&request, unfiltered, call).await
             }
         }
@@ -124,7 +128,7 @@ impl Gateway {
         self.authorize_current_caller(Operation::ReadNames)?;
         let request = CustomerRequest::Find { text: text.clone(), limit };
         Self::set_audit_subject(|| describe_request_subject(&request));
-        let mut results = self.context.search_customers(text, limit, call.deadline).await?;
+        let mut results = self.node_context.search_customers(text, limit, call.deadline).await?;
         let unfiltered = CustomerReply::Found(std::mem::take(&mut results.found));
         if let CustomerReply::Found(visible) = self.filter_visible(&request, unfiltered, call).await? {
             results.found = visible;
@@ -143,8 +147,8 @@ impl Gateway {
             }
             ClusterCustomerRequest::Export(cursor) => {
                 self.authorize_current_caller(Operation::BackUp)?;
-                Self::set_audit_subject(|| describe_request_subject(&CustomerRequest::Copy(cursor)));
-                let page = self.context.export_customers(cursor, call.deadline).await?;
+                Self::set_audit_subject(|| describe_request_subject(&CustomerRequest::ExportBucket(cursor)));
+                let page = self.node_context.export_customers(cursor, call.deadline).await?;
                 Ok(json!(page))
             }
         }
@@ -159,18 +163,19 @@ impl Gateway {
         if let Some(scope) = self.caller_reading_scope(operation) {
             let customer_ids: Vec<u64> = match &request {
                 CustomerRequest::Change(changes) => changes.iter().map(|(customer, _)| *customer).collect(),
-                CustomerRequest::Erase(customer) | CustomerRequest::Explain { payer: customer, .. } => {
+                CustomerRequest::Erase(customer)
+                | CustomerRequest::SetPaymentPurpose { payer: customer, .. } => {
                     vec![*customer]
                 }
                 CustomerRequest::Names(_)
-                | CustomerRequest::Purposes(_)
+                | CustomerRequest::ReadPaymentPurposes(_)
                 | CustomerRequest::Find { .. }
                 | CustomerRequest::Read(_)
-                | CustomerRequest::Copy(_) => Vec::new(),
+                | CustomerRequest::ExportBucket(_) => Vec::new(),
             };
             let lookup = CustomerRequest::Names(customer_ids.clone());
             let CustomerReply::Names(names) =
-                self.context.execute_customer_request(lookup, call.deadline).await?
+                self.node_context.execute_customer_request(lookup, call.deadline).await?
             else {
                 return Err(super::malformed_response());
             };
@@ -186,7 +191,7 @@ impl Gateway {
                 return Err(scope.out_of_scope_error(&format!("customer {hidden}")));
             }
         }
-        self.context.execute_customer_request(request, call.deadline).await
+        self.node_context.execute_customer_request(request, call.deadline).await
     }
 
     /// Returns a request for approval if a command opens an account that would reveal a customer's details to
@@ -203,7 +208,7 @@ impl Gateway {
         for chunk in customers.chunks(LOOKUP_CUSTOMERS_MAX) {
             let lookup = CustomerRequest::Names(chunk.to_vec());
             let CustomerReply::Names(names) =
-                self.context.execute_customer_request(lookup, call.deadline).await?
+                self.node_context.execute_customer_request(lookup, call.deadline).await?
             else {
                 return Err(super::malformed_response());
             };

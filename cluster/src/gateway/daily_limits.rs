@@ -43,7 +43,7 @@ fn sum_daily_totals<'a>(events: impl Iterator<Item = &'a DailyTotal>) -> Vec<Dai
 /// because it is no longer known how much of the posted amounts came from the user's own reservations.
 fn keep_allowance_for_retried_posts(events: &mut [Vec<DailyTotal>], moved: &[Vec<MovedAmount>]) {
     for (event, moved) in events.iter_mut().zip(moved) {
-        if moved.iter().any(|(_, kind, _)| *kind == DailyTotalKind::Posted) {
+        if moved.iter().any(|(_, kind, _)| *kind == DailyTotalKind::PostedReservations) {
             event.clear();
         }
     }
@@ -60,10 +60,10 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<(Result<(), AccessDenial>, Option<DailyAllowance>), ServeError> {
         let mut facts = GatewayAuthorisationFacts::from_directory(directory);
-        let has_daily_limits = Behaviour::new(directory.behaviour).enforces_daily_limits();
+        let has_daily_limits = Behaviour::new(directory.behaviour_version).enforces_daily_limits();
         let has_limit = has_daily_limits
             && directory
-                .access
+                .access_control
                 .permission_table()
                 .get(principal)
                 .is_some_and(EffectivePermissions::has_daily_limit);
@@ -77,8 +77,8 @@ impl Gateway {
             self.look_up_authorisation_facts(content, &mut facts, call).await?;
         }
         if let Some(only) = first.filter(|_| is_approval && has_limit && totals_shard.is_none()) {
-            facts.moved = self
-                .fetch_daily_limit_usage(only, directory.access.resolve_person_alias(principal), call)
+            facts.daily_totals = self
+                .fetch_daily_limit_usage(only, directory.access_control.resolve_person_alias(principal), call)
                 .await?;
         }
         let Some(totals_shard) = totals_shard else {
@@ -88,14 +88,15 @@ impl Gateway {
         if moved.iter().flatten().all(|(_, _, amount)| *amount == 0) {
             return Ok((content.authorise(&facts.authoriser_for(Some(principal), approval)), None));
         }
-        let (user, command) =
-            (directory.access.resolve_person_alias(principal).clone(), content.fingerprint());
+        let (user, command_id) =
+            (directory.access_control.resolve_person_alias(principal).clone(), content.fingerprint());
         // Serialise the user's calls on this node, so that only calls on other nodes force a recheck.
-        let guard = timeout_at(call.deadline, self.context.access.lock_daily_totals(&user)).await;
+        let guard =
+            timeout_at(call.deadline, self.node_context.access_control.lock_daily_totals(&user)).await;
         let mut cached_totals = guard.map_err(|_elapsed| ServeError::Busy)?;
         let mut is_fresh = false;
         loop {
-            facts.moved.clone_from(&cached_totals);
+            facts.daily_totals.clone_from(&cached_totals);
             let decision = content.authorise(&facts.authoriser_for(Some(principal), approval));
             if let Err(rejection) = decision {
                 if is_fresh {
@@ -109,29 +110,29 @@ impl Gateway {
                 is_fresh = true;
                 continue;
             }
-            let mut events = allowed_sums::daily_increments_by_event(&cached_totals, &moved);
-            let reserve_command = DailyLimitCommand::Allow {
+            let mut amounts_by_event = allowed_sums::daily_increments_by_event(&cached_totals, &moved);
+            let reserve_command = DailyLimitCommand::ReserveAmounts {
                 person: user.clone(),
-                command: command.clone(),
-                known: cached_totals.clone(),
-                amounts: sum_daily_totals(events.iter().flatten()),
+                command: command_id.clone(),
+                expected_totals: cached_totals.clone(),
+                amounts: sum_daily_totals(amounts_by_event.iter().flatten()),
             };
-            let DailyLimitResponse { outcome, sums } =
+            let DailyLimitResponse { outcome, daily_totals } =
                 self.submit_daily_limit_command(totals_shard, &reserve_command, call).await?;
-            *cached_totals = sums;
-            if outcome != DailyLimitOutcome::Changed {
-                let is_repeated = outcome == DailyLimitOutcome::Before;
+            *cached_totals = daily_totals;
+            if outcome != DailyLimitOutcome::TotalsChanged {
+                let is_repeated = outcome == DailyLimitOutcome::AlreadyApplied;
                 if is_repeated {
-                    keep_allowance_for_retried_posts(&mut events, &moved);
+                    keep_allowance_for_retried_posts(&mut amounts_by_event, &moved);
                 }
                 return Ok((
                     Ok(()),
                     Some(DailyAllowance {
-                        person: user,
-                        command,
-                        events,
+                        user,
+                        command_id,
+                        amounts_by_event,
                         is_retry: is_repeated,
-                        is_executed: false,
+                        may_have_executed: false,
                     }),
                 ));
             }
@@ -155,7 +156,7 @@ impl Gateway {
                 self.adjust_daily_allowance(allowed, &response.outcomes(), counts_existing, call).await;
             }
             Err(
-                ServeError::Rejected(_)
+                ServeError::InvalidRequest(_)
                 | ServeError::Forbidden(_)
                 | ServeError::NeedsApproval(_)
                 | ServeError::AwaitingApproval { .. }
@@ -168,7 +169,7 @@ impl Gateway {
     /// Releases the amounts reserved for a command that failed as a whole, unless a shard or an earlier
     /// attempt may have executed a part of it.
     pub(super) async fn release_daily_allowance(&self, allowed: Option<DailyAllowance>, call: &CallContext) {
-        if let Some(allowed) = allowed.filter(|allowed| !allowed.is_retry && !allowed.is_executed) {
+        if let Some(allowed) = allowed.filter(|allowed| !allowed.is_retry && !allowed.may_have_executed) {
             self.adjust_daily_allowance(allowed, &[], false, call).await;
         }
     }
@@ -180,9 +181,9 @@ impl Gateway {
         counts_existing: bool,
         call: &CallContext,
     ) {
-        let DailyAllowance { person, command, events, is_retry, .. } = allowed;
+        let DailyAllowance { user, command_id, amounts_by_event, is_retry, .. } = allowed;
         let (mut unused, mut created) = (Vec::new(), Vec::new());
-        for (index, event) in events.iter().enumerate() {
+        for (index, event) in amounts_by_event.iter().enumerate() {
             let sums = match outcomes.get(index) {
                 Some(EventOutcome::Created) if is_retry => &mut created,
                 Some(EventOutcome::Created) => continue,
@@ -196,7 +197,7 @@ impl Gateway {
         if unused.is_empty() && created.is_empty() {
             return;
         }
-        if let Err(error) = self.release_unused_amounts((person, command), unused, created, call).await {
+        if let Err(error) = self.release_unused_amounts((user, command_id), unused, created, call).await {
             tracing::warn!(fault = %error, "failed to adjust a daily allowance; the reserved amount counts until tomorrow");
         }
     }
@@ -211,21 +212,25 @@ impl Gateway {
         created: Vec<DailyTotal>,
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        let first = self.context.router.directory().shards.first().map(|shard| GroupId(shard.group));
+        let first =
+            self.node_context.shard_router.directory().shards.first().map(|shard| GroupId(shard.group));
         let Some(totals_shard) = first else { return Ok(()) };
-        let release =
-            DailyLimitCommand::Return { person: person.clone(), command: command.clone(), amounts: unused };
+        let release = DailyLimitCommand::ReturnUnusedAmounts {
+            person: person.clone(),
+            command: command.clone(),
+            amounts: unused,
+        };
         let mut reply = self.submit_daily_limit_command(totals_shard, &release, call).await?;
-        let mut must_charge = reply.outcome == DailyLimitOutcome::Before && !created.is_empty();
+        let mut must_charge = reply.outcome == DailyLimitOutcome::AlreadyApplied && !created.is_empty();
         while must_charge {
-            let charge = DailyLimitCommand::Allow {
+            let charge = DailyLimitCommand::ReserveAmounts {
                 person: person.clone(),
                 command: format!("{command}/retry"),
-                known: reply.sums,
+                expected_totals: reply.daily_totals,
                 amounts: created.clone(),
             };
             reply = self.submit_daily_limit_command(totals_shard, &charge, call).await?;
-            must_charge = reply.outcome == DailyLimitOutcome::Changed;
+            must_charge = reply.outcome == DailyLimitOutcome::TotalsChanged;
         }
         Ok(())
     }
@@ -237,9 +242,10 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<DailyLimitResponse, ServeError> {
         let body = Bytes::from(serde_json::to_vec(command).map_err(|_| malformed_response())?);
-        let request = PeerRequest::Submit(PackedCommand { kind: kind::DAILY_ALLOWANCE, body });
+        let request = PeerRequest::SubmitCommand(PackedCommand { kind: kind::DAILY_ALLOWANCE, body });
         // The totals are updated as the cluster itself, which needs no role.
-        let submission = self.context.router.request_from_leader(totals_shard, &request, call.deadline);
+        let submission =
+            self.node_context.shard_router.request_from_leader(totals_shard, &request, call.deadline);
         let response = Arc::new(Caller::cluster_internal()).run_in_scope(submission).await?;
         serde_json::from_slice(&response.bytes).map_err(|_| malformed_response())
     }
@@ -264,26 +270,26 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<(), ServeError> {
         match content {
-            CommandContent::Orders(orders) => self.look_up_loan_events(orders, facts, call).await,
-            CommandContent::Agreements(orders) => {
+            CommandContent::LoanEvents(orders) => self.look_up_loan_events(orders, facts, call).await,
+            CommandContent::AgreementOperations(orders) => {
                 let accounts = orders.iter().flat_map(super::receivables::referenced_accounts);
                 let accounts: BTreeSet<u128> = accounts.map(AccountId::get).collect();
-                facts.ledgers = self.fetch_account_currencies(accounts, call).await?;
+                facts.ledgers_by_account = self.fetch_account_currencies(accounts, call).await?;
                 Ok(())
             }
-            CommandContent::Records(book::SET_LIMITS, bytes) => {
+            CommandContent::PackedRecords(book::SET_LIMITS, bytes) => {
                 let changes = command_subjects::iter_packed_records::<LimitChange>(bytes);
-                facts.ledgers = self
+                facts.ledgers_by_account = self
                     .fetch_account_currencies(changes.map(|change| change.account_id.get()).collect(), call)
                     .await?;
                 Ok(())
             }
-            CommandContent::Records(record_kind, bytes) => {
+            CommandContent::PackedRecords(record_kind, bytes) => {
                 self.look_up_reservations((*record_kind, bytes), facts, call).await
             }
-            CommandContent::Product(_) | CommandContent::DepositProduct(_) | CommandContent::Change(_) => {
-                Ok(())
-            }
+            CommandContent::LoanProduct(_)
+            | CommandContent::DepositProduct(_)
+            | CommandContent::DirectoryChange(_) => Ok(()),
         }
     }
 
@@ -298,15 +304,15 @@ impl Gateway {
         if command_subjects::posted_reservation_ids(record_kind, bytes).is_empty() {
             return Ok(());
         }
-        let (directory, call) = (facts.directory, &call.with_leader_only_reads());
+        let (directory, call) = (facts.cluster_directory, &call.with_leader_only_reads());
         let parts = if record_kind == book::END_CHAINS {
             let routes = self.route_chain_ends(directory, bytes, call).await?;
-            batch_split::split_chain_ends_by_shard(directory, bytes, &routes.found)
+            batch_split::split_chain_ends_by_shard(directory, bytes, &routes.shard_by_pending_id)
                 .map_err(ServeError::rejected)?
                 .1
         } else {
             let routes = self.route_posts_and_voids(directory, bytes, call).await?;
-            routes.split_by_shard(directory, bytes, &BTreeSet::new())?.parts
+            routes.split_by_shard(directory, bytes, &BTreeSet::new())?.sub_batches_by_shard
         };
         for (group, part) in parts {
             let posted = command_subjects::posted_reservation_ids(record_kind, &part.records);
@@ -346,7 +352,7 @@ impl Gateway {
             let part: Vec<LoanEventDetails> =
                 serde_json::from_slice(&response).map_err(|_| malformed_response())?;
             for (order, details) in orders.iter().zip(part).filter(|(_, details)| details.ledger != 0) {
-                facts.loans.insert(order.id, details);
+                facts.loan_event_details.insert(order.id, details);
             }
         }
         Ok(())
@@ -361,19 +367,22 @@ impl Gateway {
         (principal, approval): (&Principal, ApprovalRole),
         call: &CallContext,
     ) -> Result<bool, ServeError> {
-        let without_totals = GatewayAuthorisationFacts { moved: Vec::new(), ..facts.clone() };
+        let without_totals = GatewayAuthorisationFacts { daily_totals: Vec::new(), ..facts.clone() };
         if content.authorise(&without_totals.authoriser_for(Some(principal), approval)).is_err() {
             return Ok(false);
         }
         match content {
-            CommandContent::Records(book::CREATE_TRANSFERS | book::CREATE_TRANSFERS_WITH_BALANCES, bytes) => {
+            CommandContent::PackedRecords(
+                book::CREATE_TRANSFERS | book::CREATE_TRANSFERS_WITH_BALANCES,
+                bytes,
+            ) => {
                 let ids = command_subjects::iter_packed_records::<Transfer>(bytes)
                     .map(|transfer| transfer.id.get());
                 let lookup = self.lookup_transfers(super::execute::to_wire_ids(ids), call);
                 let found = Arc::new(Caller::cluster_internal()).run_in_scope(lookup).await?.found;
                 Ok(found.iter().all(|found| found.transfer.is_some()))
             }
-            CommandContent::Orders(orders) => {
+            CommandContent::LoanEvents(orders) => {
                 let ids: BTreeSet<u128> = orders.iter().map(|order| order.id).collect();
                 let request = ShardQuery::LoansHere(super::execute::to_wire_ids(ids.iter().copied()));
                 let mut found = BTreeSet::new();
@@ -385,11 +394,11 @@ impl Gateway {
                 }
                 Ok(found == ids)
             }
-            CommandContent::Records(..)
-            | CommandContent::Agreements(_)
-            | CommandContent::Product(_)
+            CommandContent::PackedRecords(..)
+            | CommandContent::AgreementOperations(_)
+            | CommandContent::LoanProduct(_)
             | CommandContent::DepositProduct(_)
-            | CommandContent::Change(_) => Ok(false),
+            | CommandContent::DirectoryChange(_) => Ok(false),
         }
     }
 }

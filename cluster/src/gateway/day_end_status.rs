@@ -49,8 +49,8 @@ impl Gateway {
         &self,
         call: &CallContext,
     ) -> Result<DayEndStatus, ServeError> {
-        let directory = self.context.router.directory();
-        if let Some(cached) = self.day_end_cache.get(&directory)
+        let directory = self.node_context.shard_router.directory();
+        if let Some(cached) = self.day_end_status_cache.get(&directory)
             && let Some(status) = self.day_end_status_of_one_shard(call).await?
             && status.business_date == cached.business_date
         {
@@ -60,7 +60,7 @@ impl Gateway {
         let merged = merge_statuses(&statuses)?;
         let current = statuses.iter().filter(|status| status.business_date == merged.business_date);
         if directory.shards.len() > 1 && current.count() == directory.shards.len() {
-            self.day_end_cache.insert(directory, merged);
+            self.day_end_status_cache.insert(directory, merged);
         }
         Ok(merged)
     }
@@ -70,7 +70,7 @@ impl Gateway {
         &self,
         call: &CallContext,
     ) -> Result<Option<DayEndStatus>, ServeError> {
-        let router = &self.context.router;
+        let router = &self.node_context.shard_router;
         let led = router.proposers().into_iter().find(|proposer| proposer.group().status().is_leader);
         let led = led.map(|proposer| proposer.group().id());
         // The new shard of a split has a leader before it serves customers.

@@ -22,8 +22,13 @@ const AMOUNT_METRIC_SUFFIX: &str = "_minor_units";
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub(super) enum DiagnosticsRequest {
     Diagnostics {},
-    CpuProfile { seconds: u64 },
-    Locate { accounts: Vec<String> },
+    CpuProfile {
+        seconds: u64,
+    },
+    #[serde(rename = "locate")]
+    LocateAccounts {
+        accounts: Vec<String>,
+    },
 }
 
 impl Gateway {
@@ -32,15 +37,15 @@ impl Gateway {
         self.authorize_current_caller(Operation::Diagnose)?;
         let reply = match request {
             DiagnosticsRequest::Diagnostics {} => {
-                let config = self.context.config_file.get().and_then(|file| Config::read(file).ok());
+                let config = self.node_context.config_file.get().and_then(|file| Config::read(file).ok());
                 let metrics =
-                    strip_amount_metrics(&metrics_page::render_prometheus_metrics(&self.context).await);
+                    strip_amount_metrics(&metrics_page::render_prometheus_metrics(&self.node_context).await);
                 let config = config.as_ref().map(diagnostics::redacted_config);
                 json!({"log": diagnostics::retained_log_lines(), "config": config, "metrics": metrics})
             }
             DiagnosticsRequest::CpuProfile { seconds } => Value::String(capture_cpu_profile(seconds).await?),
-            DiagnosticsRequest::Locate { accounts } => {
-                let directory = self.context.router.directory();
+            DiagnosticsRequest::LocateAccounts { accounts } => {
+                let directory = self.node_context.shard_router.directory();
                 let locations = accounts.iter().map(|account| account_placement_json(&directory, account));
                 Value::Array(locations.collect::<Result<_, _>>()?)
             }
@@ -51,7 +56,8 @@ impl Gateway {
 
 /// Returns an account's placement in this node's copy of the cluster directory.
 fn account_placement_json(directory: &Directory, account: &str) -> Result<Value, ServeError> {
-    let invalid = || ServeError::Rejected("accounts: an id must be a positive 128-bit integer".to_owned());
+    let invalid =
+        || ServeError::InvalidRequest("accounts: an id must be a positive 128-bit integer".to_owned());
     let id: u128 = account.parse().map_err(|_| invalid())?;
     let slot = match home(AccountId::new(id)) {
         Home::Slot(slot) => slot,
@@ -62,9 +68,9 @@ fn account_placement_json(directory: &Directory, account: &str) -> Result<Value,
     };
     let shard = directory.shard_of_slot(slot).and_then(|group| directory.shard_entry(group));
     let shard =
-        shard.ok_or_else(|| ServeError::Rejected("this node belongs to no cluster yet".to_owned()))?;
+        shard.ok_or_else(|| ServeError::InvalidRequest("this node belongs to no cluster yet".to_owned()))?;
     Ok(
-        json!({"account_id": id.to_string(), "slot": slot.number(), "shard": shard.group, "nodes": shard.wanted}),
+        json!({"account_id": id.to_string(), "slot": slot.number(), "shard": shard.group, "nodes": shard.desired_voters}),
     )
 }
 
@@ -74,12 +80,12 @@ fn strip_amount_metrics(metrics: &str) -> String {
 
 async fn capture_cpu_profile(seconds: u64) -> Result<String, ServeError> {
     if !(1..=PROFILE_SECONDS_MAX).contains(&seconds) {
-        return Err(ServeError::Rejected(format!("seconds: must be 1 to {PROFILE_SECONDS_MAX}")));
+        return Err(ServeError::InvalidRequest(format!("seconds: must be 1 to {PROFILE_SECONDS_MAX}")));
     }
     let profiler = diagnostics::installed_profiler().ok_or_else(|| {
         let reason =
             "this build has no CPU profiler: install the Fen package, or build with --features profiling";
-        ServeError::Rejected(reason.to_owned())
+        ServeError::InvalidRequest(reason.to_owned())
     })?;
     // A detached thread, because the runtime would wait for a blocking task when the node shuts down.
     let (sender, receiver) = tokio::sync::oneshot::channel();
@@ -87,7 +93,7 @@ async fn capture_cpu_profile(seconds: u64) -> Result<String, ServeError> {
         .name("fen-profiler".to_owned())
         .spawn(move || drop(sender.send(profiler(Duration::from_secs(seconds)))))
         .map_err(|error| ServeError::Unavailable(format!("cannot start the profiler: {error}")))?;
-    let profile = receiver.await.map_err(|_| ServeError::Rejected("the profiler failed".to_owned()))?;
+    let profile = receiver.await.map_err(|_| ServeError::InvalidRequest("the profiler failed".to_owned()))?;
     profile.map_err(ServeError::rejected)
 }
 

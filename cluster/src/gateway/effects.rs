@@ -51,24 +51,24 @@ impl AffectedObjects {
     pub(super) fn from_command(content: &CommandContent<'_>) -> Self {
         let mut all = Self::default();
         match content {
-            CommandContent::Records(kind::CREATE_ACCOUNTS, bytes) => {
+            CommandContent::PackedRecords(kind::CREATE_ACCOUNTS, bytes) => {
                 all.ledgers.extend(iter_packed_records::<Account>(bytes).map(|account| account.ledger.get()));
             }
-            CommandContent::Records(kind::OPEN_ACCOUNTS, bytes) => {
+            CommandContent::PackedRecords(kind::OPEN_ACCOUNTS, bytes) => {
                 all.ledgers.extend(
                     iter_packed_records::<AccountOpening>(bytes).map(|item| item.account.ledger.get()),
                 );
             }
-            CommandContent::Records(kind::SET_LIMITS, bytes) => {
+            CommandContent::PackedRecords(kind::SET_LIMITS, bytes) => {
                 all.accounts
                     .extend(iter_packed_records::<LimitChange>(bytes).map(|change| change.account_id.get()));
             }
-            CommandContent::Records(kind::END_CHAINS, bytes) => {
+            CommandContent::PackedRecords(kind::END_CHAINS, bytes) => {
                 all.reservations
                     .extend(iter_packed_records::<ChainEnd>(bytes).map(|end| end.pending_id.get()));
             }
-            CommandContent::Change(_) => {}
-            CommandContent::Records(_transfers, bytes) => {
+            CommandContent::DirectoryChange(_) => {}
+            CommandContent::PackedRecords(_transfers, bytes) => {
                 all.reservations
                     .extend(iter_packed_records::<Transfer>(bytes).map(|transfer| transfer.pending_id.get()));
                 all.reservations.remove(&0);
@@ -79,19 +79,19 @@ impl AffectedObjects {
                         .extend([transfer.debit_account_id, transfer.credit_account_id].map(AccountId::get));
                 }
             }
-            CommandContent::Orders(orders) => {
+            CommandContent::LoanEvents(orders) => {
                 all.loans.extend(orders.iter().map(|order| order.loan_id));
                 all.accounts
                     .extend(orders.iter().filter_map(|order| order.act.account()).map(AccountId::get));
                 all.products.extend(orders.iter().map(|order| classify_loan_event(&order.act).1));
             }
-            CommandContent::Agreements(orders) => {
+            CommandContent::AgreementOperations(orders) => {
                 all.accounts.extend(orders.iter().flat_map(referenced_accounts).map(AccountId::get));
                 all.agreement_accounts.extend(orders.iter().map(|order| order.account_id.get()));
                 let receivable_orders = orders.iter().filter_map(as_receivable_command);
                 all.receivables.extend(receivable_orders.map(|order| order.receivable_id));
             }
-            CommandContent::Product(product) => {
+            CommandContent::LoanProduct(product) => {
                 all.ledgers.insert(product.ledger.get());
             }
             CommandContent::DepositProduct(product) => {
@@ -111,7 +111,7 @@ pub(super) struct VisibleAccountsAndLoans {
     accounts: BTreeMap<u128, (wire::Account, u128)>,
     loans: BTreeMap<u128, Value>,
     /// The spending rules and holds of accounts.
-    rules: BTreeMap<u128, Value>,
+    spending_rules_and_holds: BTreeMap<u128, Value>,
     receivables: BTreeMap<u128, Value>,
     reservations: BTreeMap<u128, Transfer>,
 }
@@ -147,9 +147,9 @@ fn account_opening_effect(account: &Account, limit: u128) -> ProposalEffect {
     let is_limited = account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
     let limit = || format_amount(ledger, i128::try_from(limit).unwrap_or(i128::MAX));
     ProposalEffect {
-        what: format!("overdraft of {}", account_label(account.id.get())),
-        before: "no account".to_owned(),
-        after: if is_limited { limit() } else { "unlimited".to_owned() },
+        subject: format!("overdraft of {}", account_label(account.id.get())),
+        value_before: "no account".to_owned(),
+        value_after: if is_limited { limit() } else { "unlimited".to_owned() },
     }
 }
 
@@ -209,9 +209,9 @@ impl VisibleAccountsAndLoans {
             let (account, _) = self.accounts.get(id)?;
             let before = balance_from_owner_view(account);
             Some(ProposalEffect {
-                what: account_label(*id),
-                before: format_amount(account.ledger, before),
-                after: format_amount(account.ledger, before.saturating_add(*change)),
+                subject: account_label(*id),
+                value_before: format_amount(account.ledger, before),
+                value_after: format_amount(account.ledger, before.saturating_add(*change)),
             })
         };
         changes.iter().filter_map(effect).collect()
@@ -220,28 +220,29 @@ impl VisibleAccountsAndLoans {
     /// Returns the changes that a command would make to the current state.
     pub(super) fn command_effects(&self, content: &CommandContent<'_>) -> Vec<ProposalEffect> {
         match content {
-            CommandContent::Records(kind::SET_LIMITS, bytes) => {
+            CommandContent::PackedRecords(kind::SET_LIMITS, bytes) => {
                 let changes = iter_packed_records::<LimitChange>(bytes);
                 changes.filter_map(|change| self.limit_change_effect(&change)).collect()
             }
-            CommandContent::Records(kind::CREATE_TRANSFERS | kind::CREATE_TRANSFERS_WITH_BALANCES, bytes) => {
-                self.payment_effects(bytes)
-            }
-            CommandContent::Orders(orders) => {
+            CommandContent::PackedRecords(
+                kind::CREATE_TRANSFERS | kind::CREATE_TRANSFERS_WITH_BALANCES,
+                bytes,
+            ) => self.payment_effects(bytes),
+            CommandContent::LoanEvents(orders) => {
                 orders.iter().flat_map(|operation| self.loan_effects(operation)).collect()
             }
-            CommandContent::Agreements(orders) => {
+            CommandContent::AgreementOperations(orders) => {
                 orders.iter().flat_map(|operation| self.agreement_effects(operation)).collect()
             }
-            CommandContent::Records(kind::CREATE_ACCOUNTS, bytes) => {
+            CommandContent::PackedRecords(kind::CREATE_ACCOUNTS, bytes) => {
                 let opened = iter_packed_records::<Account>(bytes);
                 opened.map(|account| account_opening_effect(&account, 0)).collect()
             }
-            CommandContent::Records(kind::OPEN_ACCOUNTS, bytes) => self.account_opening_effects(bytes),
-            CommandContent::Records(..)
-            | CommandContent::Product(_)
+            CommandContent::PackedRecords(kind::OPEN_ACCOUNTS, bytes) => self.account_opening_effects(bytes),
+            CommandContent::PackedRecords(..)
+            | CommandContent::LoanProduct(_)
             | CommandContent::DepositProduct(_)
-            | CommandContent::Change(_) => Vec::new(),
+            | CommandContent::DirectoryChange(_) => Vec::new(),
         }
     }
 
@@ -264,9 +265,9 @@ impl VisibleAccountsAndLoans {
         let format_limit =
             |limit| format!("{} {}", unsigned_money(account.ledger, limit), currency(account.ledger));
         Some(ProposalEffect {
-            what: format!("overdraft of {}", account_label(change.account_id.get())),
-            before: format_limit(*limit),
-            after: format_limit(change.limit.get()),
+            subject: format!("overdraft of {}", account_label(change.account_id.get())),
+            value_before: format_limit(*limit),
+            value_after: format_limit(change.limit.get()),
         })
     }
 
@@ -285,9 +286,9 @@ impl VisibleAccountsAndLoans {
             let mut effects = self.balance_effects(&[(account, change)].into());
             let settled = owed.filter(|_| matches!(operation.act, LoanAction::Settle { .. }));
             effects.extend(settled.map(|owed| ProposalEffect {
-                what: format!("amount waived on loan {}", operation.loan_id),
-                before: format_amount(ledger, 0),
-                after: format_amount(ledger, owed.saturating_sub(amount)),
+                subject: format!("amount waived on loan {}", operation.loan_id),
+                value_before: format_amount(ledger, 0),
+                value_after: format_amount(ledger, owed.saturating_sub(amount)),
             }));
             return effects;
         }
@@ -303,15 +304,19 @@ impl VisibleAccountsAndLoans {
                 let (subject, after) =
                     (format!("amount owed on loan {}", operation.loan_id), owed.saturating_add(change));
                 vec![ProposalEffect {
-                    what: subject,
-                    before: format_amount(ledger, owed),
-                    after: format_amount(ledger, after),
+                    subject,
+                    value_before: format_amount(ledger, owed),
+                    value_after: format_amount(ledger, after),
                 }]
             }
             LoanAction::OpenLine(_) => {
                 let (subject, zero) =
                     (format!("credit line of {}", account_label(account)), format_amount(ledger, 0));
-                vec![ProposalEffect { what: subject, before: zero, after: format_amount(ledger, amount) }]
+                vec![ProposalEffect {
+                    subject,
+                    value_before: zero,
+                    value_after: format_amount(ledger, amount),
+                }]
             }
             LoanAction::WriteOff
             | LoanAction::ChargeOff
@@ -320,20 +325,20 @@ impl VisibleAccountsAndLoans {
                 let Some(owed) = owed else { return Vec::new() };
                 let (subject, zero) =
                     (format!("amount owed on loan {}", operation.loan_id), format_amount(ledger, 0));
-                vec![ProposalEffect { what: subject, before: format_amount(ledger, owed), after: zero }]
+                vec![ProposalEffect { subject, value_before: format_amount(ledger, owed), value_after: zero }]
             }
             LoanAction::Reverse { event_id, .. } => {
                 let subject = format!("event {event_id} of loan {}", operation.loan_id);
                 vec![ProposalEffect {
-                    what: subject,
-                    before: "booked".to_owned(),
-                    after: "reversed".to_owned(),
+                    subject,
+                    value_before: "booked".to_owned(),
+                    value_after: "reversed".to_owned(),
                 }]
             }
             LoanAction::Reschedule(change) => vec![ProposalEffect {
-                what: format!("schedule of loan {}", operation.loan_id),
-                before: "as agreed".to_owned(),
-                after: describe_reschedule(change),
+                subject: format!("schedule of loan {}", operation.loan_id),
+                value_before: "as agreed".to_owned(),
+                value_after: describe_reschedule(change),
             }],
             _ => Vec::new(),
         }
@@ -391,7 +396,7 @@ impl Gateway {
         let accounts: BTreeMap<u128, _> = account_ids.into_iter().zip(found).filter_map(to_entry).collect();
         let mut agreement_accounts = all(|subjects| &subjects.agreement_accounts);
         agreement_accounts.retain(|account| accounts.contains_key(account));
-        let rules = self
+        let spending_rules_and_holds = self
             .fetch_report_documents_by_id(
                 agreement_accounts,
                 |ids| Report::Rules(ids.map(AccountId::new).collect()),
@@ -402,7 +407,7 @@ impl Gateway {
         let receivables = self
             .fetch_report_documents_by_id(receivables, |ids| Report::Receivables(ids.collect()), call)
             .await;
-        VisibleAccountsAndLoans { accounts, loans, rules, receivables, reservations }
+        VisibleAccountsAndLoans { accounts, loans, spending_rules_and_holds, receivables, reservations }
     }
 
     /// Runs a report and returns its results by id.
@@ -428,14 +433,14 @@ impl Gateway {
         state: &VisibleAccountsAndLoans,
     ) -> Vec<ProposalEffect> {
         match content {
-            CommandContent::Product(product) => self.product_effects(product),
+            CommandContent::LoanProduct(product) => self.product_effects(product),
             CommandContent::DepositProduct(product) => {
-                terms::deposit_product_effects(&self.context.router.directory(), product)
+                terms::deposit_product_effects(&self.node_context.shard_router.directory(), product)
             }
-            CommandContent::Records(..)
-            | CommandContent::Orders(_)
-            | CommandContent::Agreements(_)
-            | CommandContent::Change(_) => state.command_effects(content),
+            CommandContent::PackedRecords(..)
+            | CommandContent::LoanEvents(_)
+            | CommandContent::AgreementOperations(_)
+            | CommandContent::DirectoryChange(_) => state.command_effects(content),
         }
     }
 
@@ -451,17 +456,17 @@ impl Gateway {
         let permission = content.access_operation().permission();
         let mut subjects = AffectedObjects::from_command(content);
         match content {
-            CommandContent::Records(kind::SET_LIMITS, _) | CommandContent::Agreements(_) => {}
-            CommandContent::Orders(orders) => {
+            CommandContent::PackedRecords(kind::SET_LIMITS, _) | CommandContent::AgreementOperations(_) => {}
+            CommandContent::LoanEvents(orders) => {
                 // A loan that is being opened does not exist yet.
                 for order in orders.iter().filter(|order| classify_loan_event(&order.act).1 != 0) {
                     subjects.loans.remove(&order.loan_id);
                 }
             }
-            CommandContent::Records(..)
-            | CommandContent::Product(_)
+            CommandContent::PackedRecords(..)
+            | CommandContent::LoanProduct(_)
             | CommandContent::DepositProduct(_)
-            | CommandContent::Change(_) => return Ok(None),
+            | CommandContent::DirectoryChange(_) => return Ok(None),
         }
         if permissions.is_unrestricted(permission) {
             return Ok(None);
@@ -470,7 +475,7 @@ impl Gateway {
             let found =
                 self.lookup_loans(super::execute::to_wire_ids(subjects.loans.iter().copied()), call).await?;
             // A different role may make the loan visible, so check the scope explicitly.
-            let directory = self.context.router.directory();
+            let directory = self.node_context.shard_router.directory();
             let is_out_of_scope = |document: &String| {
                 let (ledger, product) = loan_ledger_and_product(&directory, document);
                 let coverage = permissions
@@ -501,32 +506,32 @@ impl Gateway {
     /// after values.
     pub(super) async fn describe_command(&self, content: &CommandContent<'_>, call: &CallContext) -> String {
         let needs_lookup = match content {
-            CommandContent::Records(kind::SET_LIMITS, _) | CommandContent::Orders(_) => true,
-            CommandContent::Agreements(orders) => {
+            CommandContent::PackedRecords(kind::SET_LIMITS, _) | CommandContent::LoanEvents(_) => true,
+            CommandContent::AgreementOperations(orders) => {
                 orders.iter().any(|order| matches!(order.act, AgreementAction::SetCustomer(_)))
             }
-            CommandContent::Records(..)
-            | CommandContent::Product(_)
+            CommandContent::PackedRecords(..)
+            | CommandContent::LoanProduct(_)
             | CommandContent::DepositProduct(_)
-            | CommandContent::Change(_) => false,
+            | CommandContent::DirectoryChange(_) => false,
         };
         if !needs_lookup || content.event_count() > DESCRIBED_EVENTS_MAX {
             return content.describe();
         }
         let state = self.look_up_affected_objects(&[AffectedObjects::from_command(content)], call).await;
         let descriptions: Vec<String> = match content {
-            CommandContent::Records(_limits, bytes) => {
+            CommandContent::PackedRecords(_limits, bytes) => {
                 let change = |change: LimitChange| {
-                    let ProposalEffect { what: subject, before, after } =
+                    let ProposalEffect { subject, value_before, value_after } =
                         state.limit_change_effect(&change)?;
-                    Some(format!("{subject} from {before} to {after}"))
+                    Some(format!("{subject} from {value_before} to {value_after}"))
                 };
                 iter_packed_records::<LimitChange>(bytes).filter_map(change).collect()
             }
-            CommandContent::Orders(orders) => {
+            CommandContent::LoanEvents(orders) => {
                 orders.iter().map(|order| state.describe_loan_operation(order)).collect()
             }
-            CommandContent::Agreements(orders) => {
+            CommandContent::AgreementOperations(orders) => {
                 let mut descriptions = Vec::new();
                 for order in *orders {
                     let AgreementAction::SetCustomer(record) = &order.act else { return content.describe() };
@@ -534,9 +539,9 @@ impl Gateway {
                 }
                 descriptions
             }
-            CommandContent::Product(_) | CommandContent::DepositProduct(_) | CommandContent::Change(_) => {
-                Vec::new()
-            }
+            CommandContent::LoanProduct(_)
+            | CommandContent::DepositProduct(_)
+            | CommandContent::DirectoryChange(_) => Vec::new(),
         };
         if descriptions.is_empty() { content.describe() } else { descriptions.join("; ") }
     }
@@ -544,14 +549,18 @@ impl Gateway {
     /// Describes a command that awaits approval, including the amounts and accounts that it leaves to the ledger.
     pub(super) async fn describe_proposal(&self, content: &CommandContent<'_>, call: &CallContext) -> String {
         let mut parts = vec![Box::pin(self.describe_command(content, call)).await];
-        let (subjects, directory) = (AffectedObjects::from_command(content), self.context.router.directory());
+        let (subjects, directory) =
+            (AffectedObjects::from_command(content), self.node_context.shard_router.directory());
         let mut facts = GatewayAuthorisationFacts::from_directory(&directory);
-        if matches!(content, CommandContent::Orders(_) | CommandContent::Records(kind::END_CHAINS, _)) {
+        if matches!(
+            content,
+            CommandContent::LoanEvents(_) | CommandContent::PackedRecords(kind::END_CHAINS, _)
+        ) {
             // If a shard is unavailable, the description is shorter.
             drop(Box::pin(self.look_up_authorisation_facts(content, &mut facts, call)).await);
         }
         let mut details = Vec::new();
-        if let CommandContent::Orders(orders) = content {
+        if let CommandContent::LoanEvents(orders) = content {
             for order in orders
                 .iter()
                 .filter(|order| order.act.amount().is_none_or(|amount| amount == ALL_AMOUNTS_DUE))

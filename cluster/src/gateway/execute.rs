@@ -129,7 +129,7 @@ impl Gateway {
                 let receipts = self.submit_with_receipts(pack_records(&events), call).await?.receipts;
                 format_response(op, &require_decoded(receipts.iter().map(replies::receipt).collect())?)
             }
-            ExecCommand::OpenAccounts(events) => {
+            ExecCommand::CreateAccountsWithOpening(events) => {
                 let openings = self.submit_account_openings(pack_records(&events), call).await?.openings;
                 format_response(op, &require_decoded(openings.iter().map(replies::opening).collect())?)
             }
@@ -167,11 +167,11 @@ impl Gateway {
             ExecCommand::Report(report) => {
                 format_response(op, &self.run_report_filtered_by_grants(&report, call).await?)
             }
-            ExecCommand::Loans(_, events) => self.submit_loan_events(op, events, call).await?,
+            ExecCommand::LoanEvents(_, events) => self.submit_loan_events(op, events, call).await?,
             ExecCommand::DayEnd(through) => {
                 format_response(op, &[DayEndJsonResponse(self.run_day_end(through, call).await?)])
             }
-            ExecCommand::Tick(_) => {
+            ExecCommand::AdvanceClock(_) => {
                 let reason = "tick moves the clock of an in-memory ledger only";
                 return Err(ExecuteError::Invalid(FieldPath::Root.field("op").field_error(reason)));
             }
@@ -243,7 +243,7 @@ impl Gateway {
                 format_response(op, &decode_found_transfers(&self.query_transfers(filter, call).await?)?)
             }
             ExecCommand::CreateAccounts(_)
-            | ExecCommand::OpenAccounts(_)
+            | ExecCommand::CreateAccountsWithOpening(_)
             | ExecCommand::CreateTransfers(_)
             | ExecCommand::CreateTransfersWithBalances(_)
             | ExecCommand::SetLimits(_)
@@ -254,9 +254,9 @@ impl Gateway {
             | ExecCommand::Agreements(..)
             | ExecCommand::Report(_)
             | ExecCommand::LookupProducts(_)
-            | ExecCommand::Loans(..)
+            | ExecCommand::LoanEvents(..)
             | ExecCommand::DayEnd(_)
-            | ExecCommand::Tick(_) => format_response::<Timestamp>(op, &[]),
+            | ExecCommand::AdvanceClock(_) => format_response::<Timestamp>(op, &[]),
         })
     }
 }

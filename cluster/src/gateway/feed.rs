@@ -104,13 +104,13 @@ impl Gateway {
             scope.require_all_products(request.ledger.as_slice())?;
         }
         let cursor = FeedCursor::parse(&request.from).map_err(ServeError::rejected)?;
-        let changes = self.context.router.subscribe_to_directory();
+        let changes = self.node_context.shard_router.subscribe_to_directory();
         let shards = shard_numbers(&changes.borrow());
         if shards.is_empty() {
             return Err(not_bootstrapped_error());
         }
         if let Some(unknown) = cursor.0.keys().find(|shard| !shards.contains(shard)) {
-            return Err(ServeError::Rejected(format!(
+            return Err(ServeError::InvalidRequest(format!(
                 "invalid feed position: shard {unknown} does not exist in this cluster"
             )));
         }
@@ -127,7 +127,7 @@ impl Gateway {
         }
         let (pages, pages_rx) = mpsc::channel(1);
         let (gateway, ledger) = (self.clone(), request.ledger);
-        let merged = MergedFeed { cursor, shards, ended: BTreeSet::new() };
+        let merged = MergedFeed { cursor, shards, caught_up_shards: BTreeSet::new() };
         let stream = merge(merged, parts, changes, pages, move || gateway.authorise_feed(ledger));
         match Caller::current() {
             Some(caller) => tokio::spawn(caller.run_in_scope(stream)),
@@ -138,13 +138,14 @@ impl Gateway {
 
     /// Checks that the current grants allow the caller to read the feed of a ledger, or of all ledgers.
     fn authorise_feed(&self, ledger: Option<u32>) -> Result<(), ServeError> {
-        let directory = self.context.router.directory();
-        let is_enforced = directory.access.enforcement_mode() == EnforcementMode::Closed;
-        let Some(caller) = Caller::current().filter(|caller| is_enforced && !caller.is_approved) else {
+        let directory = self.node_context.shard_router.directory();
+        let is_enforced = directory.access_control.enforcement_mode() == EnforcementMode::Enforced;
+        let Some(caller) = Caller::current().filter(|caller| is_enforced && !caller.has_second_user_approval)
+        else {
             return Ok(());
         };
         directory
-            .access
+            .access_control
             .authorize(caller.principal.as_ref(), Operation::ReadFeed)
             .map_err(forbidden_error)?;
         let Some(scope) = self.caller_reading_scope(Operation::ReadFeed) else { return Ok(()) };
@@ -212,7 +213,7 @@ struct MergedFeed {
     cursor: FeedCursor,
     shards: BTreeSet<u32>,
     /// The shards whose latest page reached the end of their feed.
-    ended: BTreeSet<u32>,
+    caught_up_shards: BTreeSet<u32>,
 }
 
 impl MergedFeed {
@@ -225,11 +226,11 @@ impl MergedFeed {
         self.cursor.advance_shard(shard, &page.position)?;
         page.position = self.cursor.to_string();
         if page.is_end {
-            self.ended.insert(shard);
+            self.caught_up_shards.insert(shard);
         } else {
-            self.ended.remove(&shard);
+            self.caught_up_shards.remove(&shard);
         }
-        page.is_end = self.ended == self.shards;
+        page.is_end = self.caught_up_shards == self.shards;
         Ok(page)
     }
 
@@ -319,7 +320,7 @@ mod tests {
     #[test]
     fn each_feed_change_carries_its_resume_cursor() {
         let cursor = FeedCursor::parse("1:1.1.10").unwrap();
-        let mut merged = MergedFeed { cursor, shards: [1, 2].into(), ended: BTreeSet::new() };
+        let mut merged = MergedFeed { cursor, shards: [1, 2].into(), caught_up_shards: BTreeSet::new() };
         let change =
             |position: &str| wire::Change { position: position.to_owned(), ..wire::Change::default() };
         let page = |changes: &[&str], position: &str| wire::FeedPage {

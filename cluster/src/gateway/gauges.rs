@@ -5,7 +5,7 @@ use std::fmt::{Display, Write as _};
 /// Gauges that are read at scrape time, in the Prometheus text format.
 pub(super) struct GaugeWriter {
     pub(super) node: u64,
-    pub(super) text: String,
+    pub(super) prometheus_text: String,
 }
 
 impl GaugeWriter {
@@ -23,7 +23,7 @@ impl GaugeWriter {
                 .expect("writing to a String cannot fail");
         }
         if !lines.is_empty() {
-            write!(self.text, "# HELP {name} {help}\n# TYPE {name} gauge\n{lines}")
+            write!(self.prometheus_text, "# HELP {name} {help}\n# TYPE {name} gauge\n{lines}")
                 .expect("writing to a String cannot fail");
         }
     }

@@ -32,7 +32,7 @@ use tonic::{Request, Response, Status};
 const SEARCH_RESULTS_MAX: u32 = fen_ledger::search::SEARCH_LIMIT_MAX;
 
 fn invalid_cursor(reason: &str) -> ServeError {
-    ServeError::Rejected(format!("invalid cursor: {reason}: pass the value of `next` unchanged"))
+    ServeError::InvalidRequest(format!("invalid cursor: {reason}: pass the value of `next` unchanged"))
 }
 
 /// Describes a search for the audit stream, starting with the accounts that it names.
@@ -114,25 +114,30 @@ fn paginate_results<T>(
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct ExportCursor {
     shard: u32,
-    record: u64,
-    ends: BTreeMap<u32, u64>,
+    next_record_number: u64,
+    end_record_by_shard: BTreeMap<u32, u64>,
 }
 
 impl ExportCursor {
     fn parse(text: &str) -> Option<Self> {
         let pair = |text: &str| {
-            let (shard, record) = text.split_once('.')?;
-            Some((shard.parse().ok()?, record.parse().ok()?))
+            let (shard, next_record_number) = text.split_once('.')?;
+            Some((shard.parse().ok()?, next_record_number.parse().ok()?))
         };
-        let (at, ends) = text.split_once('/')?;
-        let (shard, record) = pair(at)?;
-        let ends: BTreeMap<u32, u64> = ends.split(',').map(pair).collect::<Option<_>>()?;
-        ends.contains_key(&shard).then_some(Self { shard, record, ends })
+        let (at, end_record_by_shard) = text.split_once('/')?;
+        let (shard, next_record_number) = pair(at)?;
+        let end_record_by_shard: BTreeMap<u32, u64> =
+            end_record_by_shard.split(',').map(pair).collect::<Option<_>>()?;
+        end_record_by_shard.contains_key(&shard).then_some(Self {
+            shard,
+            next_record_number,
+            end_record_by_shard,
+        })
     }
 
     fn to_text(&self) -> String {
-        let mut out = format!("{}.{}/", self.shard, self.record);
-        for (index, (shard, end)) in self.ends.iter().enumerate() {
+        let mut out = format!("{}.{}/", self.shard, self.next_record_number);
+        for (index, (shard, end)) in self.end_record_by_shard.iter().enumerate() {
             let comma = if index > 0 { "," } else { "" };
             write!(out, "{comma}{shard}.{end}").expect("writing to a string cannot fail");
         }
@@ -148,7 +153,7 @@ impl Gateway {
         query: impl Fn(u32) -> ShardQuery,
         call: &CallContext,
     ) -> Result<Vec<(u32, bytes::Bytes)>, ServeError> {
-        let directory = self.context().router.directory();
+        let directory = self.context().shard_router.directory();
         if !directory.is_initialised() {
             return Err(super::not_bootstrapped_error());
         }
@@ -167,9 +172,9 @@ impl Gateway {
 
     fn require_known_shard(&self, shard: u32) -> Result<GroupId, ServeError> {
         let group = GroupId(shard);
-        match self.context().router.directory().shard_entry(group) {
+        match self.context().shard_router.directory().shard_entry(group) {
             Some(_) => Ok(group),
-            None => Err(ServeError::Rejected(format!("shard: shard {shard} does not exist"))),
+            None => Err(ServeError::InvalidRequest(format!("shard: shard {shard} does not exist"))),
         }
     }
 
@@ -221,7 +226,7 @@ impl Gateway {
         };
         let mut found = Vec::new();
         let mut bank_accounts: BTreeMap<u128, Vec<(SearchCursor, wire::Account, bool)>> = BTreeMap::new();
-        let directory = self.context().router.directory();
+        let directory = self.context().shard_router.directory();
         let customer_shard =
             request.customer.and_then(|customer| directory.shard_of_slot(OwningCustomer(customer).slot()?));
         // The highest customer number is also that of the bank, whose accounts are on every shard.
@@ -327,31 +332,32 @@ impl Gateway {
         };
         let mut cursor = if request.after.is_empty() {
             // A request that starts after the last record returns only the end position.
-            let mut ends = BTreeMap::new();
+            let mut end_record_by_shard = BTreeMap::new();
             for (shard, response) in self.query_each_shard(None, |_| part(u64::MAX, None), call).await? {
                 let exported: wire::ExportPart = peer_request::decode_message(response)?;
-                ends.insert(shard, exported.below_record);
+                end_record_by_shard.insert(shard, exported.below_record);
             }
-            let shard = ends.keys().next().copied().ok_or_else(super::not_bootstrapped_error)?;
-            ExportCursor { shard, record: 0, ends }
+            let shard =
+                end_record_by_shard.keys().next().copied().ok_or_else(super::not_bootstrapped_error)?;
+            ExportCursor { shard, next_record_number: 0, end_record_by_shard }
         } else {
             ExportCursor::parse(&request.after).ok_or_else(|| invalid_cursor("it is not an export cursor"))?
         };
-        let below = cursor.ends.get(&cursor.shard).copied();
+        let below = cursor.end_record_by_shard.get(&cursor.shard).copied();
         let group = self.require_known_shard(cursor.shard)?;
-        let response = self.read_shard(group, &part(cursor.record, below), call).await?;
+        let response = self.read_shard(group, &part(cursor.next_record_number, below), call).await?;
         let exported: wire::ExportPart = peer_request::decode_message(response)?;
         if below.is_some_and(|below| exported.below_record < below) {
             return Err(invalid_cursor("it belongs to another cluster with a longer history"));
         }
-        let following = cursor.ends.range(cursor.shard + 1..).next().map(|(shard, _)| *shard);
+        let following = cursor.end_record_by_shard.range(cursor.shard + 1..).next().map(|(shard, _)| *shard);
         let next = match (exported.next_record, following) {
             (Some(record), _) => {
-                cursor.record = record;
+                cursor.next_record_number = record;
                 cursor.to_text()
             }
             (None, Some(shard)) => {
-                (cursor.shard, cursor.record) = (shard, 0);
+                (cursor.shard, cursor.next_record_number) = (shard, 0);
                 cursor.to_text()
             }
             (None, None) => String::new(),
@@ -432,12 +438,12 @@ impl Gateway {
         query: &ShardQuery,
         call: &CallContext,
     ) -> wire::ArchiveReply {
-        let directory = self.context().router.directory();
+        let directory = self.context().shard_router.directory();
         let replicas = directory.shards.iter().flat_map(|shard| {
-            shard.holders.iter().map(|node| (GroupId(shard.group), fen_net::NodeId(*node)))
+            shard.replica_nodes.iter().map(|node| (GroupId(shard.group), fen_net::NodeId(*node)))
         });
         let queries = replicas.map(|(group, node)| async move {
-            let response = self.context().router.query_replica(node, group, query, call.deadline).await;
+            let response = self.context().shard_router.query_replica(node, group, query, call.deadline).await;
             let archived = response.and_then(peer_request::decode_message::<wire::MemberArchived>);
             let error = |error: ServeError| wire::MemberArchived {
                 fault: error.to_string(),

@@ -16,7 +16,7 @@ type InitiatorNames = Vec<Option<String>>;
 fn to_wire_ids_checked(ids: &[u128]) -> Result<wire::Ids, ServeError> {
     if ids.len() > EVENTS_MAX {
         let reason = format!("{} ids; the maximum per call is {EVENTS_MAX}", ids.len());
-        return Err(ServeError::Rejected(reason));
+        return Err(ServeError::InvalidRequest(reason));
     }
     Ok(super::execute::to_wire_ids(ids.iter().copied()))
 }
@@ -31,7 +31,7 @@ impl Gateway {
     ) -> Result<InitiatorNames, ServeError> {
         let ids = to_wire_ids_checked(ids)?;
         let responses = self.query_reachable_shards(&ShardQuery::AskedBy(ids.clone()), call).await?;
-        let is_partial = responses.len() < self.context.router.directory().shards.len();
+        let is_partial = responses.len() < self.node_context.shard_router.directory().shards.len();
         let mut names = merge_initiators(ids.ids.len(), responses)?;
         if is_partial {
             // The payee's shard records no name, which must not be reported as an anonymous caller.

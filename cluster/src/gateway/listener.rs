@@ -55,21 +55,21 @@ pub(crate) struct GatewayListener {
     pub(crate) address: SocketAddr,
     shutdown_sender: watch::Sender<()>,
     tasks: Vec<JoinHandle<()>>,
-    limiter: ClientLimiter,
+    client_limiter: ClientLimiter,
     runtime: ClientRuntime,
 }
 
 impl GatewayListener {
     /// Applies new client limits.
     pub(crate) fn set_limits(&self, limits: &ClientLimits) {
-        self.limiter.set_limits(limits);
+        self.client_limiter.set_limits(limits);
     }
 
     /// Binds the listeners and starts serving.
     pub(crate) async fn open(
         config: &Config,
         gateway: Gateway,
-        failed: watch::Receiver<Option<String>>,
+        log_failure: watch::Receiver<Option<String>>,
         credentials: Option<Credentials>,
     ) -> Result<Self, NodeError> {
         metrics_page::install_metrics_recorder();
@@ -87,7 +87,7 @@ impl GatewayListener {
         let ledger = LedgerServer::new(gateway.clone())
             .max_decoding_message_size(MESSAGE_BYTES_MAX)
             .max_encoding_message_size(MESSAGE_BYTES_MAX);
-        let monitoring = MonitoringEndpoints { context: gateway.context(), failed };
+        let monitoring = MonitoringEndpoints { node_context: gateway.context(), log_failure };
         let batches = BatchesServer::new(gateway.clone()).max_encoding_message_size(MESSAGE_BYTES_MAX);
         let history = HistoryServer::new(gateway.clone()).max_encoding_message_size(MESSAGE_BYTES_MAX);
         let grpc = Routes::new(ledger).add_service(ClusterServer::new(gateway.clone()));
@@ -100,46 +100,50 @@ impl GatewayListener {
             .merge(monitoring.clone().into_router());
         let services = services.fallback(rest::handle_unknown_path);
         let services = services.layer(middleware::from_fn_with_state(gateway.clone(), admit_call));
-        let console_routes =
-            ConsoleRoutes { context: gateway.context(), services: services.clone(), names: names.clone() };
+        let console_routes = ConsoleRoutes {
+            node_context: gateway.context(),
+            api_router: services.clone(),
+            allowed_host_names: names.clone(),
+        };
         let is_secure = tls_acceptor.is_some();
         let host: Arc<dyn fen_console::Host> = Arc::new(NodeConsoleHost::new(
             gateway.context(),
             services.clone(),
-            ListenerKind::Clients { is_secure },
+            ListenerKind::ClientApi { is_secure },
         ));
-        let router = services.merge(console_routes.router_for_listener(ListenerKind::Clients { is_secure }));
+        let router =
+            services.merge(console_routes.router_for_listener(ListenerKind::ClientApi { is_secure }));
         let router = router.layer(middleware::from_fn_with_state((names.clone(), host), serve_client_call));
-        let (limiter, timeouts) = (ClientLimiter::new(&config.clients), ClientTimeouts::default());
+        let (limiter, timeouts) = (ClientLimiter::new(&config.client_limits), ClientTimeouts::default());
         let acceptor = ClientListener {
             listener,
-            acceptor: tls_acceptor,
-            router,
-            overload: Some(Arc::new(OverloadControl::new(gateway.clone()))),
+            tls_acceptor,
+            http_router: router,
+            overload_control: Some(Arc::new(OverloadControl::new(gateway.clone()))),
             timeouts,
-            limits: limiter.clone(),
+            client_limiter: limiter.clone(),
         };
         let retained_limiter = limiter.clone();
         let runtime = ClientRuntime::start()?;
         let mut tasks = vec![runtime.spawn(acceptor.serve(shutdown.clone()))];
         let advertised = config.advertise.client.clone().unwrap_or_else(|| address.to_string());
         let mut console = format!("{}://{advertised}", if is_secure { "https" } else { "http" });
-        if let Some(address) = config.clients.console_address {
+        if let Some(address) = config.client_limits.console_address {
             let listener = fen_net::bind_tcp_listener(address).await?;
             console = format!("http://{}", listener.local_addr()?);
             let acceptor = ClientListener {
                 listener,
-                acceptor: None,
-                router: console_routes.router_for_browsers(),
-                overload: None,
+                tls_acceptor: None,
+                http_router: console_routes.router_for_browsers(),
+                overload_control: None,
                 timeouts,
-                limits: limiter,
+                client_limiter: limiter,
             };
             tasks.push(runtime.spawn(acceptor.serve(shutdown.clone())));
         }
         // A node opens its listeners only once.
-        let _first = console_routes.context.console.set(console);
-        if let Some(watch_address) = config.watch_address {
+        let _first = console_routes.node_context.console_url.set(console);
+        if let Some(watch_address) = config.monitoring_address {
             let listener = fen_net::bind_tcp_listener(watch_address).await?;
             let shutdown_signal = wait_for_shutdown(shutdown);
             let router = monitoring
@@ -152,7 +156,7 @@ impl GatewayListener {
                 }
             }));
         }
-        Ok(Self { address, shutdown_sender, tasks, limiter: retained_limiter, runtime })
+        Ok(Self { address, shutdown_sender, tasks, client_limiter: retained_limiter, runtime })
     }
 
     /// Shuts down gracefully: new calls are not accepted, and in-flight calls are completed.
@@ -171,25 +175,27 @@ impl GatewayListener {
 
 /// Builds the console's routes for the node's listeners.
 struct ConsoleRoutes {
-    context: Arc<NodeContext>,
-    services: Router,
-    names: Arc<HostNames>,
+    node_context: Arc<NodeContext>,
+    api_router: Router,
+    allowed_host_names: Arc<HostNames>,
 }
 
 impl ConsoleRoutes {
     fn router_for_listener(&self, listener_kind: ListenerKind) -> Router {
         // Count the console's internal calls under their own names, in addition to its pages.
-        let services = self.services.clone().layer(middleware::from_fn(record_call_metrics));
-        let host = NodeConsoleHost::new(self.context.clone(), services, listener_kind);
-        let router = fen_console::routes(Arc::new(host), self.context.logins.clone());
+        let services = self.api_router.clone().layer(middleware::from_fn(record_call_metrics));
+        let host = NodeConsoleHost::new(self.node_context.clone(), services, listener_kind);
+        let router = fen_console::routes(Arc::new(host), self.node_context.console_logins.clone());
         router.route("/", get(redirect_to_console))
     }
 
     /// Returns routes for the console only, for a listener whose connections carry no identity.
     fn router_for_browsers(&self) -> Router {
-        let origin_check =
-            middleware::from_fn_with_state(self.names.clone(), cross_site::reject_cross_site_requests);
-        self.router_for_listener(ListenerKind::Browsers)
+        let origin_check = middleware::from_fn_with_state(
+            self.allowed_host_names.clone(),
+            cross_site::reject_cross_site_requests,
+        );
+        self.router_for_listener(ListenerKind::LoopbackConsole)
             .layer(origin_check)
             .layer(middleware::from_fn(record_call_metrics))
     }
@@ -281,8 +287,8 @@ async fn wait_for_shutdown(mut shutdown: watch::Receiver<()>) {
 /// The monitoring endpoints: metrics, liveness and readiness.
 #[derive(Clone)]
 struct MonitoringEndpoints {
-    context: Arc<NodeContext>,
-    failed: watch::Receiver<Option<String>>,
+    node_context: Arc<NodeContext>,
+    log_failure: watch::Receiver<Option<String>>,
 }
 
 impl MonitoringEndpoints {
@@ -291,7 +297,7 @@ impl MonitoringEndpoints {
         Router::new()
             .route(
                 "/metrics",
-                get(move || async move { metrics_page::render_prometheus_metrics(&metrics.context).await }),
+                get(move || async move { metrics_page::render_prometheus_metrics(&metrics.node_context).await }),
             )
             .route("/healthz", get(move || async move { health.liveness_response() }))
             .route("/readyz", get(move || async move { readiness.readiness_response().await }))
@@ -299,7 +305,7 @@ impl MonitoringEndpoints {
 
     /// Reports liveness. A node that cannot write its log must be restarted.
     fn liveness_response(&self) -> Response {
-        match &*self.failed.borrow() {
+        match &*self.log_failure.borrow() {
             None => "well\n".into_response(),
             Some(reason) => (StatusCode::SERVICE_UNAVAILABLE, format!("{reason}\n")).into_response(),
         }
@@ -307,7 +313,7 @@ impl MonitoringEndpoints {
 
     /// Reports whether the node should receive traffic.
     async fn readiness_response(&self) -> Response {
-        let reasons = readiness::not_ready_reasons(&self.context).await;
+        let reasons = readiness::not_ready_reasons(&self.node_context).await;
         if reasons.is_empty() {
             return "ready\n".into_response();
         }

@@ -79,7 +79,7 @@ impl Gateway {
         let entry = ProductEntry {
             id: product.id.to_string(),
             ledger: product.ledger.get(),
-            command: HEXLOWER.encode(&command),
+            encoded_command_hex: HEXLOWER.encode(&command),
         };
         let mut directory = self.directory_supporting_behaviour(product.required_behaviour(), call).await?;
         if let Some(status) = product_rejection(&directory, product) {
@@ -88,7 +88,7 @@ impl Gateway {
         let accounts = Role::ALL.iter().map(|role| control_account(product.id, *role).get());
         if directory.latest_product(product.id).is_none() && self.any_account_exists(accounts, call).await? {
             // The accounts may be those of an earlier version that this node's copy of the directory lacks.
-            directory = self.context.router.read_latest_directory(call.deadline).await?;
+            directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
             let is_new = directory.latest_product(product.id).is_none();
             let collision = is_new.then_some(ProductStatus::ControlAccountExists);
             if let Some(status) = collision.or_else(|| product_rejection(&directory, product)) {
@@ -97,14 +97,15 @@ impl Gateway {
         }
         let is_known = directory.latest_product(product.id) == Some(&entry);
         // Checked first so that no approval is requested for an invalid or already active product.
-        self.register_product(&entry, (!is_known).then_some(CommandContent::Product(product)), call).await?;
+        self.register_product(&entry, (!is_known).then_some(CommandContent::LoanProduct(product)), call)
+            .await?;
         let status = if is_known { ProductStatus::Exists } else { ProductStatus::Created };
         Ok(result_of(status.name()))
     }
 
     /// Returns the current version of each product, or `None` for an unknown one.
     pub(super) fn lookup_products(&self, ids: &[ProductId]) -> Vec<Option<ProductResponse>> {
-        let directory = self.context.router.directory();
+        let directory = self.node_context.shard_router.directory();
         let look_up = |id: &ProductId| {
             let name = id.to_string();
             let mut versions = directory.products.iter().filter(|entry| entry.id == name);
@@ -121,10 +122,10 @@ impl Gateway {
         needs: Behaviour,
         call: &CallContext,
     ) -> Result<Arc<Directory>, ServeError> {
-        let router = &self.context.router;
+        let router = &self.node_context.shard_router;
         let cached = router.directory();
         // Every node supports the first behaviour version, even one that has not received a directory yet.
-        if needs.get() <= cached.behaviour.max(Behaviour::FIRST.get()) {
+        if needs.get() <= cached.behaviour_version.max(Behaviour::FIRST.get()) {
             return Ok(cached);
         }
         let directory = router.read_latest_directory(call.deadline).await?;
@@ -142,9 +143,9 @@ impl Gateway {
         behaviour: Behaviour,
         call: &CallContext,
     ) -> Result<bool, ServeError> {
-        let router = &self.context.router;
-        Ok(router.directory().behaviour >= behaviour.get()
-            || router.read_latest_directory(call.deadline).await?.behaviour >= behaviour.get())
+        let router = &self.node_context.shard_router;
+        Ok(router.directory().behaviour_version >= behaviour.get()
+            || router.read_latest_directory(call.deadline).await?.behaviour_version >= behaviour.get())
     }
 
     /// Routes each loan event to the shard that holds, or will hold, the loan.
@@ -153,7 +154,7 @@ impl Gateway {
         orders: Vec<LoanOrder>,
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
-        let content = CommandContent::Orders(&orders);
+        let content = CommandContent::LoanEvents(&orders);
         self.authorize_and_run(content, call, || self.submit_authorized_loan_events(&orders, call)).await
     }
 
@@ -162,7 +163,7 @@ impl Gateway {
         orders: &[LoanOrder],
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
-        let is_sharded = self.context.router.directory().shards.len() > 1;
+        let is_sharded = self.node_context.shard_router.directory().shards.len() > 1;
         let runs =
             if is_sharded { split_at_id_conflicts(orders, id_created_by_loan_event) } else { vec![orders] };
         let mut results = Vec::with_capacity(orders.len());
@@ -184,7 +185,7 @@ impl Gateway {
 
     /// Caches the borrowers of new loans, which saves their first repayment a query.
     fn cache_opened_loans(&self, orders: &[LoanOrder], results: &[wire::Result]) {
-        let mut cache = self.locations.lock_generations();
+        let mut cache = self.id_location_cache.lock_generations();
         for (order, result) in orders.iter().zip(results) {
             // A further draw need not name the borrower.
             if let Some(loan) =
@@ -207,10 +208,13 @@ impl Gateway {
         let directory = self.directory_supporting_behaviour(required, call).await?;
         let first = orders.iter().map(|order| order.effective_on).find(|on| *on != BusinessDate::default());
         // Each shard would derive the same date from its clock, but would set it only for itself.
-        let is_dated_by_clock = Behaviour::new(directory.behaviour).dates_first_loan_by_clock()
+        let is_dated_by_clock = Behaviour::new(directory.behaviour_version).dates_first_loan_by_clock()
             && orders.iter().any(|order| order.act.opening().is_some());
-        let today =
-            || BusinessDate::new(calendar_day(Timestamp::new(self.context.router.clocks().now())).number());
+        let today = || {
+            BusinessDate::new(
+                calendar_day(Timestamp::new(self.node_context.shard_router.clocks().now())).number(),
+            )
+        };
         self.set_first_business_date(&directory, first.or_else(|| is_dated_by_clock.then(today)), call)
             .await?;
         match &directory.shards[..] {
@@ -227,7 +231,7 @@ impl Gateway {
         first: Option<BusinessDate>,
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        let (Some(first), None, true) = (first, directory.closed_through, directory.shards.len() > 1) else {
+        let (Some(first), None, true) = (first, directory.last_closed_day, directory.shards.len() > 1) else {
             return Ok(());
         };
         let Some(previous_day) = first.get().checked_sub(1) else { return Ok(()) };
@@ -242,7 +246,7 @@ impl Gateway {
         orders: &[LoanOrder],
         call: &CallContext,
     ) -> Result<Vec<GroupId>, ServeError> {
-        let directory = self.context.router.directory();
+        let directory = self.node_context.shard_router.directory();
         if !should_locate_by_home_shard(&directory) {
             return self.home_shards(u128::MAX);
         }
@@ -330,14 +334,14 @@ impl Gateway {
         loans_max: u32,
         call: &CallContext,
     ) -> Result<wire::DayEnd, ServeError> {
-        let mut directory = self.context.router.directory();
+        let mut directory = self.node_context.shard_router.directory();
         if !directory.is_initialised() {
             return Err(not_bootstrapped_error());
         }
-        let is_new = directory.closed_through.is_none_or(|closed| closed < through.get());
+        let is_new = directory.last_closed_day.is_none_or(|closed| closed < through.get());
         if is_new {
-            self.context
-                .router
+            self.node_context
+                .shard_router
                 .submit_directory_change(&DirectoryChange::CloseDay { through: through.get() }, call.deadline)
                 .await?;
         }
@@ -358,7 +362,7 @@ impl Gateway {
             let outcome: Result<Vec<wire::DayEnd>, ServeError> =
                 join_all(requests).await.into_iter().collect();
             steps.extend(outcome?);
-            directory = self.context.router.read_latest_directory(call.deadline).await?;
+            directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
         }
         // A shard ends its chunk after ordering payments, because the next day must see their effect.
         self.pay_for_receivables(call).await?;
@@ -417,13 +421,13 @@ fn decode_shards_by_loan_id(responses: &ShardResponses) -> Result<BTreeMap<u128,
 
 /// Rejects terms that a replica of an older release could not decode and would halt on.
 fn require_behaviour(directory: &Directory, needs: Behaviour) -> Result<(), ServeError> {
-    if needs.get() <= directory.behaviour {
+    if needs.get() <= directory.behaviour_version {
         return Ok(());
     }
-    Err(ServeError::Rejected(format!(
+    Err(ServeError::InvalidRequest(format!(
         "these terms require behaviour version {needs}, but the cluster is at version {}: run `fen \
          cluster upgrade` first",
-        directory.behaviour
+        directory.behaviour_version
     )))
 }
 
@@ -459,7 +463,7 @@ fn product_rejection(directory: &Directory, product: &Product) -> Option<Product
 
 /// Decodes the product in a cluster directory entry.
 fn decode_product_entry(entry: &ProductEntry) -> Option<Product> {
-    match LoanCommand::decode(&HEXLOWER.decode(entry.command.as_bytes()).ok()?).ok()? {
+    match LoanCommand::decode(&HEXLOWER.decode(entry.encoded_command_hex.as_bytes()).ok()?).ok()? {
         LoanCommand::PutProduct(product) => Some(*product),
         LoanCommand::Orders(_) | LoanCommand::DayEnd { .. } => None,
     }
@@ -490,8 +494,8 @@ mod tests {
     fn invalid_products_are_rejected_before_the_directory() {
         let mut directory = Directory::default();
         let first = sample_product(156, &[1, 2], 5);
-        let command = HEXLOWER.encode(&LoanCommand::PutProduct(Box::new(first.clone())).encode());
-        directory.products.push(ProductEntry { id: "7".to_owned(), ledger: 156, command });
+        let encoded_command_hex = HEXLOWER.encode(&LoanCommand::PutProduct(Box::new(first.clone())).encode());
+        directory.products.push(ProductEntry { id: "7".to_owned(), ledger: 156, encoded_command_hex });
         assert_eq!(product_rejection(&directory, &first), None);
         assert_eq!(product_rejection(&directory, &sample_product(156, &[1, 2, 3], 5)), None);
         let moved = product_rejection(&directory, &sample_product(156, &[2, 1], 5));

@@ -35,36 +35,44 @@ pub(super) type IdWithShardHint = (u128, Option<GroupId>);
 
 /// The state of a search for several ids.
 struct IdLocationSearch<'a> {
-    directory: &'a Directory,
+    cluster_directory: &'a Directory,
     /// The undecided ids, each with the shard that its forwarding record names, once that is known.
-    open: BTreeMap<u128, Option<GroupId>>,
-    found: Vec<IdWithOwner>,
+    unresolved_ids: BTreeMap<u128, Option<GroupId>>,
+    located_ids: Vec<IdWithOwner>,
     /// The shards that were queried for each id, and those that do not have its object.
-    queried: BTreeSet<(u128, GroupId)>,
-    denied: BTreeSet<(u128, GroupId)>,
+    queried_shards_by_id: BTreeSet<(u128, GroupId)>,
+    not_found_on_shards: BTreeSet<(u128, GroupId)>,
     /// The queries that have not been sent yet.
-    unsent: BTreeMap<GroupId, Vec<u128>>,
+    unsent_ids_by_shard: BTreeMap<GroupId, Vec<u128>>,
 }
 
 impl<'a> IdLocationSearch<'a> {
-    fn new(directory: &'a Directory, wanted: Vec<IdWithShardHint>) -> Self {
-        let (open, found, queried, denied, unsent) = Default::default();
-        let mut search = Self { directory, open, found, queried, denied, unsent };
+    fn new(cluster_directory: &'a Directory, wanted: Vec<IdWithShardHint>) -> Self {
+        let (unresolved_ids, located_ids, queried_shards_by_id, not_found_on_shards, unsent_ids_by_shard) =
+            Default::default();
+        let mut search = Self {
+            cluster_directory,
+            unresolved_ids,
+            located_ids,
+            queried_shards_by_id,
+            not_found_on_shards,
+            unsent_ids_by_shard,
+        };
         for (id, likely) in wanted {
-            search.open.insert(id, None);
-            search.enqueue_query(id, likely.unwrap_or_else(|| directory.home_shard_of(id)));
+            search.unresolved_ids.insert(id, None);
+            search.enqueue_query(id, likely.unwrap_or_else(|| cluster_directory.home_shard_of(id)));
         }
         search
     }
 
     fn enqueue_query(&mut self, id: u128, group: GroupId) {
-        if self.queried.insert((id, group)) {
-            self.unsent.entry(group).or_default().push(id);
+        if self.queried_shards_by_id.insert((id, group)) {
+            self.unsent_ids_by_shard.entry(group).or_default().push(id);
         }
     }
 
     fn enqueue_query_on_all_shards(&mut self, id: u128) {
-        let directory = self.directory;
+        let directory = self.cluster_directory;
         for shard in &directory.shards {
             self.enqueue_query(id, GroupId(shard.group));
         }
@@ -72,25 +80,25 @@ impl<'a> IdLocationSearch<'a> {
 
     /// Extends the search for all undecided ids to all shards.
     fn widen_to_all_shards(&mut self) {
-        for id in self.open.keys().copied().collect::<Vec<_>>() {
+        for id in self.unresolved_ids.keys().copied().collect::<Vec<_>>() {
             self.enqueue_query_on_all_shards(id);
         }
     }
 
     fn record_shard_id_response(&mut self, group: GroupId, listing: &IdQueryResponse) {
-        let is_current = self.directory.response_matches_shard_slots(group, listing);
+        let is_current = self.cluster_directory.response_matches_shard_slots(group, listing);
         for entry in &listing.entries {
-            let id = entry.object.id;
-            if !self.open.contains_key(&id) {
+            let id = entry.id_with_owner.id;
+            if !self.unresolved_ids.contains_key(&id) {
                 continue;
             }
-            if entry.code == IdPresence::Here {
-                self.open.remove(&id);
-                self.found.push(entry.object);
+            if entry.action_or_status == IdPresence::HasObject {
+                self.unresolved_ids.remove(&id);
+                self.located_ids.push(entry.id_with_owner);
             } else if !is_current {
                 self.enqueue_query_on_all_shards(id);
-            } else if self.record_absence_on_shard(group, entry, listing.stage) {
-                self.open.remove(&id);
+            } else if self.record_absence_on_shard(group, entry, listing.backfill_stage) {
+                self.unresolved_ids.remove(&id);
             }
         }
     }
@@ -103,22 +111,22 @@ impl<'a> IdLocationSearch<'a> {
         entry: &IdEntry<IdPresence>,
         stage: BackfillStage,
     ) -> bool {
-        let (id, directory) = (entry.object.id, self.directory);
-        self.denied.insert((id, group));
+        let (id, directory) = (entry.id_with_owner.id, self.cluster_directory);
+        self.not_found_on_shards.insert((id, group));
         let home = directory.home_shard_of(id);
         if group != home {
             self.enqueue_query(id, home);
-        } else if entry.code == IdPresence::Forwarded {
-            let named = directory.shard_of_owner(entry.object.owner);
-            self.open.insert(id, Some(named));
+        } else if entry.action_or_status == IdPresence::HasForwardingRecord {
+            let named = directory.shard_of_owner(entry.id_with_owner.owner);
+            self.unresolved_ids.insert(id, Some(named));
             self.enqueue_query(id, named);
-        } else if stage == BackfillStage::Complete {
+        } else if stage == BackfillStage::AllShardsComplete {
             return true;
         } else {
             self.enqueue_query_on_all_shards(id);
         }
-        let has_denied = |group: GroupId| self.denied.contains(&(id, group));
-        self.open.get(&id).copied().flatten().is_some_and(has_denied)
+        let has_denied = |group: GroupId| self.not_found_on_shards.contains(&(id, group));
+        self.unresolved_ids.get(&id).copied().flatten().is_some_and(has_denied)
             || directory.shards.iter().all(|shard| has_denied(GroupId(shard.group)))
     }
 }
@@ -146,7 +154,7 @@ impl Gateway {
     ) -> Result<Vec<Option<GroupId>>, ServeError> {
         // Nothing else is done in this loop, so that the CPU cache misses of several ids overlap.
         let mut owners: Vec<Option<OwningCustomer>> = {
-            let mut cache = self.locations.lock_generations();
+            let mut cache = self.id_location_cache.lock_generations();
             wanted.iter().map(|(id, _)| cache.get(kind, *id)).collect()
         };
         let uncached = wanted.iter().zip(&owners).filter(|(_, owner)| owner.is_none());
@@ -159,7 +167,7 @@ impl Gateway {
             for ((id, _), owner) in wanted.iter().zip(&mut owners) {
                 *owner = owner.or_else(|| owners_by_id.get(id).copied());
             }
-            let mut cache = self.locations.lock_generations();
+            let mut cache = self.id_location_cache.lock_generations();
             for object in found {
                 cache.insert(object);
             }
@@ -176,7 +184,7 @@ impl Gateway {
         mut wanted: Vec<IdWithShardHint>,
     ) {
         {
-            let mut cache = self.locations.lock_generations();
+            let mut cache = self.id_location_cache.lock_generations();
             wanted.retain(|(id, _)| cache.get(kind, *id).is_none());
         }
         let mut ids_by_shard: BTreeMap<GroupId, Vec<u128>> = BTreeMap::new();
@@ -184,15 +192,15 @@ impl Gateway {
             ids_by_shard.entry(likely.unwrap_or_else(|| directory.home_shard_of(id))).or_default().push(id);
         }
         let reads = ids_by_shard.into_iter().map(|(group, ids)| async move {
-            let replica = self.context.router.proposer(group)?;
+            let replica = self.node_context.shard_router.proposer(group)?;
             let read = Box::pin(replica.serve(PeerRequest::StaleRead(build_locate_query(kind, &ids))));
             IdQueryResponse::decode(&tokio::time::timeout(LOCAL_REPLICA_TIMEOUT, read).await.ok()?.ok()?)
         });
         let listings = join_all(reads).await;
-        let mut cache = self.locations.lock_generations();
+        let mut cache = self.id_location_cache.lock_generations();
         for entry in listings.iter().flatten().flat_map(|listing| &listing.entries) {
-            if entry.code == IdPresence::Here {
-                cache.insert(entry.object);
+            if entry.action_or_status == IdPresence::HasObject {
+                cache.insert(entry.id_with_owner);
             }
         }
     }
@@ -203,13 +211,13 @@ impl Gateway {
         kind: IdKind,
         call: &CallContext,
     ) -> Result<Vec<IdWithOwner>, ServeError> {
-        let slow_shards = self.context.router.slow_shards();
+        let slow_shards = self.node_context.shard_router.slow_shards();
         let (mut pending, mut errors) = (FuturesUnordered::new(), BTreeMap::new());
         // The shard of each query in flight, and the end of its grace period.
         let mut waiting: Vec<(GroupId, Instant)> = Vec::new();
         let mut is_widened = false;
-        while !search.open.is_empty() {
-            for (group, ids) in std::mem::take(&mut search.unsent) {
+        while !search.unresolved_ids.is_empty() {
+            for (group, ids) in std::mem::take(&mut search.unsent_ids_by_shard) {
                 for chunk in ids.chunks(EVENTS_MAX) {
                     waiting.push((group, Instant::now() + slow_shards.grace_period(group)));
                     pending.push(self.query_id_presence(group, build_locate_query(kind, chunk), call));
@@ -251,7 +259,7 @@ impl Gateway {
                 slow_shards.record_slow_shard(group);
             }
         }
-        Ok(search.found)
+        Ok(search.located_ids)
     }
 
     async fn query_id_presence(
@@ -274,7 +282,7 @@ impl Gateway {
         id: u128,
         call: &CallContext,
     ) -> Result<Vec<GroupId>, ServeError> {
-        let directory = self.context.router.directory();
+        let directory = self.node_context.shard_router.directory();
         if !should_locate_by_home_shard(&directory) {
             return self.home_shards(u128::MAX);
         }

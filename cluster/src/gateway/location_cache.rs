@@ -16,22 +16,22 @@ type OwnersById = HashMap<(IdKind, [u8; 16]), OwningCustomer, foldhash::fast::Ra
 
 /// The cache. When the newer generation is full, the older one is dropped. Cheap to clone.
 #[derive(Clone, Default)]
-pub(super) struct LocationCache(Arc<Mutex<CacheGenerations>>);
+pub(super) struct LocationCache(Arc<Mutex<LocationCacheGenerations>>);
 
 /// The locked cache.
 #[derive(Default)]
-pub(super) struct CacheGenerations {
+pub(super) struct LocationCacheGenerations {
     newer: OwnersById,
     older: OwnersById,
 }
 
 impl LocationCache {
-    pub(super) fn lock_generations(&self) -> MutexGuard<'_, CacheGenerations> {
+    pub(super) fn lock_generations(&self) -> MutexGuard<'_, LocationCacheGenerations> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl CacheGenerations {
+impl LocationCacheGenerations {
     pub(super) fn get(&mut self, kind: IdKind, id: u128) -> Option<OwningCustomer> {
         let key = (kind, id.to_le_bytes());
         if let Some(owner) = self.newer.get(&key) {

@@ -26,12 +26,12 @@ pub(super) enum StatementError {
     )]
     SingleShardCursor,
     #[error("invalid cursor: missing shard number")]
-    MissingShard,
+    CursorLacksShardNumber,
     #[error(transparent)]
-    Cursor(LedgerError),
+    InvalidCursor(LedgerError),
     /// The parts of the account cannot be summed.
     #[error(transparent)]
-    Sum(ServeError),
+    CannotSumShardBalances(ServeError),
     #[error(
         "cannot read history: the balance of one shard's part of the account is unknown, or the total \
          overflows"
@@ -51,8 +51,8 @@ impl ShardCursors {
         let mut cursors = BTreeMap::new();
         for entry in text.split(',').filter(|entry| !entry.is_empty()) {
             let (shard, cursor) = entry.split_once(':').ok_or(StatementError::SingleShardCursor)?;
-            let shard: u32 = shard.parse().map_err(|_| StatementError::MissingShard)?;
-            let cursor = cursor.parse::<Cursor>().map_err(StatementError::Cursor)?;
+            let shard: u32 = shard.parse().map_err(|_| StatementError::CursorLacksShardNumber)?;
+            let cursor = cursor.parse::<Cursor>().map_err(StatementError::InvalidCursor)?;
             cursors.insert(shard, cursor);
         }
         Ok(Self(cursors))
@@ -96,36 +96,36 @@ pub(super) fn to_booking_date_request(
 }
 
 /// One shard's part of the page.
-pub(super) struct ShardPage {
+pub(super) struct ShardStatementPage {
     shard: u32,
     /// The cursor after which this part's page starts.
-    after: Option<String>,
+    start_after_cursor: Option<String>,
     account: Option<wire::Account>,
-    opening: Option<wire::Balances>,
-    closing: Option<wire::Balances>,
+    opening_balances: Option<wire::Balances>,
+    closing_balances: Option<wire::Balances>,
     /// The part's balances at the start of its page.
-    before: Option<wire::Balances>,
-    lines: std::iter::Peekable<std::vec::IntoIter<wire::StatementLine>>,
+    page_start_balances: Option<wire::Balances>,
+    statement_lines: std::iter::Peekable<std::vec::IntoIter<wire::StatementLine>>,
     has_more: bool,
     errors: Vec<String>,
 }
 
-impl ShardPage {
+impl ShardStatementPage {
     /// Wraps a page, with the cursor that it was requested after and the part's balances at that point.
     pub(super) fn new(
         shard: u32,
-        after: Option<String>,
-        before: Option<wire::Balances>,
+        start_after_cursor: Option<String>,
+        page_start_balances: Option<wire::Balances>,
         page: wire::Statement,
     ) -> Self {
         Self {
             shard,
-            after,
+            start_after_cursor,
             account: page.account,
-            opening: page.opening,
-            closing: page.closing,
-            before,
-            lines: page.lines.into_iter().peekable(),
+            opening_balances: page.opening,
+            closing_balances: page.closing,
+            page_start_balances,
+            statement_lines: page.lines.into_iter().peekable(),
             has_more: !page.next.is_empty(),
             errors: page.faults,
         }
@@ -135,11 +135,15 @@ impl ShardPage {
     /// after its last line. Newest first, they are the balances after its next line, which is older.
     fn current_balances(&mut self, newest_first: bool) -> Option<wire::Balances> {
         if !newest_first || self.account.is_none() {
-            return if self.account.is_none() { Some(wire::Balances::default()) } else { self.before };
+            return if self.account.is_none() {
+                Some(wire::Balances::default())
+            } else {
+                self.page_start_balances
+            };
         }
-        match self.lines.peek() {
+        match self.statement_lines.peek() {
             Some(line) => line.balances,
-            None => self.opening,
+            None => self.opening_balances,
         }
     }
 }
@@ -163,7 +167,7 @@ fn sum_shard_balances(parts: impl Iterator<Item = Option<wire::Balances>>) -> Op
 /// Builds a page of at most `limit` lines from all parts, filtered by value date if a range is given. The
 /// page may be short if a part's page runs out.
 pub(super) fn merge_page(
-    mut parts: Vec<ShardPage>,
+    mut parts: Vec<ShardStatementPage>,
     request: &wire::StatementRequest,
     valued_on: Option<&RangeInclusive<i32>>,
     limit: usize,
@@ -172,31 +176,33 @@ pub(super) fn merge_page(
     let mut account: Option<wire::Account> = None;
     for part in parts.iter().filter_map(|part| part.account) {
         let sum = account.map_or(Ok(part), |total| super::all_shards::sum_bank_account_parts(&total, &part));
-        account = Some(sum.map_err(StatementError::Sum)?);
+        account = Some(sum.map_err(StatementError::CannotSumShardBalances)?);
     }
-    let total_of = |of: fn(&ShardPage) -> Option<wire::Balances>| {
+    let total_of = |of: fn(&ShardStatementPage) -> Option<wire::Balances>| {
         let present = parts.iter().filter(|part| part.account.is_some());
         sum_shard_balances(present.map(of))
     };
-    let (opening, closing) = (total_of(|part| part.opening), total_of(|part| part.closing));
+    let (opening, closing) = (total_of(|part| part.opening_balances), total_of(|part| part.closing_balances));
     let mut lines = Vec::new();
-    while lines.len() < limit && parts.iter_mut().all(|part| part.lines.peek().is_some() || !part.has_more) {
+    while lines.len() < limit
+        && parts.iter_mut().all(|part| part.statement_lines.peek().is_some() || !part.has_more)
+    {
         let timestamps = parts.iter_mut().enumerate().filter_map(|(index, part)| {
-            let timestamp = part.lines.peek()?.transfer?.timestamp;
+            let timestamp = part.statement_lines.peek()?.transfer?.timestamp;
             Some((timestamp, part.shard, index))
         });
         let next = if newest_first { timestamps.max() } else { timestamps.min() };
         let Some((_, _, index)) = next else { break };
-        let balances = |parts: &mut Vec<ShardPage>| {
+        let balances = |parts: &mut Vec<ShardStatementPage>| {
             sum_shard_balances(parts.iter_mut().map(|part| part.current_balances(newest_first)))
                 .ok_or(StatementError::UnknownBalance)
         };
         // Newest first, sum the parts before the line is consumed. Oldest first, sum them afterwards.
         let before = if newest_first { Some(balances(&mut parts)?) } else { None };
         let part = &mut parts[index];
-        let Some(line) = part.lines.next() else { break };
-        part.after = Some(cursor_after(request, &line)?);
-        part.before = line.balances;
+        let Some(line) = part.statement_lines.next() else { break };
+        part.start_after_cursor = Some(cursor_after(request, &line)?);
+        part.page_start_balances = line.balances;
         let balances = match before {
             Some(balances) => balances,
             None => balances(&mut parts)?,
@@ -205,8 +211,9 @@ pub(super) fn merge_page(
             lines.push(wire::StatementLine { balances: Some(balances), ..line });
         }
     }
-    let has_more = parts.iter_mut().any(|part| part.has_more || part.lines.peek().is_some());
-    let cursors = parts.iter().filter_map(|part| Some(format!("{}:{}", part.shard, part.after.as_ref()?)));
+    let has_more = parts.iter_mut().any(|part| part.has_more || part.statement_lines.peek().is_some());
+    let cursors =
+        parts.iter().filter_map(|part| Some(format!("{}:{}", part.shard, part.start_after_cursor.as_ref()?)));
     let next = if has_more { cursors.collect::<Vec<_>>().join(",") } else { String::new() };
     let errors = parts.iter_mut().flat_map(|part| std::mem::take(&mut part.errors));
     Ok(wire::Statement { account, opening, closing, lines, next, faults: errors.collect() })
@@ -236,21 +243,21 @@ mod tests {
 
     /// A shard's part of the account: entries of amount 1 with these timestamps, paged as a real shard would.
     struct MockShardStatement {
-        number: u32,
+        shard_number: u32,
         timestamps: Vec<u64>,
     }
 
     impl MockShardStatement {
         fn sample_line(&self, index: usize) -> wire::StatementLine {
             let transfer = wire::Transfer {
-                id: records::u128_to_wire(u128::from(self.number) << 32 | index as u128),
+                id: records::u128_to_wire(u128::from(self.shard_number) << 32 | index as u128),
                 debit_account_id: records::u128_to_wire(SAMPLE_ACCOUNT_ID),
                 amount: records::u128_to_wire(1),
                 timestamp: self.timestamps[index],
                 ..wire::Transfer::default()
             };
             wire::StatementLine {
-                shard: self.number,
+                shard: self.shard_number,
                 record: index as u64,
                 value_on: i32::try_from(self.timestamps[index]).unwrap(),
                 transfer: Some(transfer),
@@ -308,9 +315,9 @@ mod tests {
         loop {
             let cursors = ShardCursors::parse(&request.after).unwrap();
             let part = |shard: &MockShardStatement| {
-                let cursor = cursors.0.get(&shard.number);
+                let cursor = cursors.0.get(&shard.shard_number);
                 let page = shard.statement_page(&request, cursor, limit);
-                let before = match cursors.prior_balances_request(shard.number, &request) {
+                let before = match cursors.prior_balances_request(shard.shard_number, &request) {
                     None => page.opening,
                     Some(query) => {
                         let Some(wire::period::Of::Stamps(timestamps)) = query.period.unwrap().of else {
@@ -321,7 +328,12 @@ mod tests {
                         Some(balances_with_debits(entry_count as u128))
                     }
                 };
-                ShardPage::new(shard.number, cursors.cursor_of_shard(shard.number), before, page)
+                ShardStatementPage::new(
+                    shard.shard_number,
+                    cursors.cursor_of_shard(shard.shard_number),
+                    before,
+                    page,
+                )
             };
             let page = merge_page(shards.iter().map(part).collect(), &request, valued_on, limit).unwrap();
             assert!(page.lines.len() <= limit);
@@ -350,7 +362,7 @@ mod tests {
             limit in 1_usize..9,
         ) {
             let mut shards: Vec<MockShardStatement> =
-                (1..=3).map(|number| MockShardStatement { number, timestamps: Vec::new() }).collect();
+                (1..=3).map(|shard_number| MockShardStatement { shard_number, timestamps: Vec::new() }).collect();
             for (timestamp, owner) in (10_u64..).zip(&owners) {
                 shards[*owner].timestamps.push(timestamp);
             }

@@ -110,21 +110,25 @@ fn group_label(group: u32) -> String {
 /// Renders all metrics in the Prometheus text format.
 pub(crate) async fn render_prometheus_metrics(context: &NodeContext) -> String {
     let rendered = RECORDER.get().and_then(Option::as_ref).map(PrometheusHandle::render).unwrap_or_default();
-    let mut gauges = GaugeWriter { node: context.node.0, text: rendered };
+    let mut gauges = GaugeWriter { node: context.node_id.0, prometheus_text: rendered };
     write_group_gauges(context, &mut gauges);
     write_shard_gauges(context, &mut gauges);
     write_health_gauges(context, &mut gauges).await;
     super::sites::add_standby_gauges(context, &mut gauges);
-    let is_blocking =
-        context.router.directory().shard_split.as_ref().is_some_and(|split| split.released_at.is_some());
+    let is_blocking = context
+        .shard_router
+        .directory()
+        .split_in_progress
+        .as_ref()
+        .is_some_and(|split| split.parent_release_log_index.is_some());
     gauges.write_single_gauge(
         "fen_split_blocks_customers",
         "1 while a shard split blocks the customers that move",
         u8::from(is_blocking),
     );
     write_cross_shard_gauges(context, &mut gauges).await;
-    super::process_metrics::write_process_metrics(&mut gauges.text);
-    aliases::with_standard_names(&gauges.text)
+    super::process_metrics::write_process_metrics(&mut gauges.prometheus_text);
+    aliases::with_standard_names(&gauges.prometheus_text)
 }
 
 /// Writes the gauges of this node's replicas.
@@ -162,8 +166,8 @@ fn write_group_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
     let led_groups = groups.iter().filter(|group| group.leader == node && group.voters.len() > 1);
     let spare = led_groups.map(|status| {
         let is_unreachable = |voter: u64| {
-            context.router.last_connection_error(NodeId(voter)).is_some()
-                || context.router.clocks().is_unresponsive(voter)
+            context.shard_router.last_connection_error(NodeId(voter)).is_some()
+                || context.shard_router.clocks().is_unresponsive(voter)
         };
         let is_reachable = |voter: &&u64| **voter == node || !is_unreachable(**voter);
         let reachable = status.voters.iter().filter(is_reachable).count();
@@ -189,7 +193,7 @@ fn write_group_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
 
 /// Writes the gauges for the shards' queues and skipped commands.
 fn write_shard_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
-    let directory = context.router.directory();
+    let directory = context.shard_router.directory();
     let shards = directory.shards.iter().map(|shard| shard.group);
     gauges.write_gauge(
         "fen_commands_passed_over",
@@ -197,7 +201,7 @@ fn write_shard_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
          of replicas",
         shards.map(|shard| (group_label(shard), directory.skipped_commands_of_shard(shard).len())),
     );
-    let proposers = context.router.proposers();
+    let proposers = context.shard_router.proposers();
     let mut put_each = |name: &str, help: &str, value: &dyn Fn(&Proposer) -> u64| {
         let values = proposers.iter().map(|proposer| (group_label(proposer.group().id().0), value(proposer)));
         gauges.write_gauge(name, help, values);
@@ -244,7 +248,7 @@ async fn write_health_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
         "How far the node's clock is ahead of most other nodes; negative if it is behind",
         format_ms_as_seconds(health.clock_ahead_ms),
     );
-    let clocks = context.router.clocks().peer_offsets_ms().into_iter();
+    let clocks = context.shard_router.clocks().peer_offsets_ms().into_iter();
     gauges.write_gauge(
         "fen_clock_offset_seconds",
         "How far a peer's clock is ahead of this node's",
@@ -257,7 +261,7 @@ async fn write_health_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
         context.stopped_replicas().into_iter().map(|(stopped, _)| (group_label(stopped), 1)),
     );
     let rejected: BTreeSet<u64> =
-        context.router.rejected_peers().into_iter().map(|(peer, ..)| peer).collect();
+        context.shard_router.rejected_peers().into_iter().map(|(peer, ..)| peer).collect();
     gauges.write_gauge(
         "fen_peer_refused",
         "1 for a peer that this node rejects because its disk is stale or different, or because it \
@@ -295,7 +299,7 @@ async fn write_health_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
 /// Writes the count and amount of in-flight cross-shard transfers from the shards that this node leads.
 async fn write_cross_shard_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
     let (mut counts, mut sums) = (Vec::new(), Vec::new());
-    for proposer in context.router.proposers() {
+    for proposer in context.shard_router.proposers() {
         let status = proposer.group().status();
         if !status.is_leader {
             continue;

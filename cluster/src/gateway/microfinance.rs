@@ -43,7 +43,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<(), ServeError> {
         if operations.iter().any(|operation| loan_security_message_of(operation).is_some()) {
-            return Err(ServeError::Rejected(
+            return Err(ServeError::InvalidRequest(
                 "only the cluster itself can send security messages".to_owned(),
             ));
         }
@@ -61,7 +61,7 @@ impl Gateway {
         operation: &AgreementOrder,
         call: &CallContext,
     ) -> Result<Option<MicrofinanceStatus>, ServeError> {
-        let router = &self.context.router;
+        let router = &self.node_context.shard_router;
         let inquiries =
             courier::preview_loan_security_replies(router, vec![operation.clone()], call.deadline).await?;
         let replies = courier::preview_loan_security_replies(router, inquiries, call.deadline).await?;
@@ -95,7 +95,7 @@ impl Gateway {
     }
 
     async fn deliver_outbox(&self, operation: &AgreementOrder, deadline: Instant) -> Result<(), ServeError> {
-        let router = &self.context.router;
+        let router = &self.node_context.shard_router;
         let loan_id = operation.act.as_microfinance().and_then(Action::loan_id).unwrap_or(0);
         let act =
             AgreementAction::Microfinance(Action::Message(Box::new(SecurityMessage::outbox_query(loan_id))));
@@ -151,7 +151,7 @@ pub(super) fn describe_microfinance_change(
     let (before, after) = match action {
         Action::Disburse { product_id, terms, .. } => {
             let (amount, fee, share) = (money(&terms.amount), money(&terms.fee), terms.share);
-            let repaid = format!("repaid by {share} % of sales, the rest on {}", terms.final_on);
+            let repaid = format!("repaid by {share} % of sales, the rest on {}", terms.final_due_date);
             ("none", format!("{amount} of product {product_id} with a fee of {fee}, {repaid}"))
         }
         Action::Repay { amount, .. } => ("owed", format!("{} repaid", money(amount))),
@@ -182,9 +182,10 @@ pub(super) fn describe_microfinance_change(
         Action::Message(_) => ("none", "updated by another shard".to_owned()),
         Action::SetCoverPolicy {
             product_id,
-            policy: ProvisionCoverPolicy { guarantee, collateral, group },
+            policy: ProvisionCoverPolicy { guarantee_weight, collateral, group },
         } => {
-            let weights = format!("guarantees {guarantee} %, collateral {collateral} %, groups {group} %");
+            let weights =
+                format!("guarantees {guarantee_weight} %, collateral {collateral} %, groups {group} %");
             return (format!("cover policy of product {product_id}"), "current weights", weights);
         }
     };

@@ -40,13 +40,13 @@ const AMBIGUOUS_PENDING_ID_STATUS: Status = Status::DebitAccountIdMustNotBeZero;
 #[derive(Default)]
 pub(super) struct ReservationRoutes {
     /// The shard of each pending id.
-    pub(super) found: BTreeMap<TransferId, GroupId>,
+    pub(super) shard_by_pending_id: BTreeMap<TransferId, GroupId>,
     /// The pending ids whose reservation has its payee on another shard.
-    pub(super) cross_shard: BTreeSet<TransferId>,
+    pub(super) cross_shard_pending_ids: BTreeSet<TransferId>,
     /// The indexes of the events that match several reservations.
-    ambiguous: BTreeSet<usize>,
+    ambiguous_event_indexes: BTreeSet<usize>,
     /// The events whose pending id no shard has, by index.
-    missing: BTreeMap<usize, Transfer>,
+    unmatched_events: BTreeMap<usize, Transfer>,
 }
 
 impl ReservationRoutes {
@@ -57,12 +57,14 @@ impl ReservationRoutes {
         records: &[u8],
         partial_reversals: &BTreeSet<usize>,
     ) -> Result<SplitTransferBatch, ServeError> {
-        let rejected = partial_reversals | &self.ambiguous;
-        let mut split = batch_split::split_transfers_by_shard(directory, records, &self.found, &rejected)
-            .map_err(ServeError::rejected)?;
-        for unrouted in &mut split.unrouted {
-            if unrouted.event.is_some_and(|event| self.ambiguous.contains(&event)) {
-                unrouted.status = AMBIGUOUS_PENDING_ID_STATUS;
+        let rejected = partial_reversals | &self.ambiguous_event_indexes;
+        let mut split =
+            batch_split::split_transfers_by_shard(directory, records, &self.shard_by_pending_id, &rejected)
+                .map_err(ServeError::rejected)?;
+        for unrouted in &mut split.unrouted_transfers {
+            if unrouted.failing_event_index.is_some_and(|event| self.ambiguous_event_indexes.contains(&event))
+            {
+                unrouted.rejection_status = AMBIGUOUS_PENDING_ID_STATUS;
             }
         }
         Ok(split)
@@ -75,11 +77,11 @@ impl ReservationRoutes {
         for chain in events.split_inclusive(|event| !event.flags.contains(TransferFlags::LINKED)) {
             let shard = chain.iter().find_map(|event| match owning_slot(event) {
                 Some(slot) => directory.shard_of_slot(slot),
-                None => self.found.get(&event.pending_id).copied(),
+                None => self.shard_by_pending_id.get(&event.pending_id).copied(),
             });
             if let Some(shard) = shard {
-                for (_, event) in self.missing.range(start..start + chain.len()) {
-                    self.found.entry(event.pending_id).or_insert(shard);
+                for (_, event) in self.unmatched_events.range(start..start + chain.len()) {
+                    self.shard_by_pending_id.entry(event.pending_id).or_insert(shard);
                 }
             }
             start += chain.len();
@@ -164,17 +166,19 @@ impl Gateway {
         for (index, shards) in shards {
             let event = events[index];
             let Some(&shard) = shards.first() else {
-                routes.missing.insert(index, event);
+                routes.unmatched_events.insert(index, event);
                 continue;
             };
-            if shards.len() > 1 || *routes.found.entry(event.pending_id).or_insert(shard) != shard {
-                routes.ambiguous.insert(index);
+            if shards.len() > 1
+                || *routes.shard_by_pending_id.entry(event.pending_id).or_insert(shard) != shard
+            {
+                routes.ambiguous_event_indexes.insert(index);
             }
             let is_cross_shard =
                 |record: &Transfer| is_reservation(record) && is_clearing(record.credit_account_id);
             if matches.get(&event.pending_id).and_then(|found| found.get(&shard)).is_some_and(is_cross_shard)
             {
-                routes.cross_shard.insert(event.pending_id);
+                routes.cross_shard_pending_ids.insert(event.pending_id);
             }
         }
         routes.route_unmatched_with_chains(directory, &events);
@@ -197,9 +201,9 @@ impl Gateway {
         };
         let events: Vec<Transfer> = command_subjects::iter_packed_records(records).map(as_transfer).collect();
         let routes = self.route_posts_and_voids(directory, events.as_bytes(), call).await?;
-        match routes.ambiguous.first() {
+        match routes.ambiguous_event_indexes.first() {
             None => Ok(routes),
-            Some(index) => Err(ServeError::Rejected(format!(
+            Some(index) => Err(ServeError::InvalidRequest(format!(
                 "events[{index}].pending_id: ambiguous, because reservations on several shards have this \
                  id: use another reservation of the chain, or post or void each with its debit_account_id"
             ))),
@@ -211,8 +215,14 @@ impl Gateway {
         ids: &[TransferId],
         call: &CallContext,
     ) -> Result<Vec<TransferMatchesByShard>, ServeError> {
-        search_transfers(&self.context.router, ids, is_reservation, DUPLICATE_RESERVATION_WAIT, call.deadline)
-            .await
+        search_transfers(
+            &self.node_context.shard_router,
+            ids,
+            is_reservation,
+            DUPLICATE_RESERVATION_WAIT,
+            call.deadline,
+        )
+        .await
     }
 
     /// Sends an event with several candidate shards to the one that has already applied it, if any.
@@ -226,8 +236,13 @@ impl Gateway {
         let ambiguous: Vec<usize> =
             shards.iter().filter(|(_, shards)| shards.len() > 1).map(|(index, _)| *index).collect();
         let ids: Vec<TransferId> = ambiguous.iter().map(|index| events[*index].id).collect();
-        let found =
-            search_transfers(&self.context.router, &ids, |_| true, DUPLICATE_RESERVATION_WAIT, call.deadline);
+        let found = search_transfers(
+            &self.node_context.shard_router,
+            &ids,
+            |_| true,
+            DUPLICATE_RESERVATION_WAIT,
+            call.deadline,
+        );
         for (index, matches) in ambiguous.into_iter().zip(found.await?) {
             let applied = shards_serving_records(directory, &matches, |record| {
                 record.pending_id == events[index].pending_id
@@ -248,14 +263,16 @@ impl Gateway {
         statuses: impl FnOnce() -> Vec<u32>,
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        let directory = self.context.router.directory();
-        if routes.missing.is_empty() || !Behaviour::new(directory.behaviour).burns_ids_of_rejected_posts() {
+        let directory = self.node_context.shard_router.directory();
+        if routes.unmatched_events.is_empty()
+            || !Behaviour::new(directory.behaviour_version).burns_ids_of_rejected_posts()
+        {
             return Ok(());
         }
         // A retry burns the id again, in case the first attempt was interrupted.
         let burned = [Status::PendingTransferNotFound, Status::IdAlreadyFailed].map(Status::number);
         let statuses = statuses();
-        let rejected: Vec<Transfer> = (routes.missing.iter())
+        let rejected: Vec<Transfer> = (routes.unmatched_events.iter())
             .filter(|(index, _)| statuses.get(**index).is_some_and(|one| burned.map(u32::from).contains(one)))
             .map(|(_, event)| *event)
             .collect();

@@ -16,7 +16,7 @@ impl Gateway {
         new: Option<CommandContent<'_>>,
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        let router = &self.context.router;
+        let router = &self.node_context.shard_router;
         if let Some(content) = new {
             self.authorise_command(content, call).await?;
             router

@@ -30,41 +30,41 @@ const HIDDEN_CONTENT_PLACEHOLDER: &str = "concerns customers that your role cann
 
 /// The outcome of an approved proposal: a description, and whether any part of it took effect.
 struct ProposalOutcome {
-    text: String,
-    is_done: bool,
+    description: String,
+    has_taken_effect: bool,
 }
 
 /// Summarises how often each status occurred, and whether any of them indicates success.
 fn summarize_statuses(names: impl Iterator<Item = String>) -> ProposalOutcome {
     let mut counts: BTreeMap<String, usize> = BTreeMap::new();
     names.for_each(|name| *counts.entry(name).or_default() += 1);
-    let is_done =
+    let has_taken_effect =
         counts.is_empty() || ["created", "exists", "set"].iter().any(|done| counts.contains_key(*done));
     let parts =
         counts.into_iter().map(|(name, count)| if count == 1 { name } else { format!("{count} x {name}") });
-    ProposalOutcome { text: parts.collect::<Vec<_>>().join(", "), is_done }
+    ProposalOutcome { description: parts.collect::<Vec<_>>().join(", "), has_taken_effect }
 }
 
 /// Returns the effects of a proposal that changes grants.
 fn grant_effects(directory: &Directory, proposal: &Proposal) -> Vec<ProposalEffect> {
-    let order = serde_json::from_str::<AccessCommand>(&proposal.content);
-    order.map_or_else(|_| Vec::new(), |order| effects_of_grant(&directory.access, &order))
+    let order = serde_json::from_str::<AccessCommand>(&proposal.encoded_request);
+    order.map_or_else(|_| Vec::new(), |order| effects_of_grant(&directory.access_control, &order))
 }
 
 /// The user who is viewing proposals.
 struct ProposalViewer<'a> {
-    directory: &'a Directory,
+    cluster_directory: &'a Directory,
     principal: Option<&'a Principal>,
 }
 
 impl ProposalViewer<'_> {
     fn are_grants_enforced(&self) -> bool {
-        self.directory.access.enforcement_mode() == EnforcementMode::Closed
+        self.cluster_directory.access_control.enforcement_mode() == EnforcementMode::Enforced
     }
 
     fn is_maker(&self, proposal: &Proposal) -> bool {
-        let person = |principal| self.directory.access.resolve_person_alias(principal);
-        self.principal.is_some_and(|principal| person(principal) == person(&proposal.by))
+        let person = |principal| self.cluster_directory.access_control.resolve_person_alias(principal);
+        self.principal.is_some_and(|principal| person(principal) == person(&proposal.requester))
     }
 
     /// Returns whether the user may see the proposal's content.
@@ -79,8 +79,9 @@ impl ProposalViewer<'_> {
         if !self.are_grants_enforced() || !is_about_customers || self.is_maker(proposal) {
             return true;
         }
-        let permissions =
-            self.principal.and_then(|principal| self.directory.access.permission_table().get(principal));
+        let permissions = self
+            .principal
+            .and_then(|principal| self.cluster_directory.access_control.permission_table().get(principal));
         let Some(permissions) =
             permissions.filter(|permissions| permissions.has_permission(Permission::ReadCustomers))
         else {
@@ -111,15 +112,16 @@ impl ProposalViewer<'_> {
         let (Some(principal), true) = (self.principal, self.are_grants_enforced()) else {
             return !self.are_grants_enforced();
         };
-        let facts = GatewayAuthorisationFacts::from_directory(self.directory);
+        let facts = GatewayAuthorisationFacts::from_directory(self.cluster_directory);
         let is_authorized = content.is_none_or(|content| {
             content.authorise(&facts.authoriser_for(Some(principal), ApprovalRole::Checker)).is_ok()
         });
-        self.directory.access.check_may_decide_proposal(proposal, principal).is_ok() && is_authorized
+        self.cluster_directory.access_control.check_may_decide_proposal(proposal, principal).is_ok()
+            && is_authorized
     }
 
     fn may_withdraw(&self, proposal: &Proposal, content: Option<&CommandContent<'_>>) -> bool {
-        self.principal.is_some_and(|principal| *principal == proposal.by)
+        self.principal.is_some_and(|principal| *principal == proposal.requester)
             || self.may_approve(proposal, content)
     }
 
@@ -130,28 +132,28 @@ impl ProposalViewer<'_> {
         now: u64,
         effects: impl FnOnce() -> Vec<ProposalEffect>,
     ) -> ProposalView {
-        let content = decoded.and_then(DecodedProposal::command_content);
-        let subjects = content.as_ref().map(AffectedObjects::from_command);
+        let encoded_request = decoded.and_then(DecodedProposal::command_content);
+        let subjects = encoded_request.as_ref().map(AffectedObjects::from_command);
         if !self.can_view(proposal, subjects.as_ref(), lookups) {
-            let (text, reason, content) =
+            let (description, justification, encoded_request) =
                 (HIDDEN_CONTENT_PLACEHOLDER.to_owned(), String::new(), String::new());
-            let mut hidden = Proposal { text, reason, content, ..proposal.clone() };
+            let mut hidden = Proposal { description, justification, encoded_request, ..proposal.clone() };
             hidden.redact_rejection_reason();
             return ProposalView {
                 proposal: hidden,
                 effects: Vec::new(),
-                may_release: false,
+                may_approve: false,
                 may_withdraw: false,
-                is_hidden: true,
+                are_details_hidden: true,
             };
         }
         let is_pending = proposal.status_at(now) == "waiting";
         ProposalView {
             proposal: proposal.clone(),
             effects: if is_pending { effects() } else { Vec::new() },
-            may_release: is_pending && self.may_approve(proposal, content.as_ref()),
-            may_withdraw: is_pending && self.may_withdraw(proposal, content.as_ref()),
-            is_hidden: false,
+            may_approve: is_pending && self.may_approve(proposal, encoded_request.as_ref()),
+            may_withdraw: is_pending && self.may_withdraw(proposal, encoded_request.as_ref()),
+            are_details_hidden: false,
         }
     }
 }
@@ -160,20 +162,20 @@ impl Gateway {
     /// Returns all proposals, redacted for the caller.
     pub(super) async fn list_proposals(&self, call: &CallContext) -> Result<AccessReply, ServeError> {
         self.authorize_current_caller(Operation::ReadProposals)?;
-        let directory = self.context.router.read_latest_directory(call.deadline).await?;
+        let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
         let caller = Caller::current();
         let reader = ProposalViewer {
-            directory: &directory,
+            cluster_directory: &directory,
             principal: caller.as_ref().and_then(|one| one.principal.as_ref()),
         };
         let decoded: Vec<(&Proposal, Option<DecodedProposal>)> = directory
-            .access
+            .access_control
             .proposals()
             .iter()
-            .map(|proposal| (proposal, DecodedProposal::decode(&proposal.content).ok()))
+            .map(|proposal| (proposal, DecodedProposal::decode(&proposal.encoded_request).ok()))
             .collect();
         let permissions =
-            reader.principal.and_then(|principal| directory.access.permission_table().get(principal));
+            reader.principal.and_then(|principal| directory.access_control.permission_table().get(principal));
         let is_scoped = reader.are_grants_enforced()
             && permissions.is_some_and(|permissions| !permissions.is_unrestricted(Permission::ReadCustomers));
         let can_read = !reader.are_grants_enforced()
@@ -207,13 +209,15 @@ impl Gateway {
         principal: &Principal,
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        let directory = self.context.router.read_latest_directory(call.deadline).await?;
-        let Some(proposal) = directory.access.proposals().get(id) else { return Ok(()) };
-        if directory.access.enforcement_mode() != EnforcementMode::Closed || proposal.by == *principal {
+        let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
+        let Some(proposal) = directory.access_control.proposals().get(id) else { return Ok(()) };
+        if directory.access_control.enforcement_mode() != EnforcementMode::Enforced
+            || proposal.requester == *principal
+        {
             return Ok(());
         }
         let (decoded, facts) = (
-            DecodedProposal::decode(&proposal.content).ok(),
+            DecodedProposal::decode(&proposal.encoded_request).ok(),
             GatewayAuthorisationFacts::from_directory(&directory),
         );
         let content = decoded.as_ref().and_then(DecodedProposal::command_content);
@@ -233,21 +237,21 @@ impl Gateway {
         approver: Principal,
         call: &CallContext,
     ) -> Result<AccessReply, ServeError> {
-        let directory = self.context.router.read_latest_directory(call.deadline).await?;
-        let not_found = || ServeError::Rejected(format!("proposal {id} does not exist"));
-        let proposal = directory.access.proposals().get(id).cloned().ok_or_else(not_found)?;
+        let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
+        let not_found = || ServeError::InvalidRequest(format!("proposal {id} does not exist"));
+        let proposal = directory.access_control.proposals().get(id).cloned().ok_or_else(not_found)?;
         if let Some(caller) = Caller::current() {
-            caller.set_subject(format!("proposal {id}: {}", proposal.text));
+            caller.set_subject(format!("proposal {id}: {}", proposal.description));
         }
         let (at, is_grant_change) = (self.now_ms(), proposal.operation == Operation::Grant.name());
         let decoded = if is_grant_change {
             None
         } else {
-            Some(DecodedProposal::decode(&proposal.content).map_err(ServeError::rejected)?)
+            Some(DecodedProposal::decode(&proposal.encoded_request).map_err(ServeError::rejected)?)
         };
         let mut allowed = None;
         if let Some(content) = decoded.as_ref().and_then(DecodedProposal::command_content)
-            && directory.access.enforcement_mode() == EnforcementMode::Closed
+            && directory.access_control.enforcement_mode() == EnforcementMode::Enforced
         {
             let authorization = Box::pin(self.authorise_daily_limit(
                 &directory,
@@ -259,57 +263,71 @@ impl Gateway {
             decision.map_err(forbidden_error)?;
             allowed = daily_allowance;
         }
-        if let Err(error) =
-            self.change_access(AccessChange::Release { id, hash, by: approver.clone(), at }, call).await
+        if let Err(error) = self
+            .change_access(AccessChange::ApproveProposal { id, hash, by: approver.clone(), at }, call)
+            .await
         {
             self.release_daily_allowance(allowed, call).await;
             return Err(error);
         }
-        let directory = self.context.router.read_latest_directory(call.deadline).await?;
-        if directory.access.proposals().is_done(id) {
+        let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
+        if directory.access_control.proposals().is_done(id) {
             self.release_daily_allowance(allowed, call).await;
             self.wait_for_grants_on_all_shards(call).await?;
             return Ok(AccessReply::Done {
                 text: format!("proposal {id} was already approved and executed"),
             });
         }
-        tracing::info!(proposal = id, operation = proposal.operation, made_by = %proposal.by, released_by = %approver, "proposal approved");
+        tracing::info!(proposal = id, operation = proposal.operation, made_by = %proposal.requester, released_by = %approver, "proposal approved");
         let Some(decoded) = decoded else {
-            let order = serde_json::from_str(&proposal.content)
-                .map_err(|error| ServeError::Rejected(error.to_string()))?;
-            let change = AccessChange::Order { order, by: Some(proposal.by.clone()), at, proposal: Some(id) };
+            let order = serde_json::from_str(&proposal.encoded_request)
+                .map_err(|error| ServeError::InvalidRequest(error.to_string()))?;
+            let change = AccessChange::GrantOrRevokeRole {
+                command: order,
+                by: Some(proposal.requester.clone()),
+                at,
+                proposal: Some(id),
+            };
             self.change_access(change, call).await?;
             self.wait_for_grants_on_all_shards(call).await?;
-            self.context.access.audit_approval(&proposal, &approver, "done", "answered");
+            self.node_context.access_control.audit_approval(&proposal, &approver, "done", "answered");
             return Ok(AccessReply::Done { text: format!("proposal {id} approved: done") });
         };
         let maker = Arc::new(Caller::from_approved_proposal(
-            &proposal.by,
+            &proposal.requester,
             &approver,
             known_grants_version(&directory),
         ));
         maker.set_allowance(allowed);
         let outcome = match Box::pin(maker.run_in_scope(self.execute_approved(decoded, call))).await {
             Err(
-                ServeError::Rejected(text)
-                | ServeError::Forbidden(text)
-                | ServeError::NeedsApproval(text)
-                | ServeError::AwaitingApproval { message: text, .. },
-            ) => ProposalOutcome { text, is_done: false },
+                ServeError::InvalidRequest(description)
+                | ServeError::Forbidden(description)
+                | ServeError::NeedsApproval(description)
+                | ServeError::AwaitingApproval { message: description, .. },
+            ) => ProposalOutcome { description, has_taken_effect: false },
             outcome => outcome?,
         };
         // Nodes of earlier releases cannot record a proposal as rejected.
-        let supports_rejection = Behaviour::new(directory.behaviour).records_rejected_proposals();
-        let rejected = (!outcome.is_done && supports_rejection).then(|| outcome.text.clone());
-        self.change_access(AccessChange::Finish { id, refused: rejected }, call).await?;
-        let audit_outcome = if outcome.is_done { "answered" } else { "refused" };
-        self.context.access.audit_approval(&proposal, &approver, &outcome.text, audit_outcome);
-        if outcome.is_done {
-            return Ok(AccessReply::Done { text: format!("proposal {id} approved: {}", outcome.text) });
+        let supports_rejection = Behaviour::new(directory.behaviour_version).records_rejected_proposals();
+        let rejected = (!outcome.has_taken_effect && supports_rejection).then(|| outcome.description.clone());
+        self.change_access(AccessChange::MarkProposalExecuted { id, rejection_reason: rejected }, call)
+            .await?;
+        let audit_outcome = if outcome.has_taken_effect { "answered" } else { "refused" };
+        self.node_context.access_control.audit_approval(
+            &proposal,
+            &approver,
+            &outcome.description,
+            audit_outcome,
+        );
+        if outcome.has_taken_effect {
+            return Ok(AccessReply::Done {
+                text: format!("proposal {id} approved: {}", outcome.description),
+            });
         }
-        Err(ServeError::Rejected(format!(
+        Err(ServeError::InvalidRequest(format!(
             "proposal {id} was approved but had no effect, because the ledger rejected it: {}",
-            outcome.text
+            outcome.description
         )))
     }
 
@@ -323,11 +341,11 @@ impl Gateway {
             summarize_statuses(results.into_iter().map(|result| result.name))
         };
         Ok(match decoded {
-            DecodedProposal::Change(change) => {
+            DecodedProposal::DirectoryChange(change) => {
                 self.check_involved_nodes_reachable(&change, call).await?;
                 let change: DirectoryChange = change;
-                self.context.commit_directory_change(&change, call.deadline).await?;
-                ProposalOutcome { text: "in progress".to_owned(), is_done: true }
+                self.node_context.commit_directory_change(&change, call.deadline).await?;
+                ProposalOutcome { description: "in progress".to_owned(), has_taken_effect: true }
             }
             DecodedProposal::Agreements(command) => {
                 summarize(self.execute_agreement_command(&command.encode(), call).await?)
@@ -335,22 +353,22 @@ impl Gateway {
             DecodedProposal::Loans(command) => {
                 summarize(self.execute_loan_command(&command.encode(), call).await?.results)
             }
-            DecodedProposal::Records(kind::OPEN_ACCOUNTS, records) => {
+            DecodedProposal::PackedRecords(kind::OPEN_ACCOUNTS, records) => {
                 let openings = self.submit_account_openings(records, call).await?.openings;
                 summarize_statuses(openings.into_iter().map(|opening| opening.name))
             }
-            DecodedProposal::Records(kind::SET_LIMITS, records) => {
+            DecodedProposal::PackedRecords(kind::SET_LIMITS, records) => {
                 summarize(self.submit_limit_changes(records, call).await?.results)
             }
-            DecodedProposal::Records(kind::END_CHAINS, records) => {
+            DecodedProposal::PackedRecords(kind::END_CHAINS, records) => {
                 let results = self.submit_chain_ends(records, call).await?.results;
                 summarize_statuses(results.into_iter().map(|result| result.name))
             }
-            DecodedProposal::Records(kind::CREATE_TRANSFERS_WITH_BALANCES, records) => {
+            DecodedProposal::PackedRecords(kind::CREATE_TRANSFERS_WITH_BALANCES, records) => {
                 let receipts = self.submit_with_receipts(records, call).await?.receipts;
                 summarize_statuses(receipts.into_iter().map(|receipt| receipt.name))
             }
-            DecodedProposal::Records(number, records) => {
+            DecodedProposal::PackedRecords(number, records) => {
                 self.submit_approved_records(number, records, call).await?
             }
         })

@@ -26,11 +26,11 @@ use std::sync::Arc;
 
 /// The scope of a caller whose reads are restricted.
 pub(super) struct ReadingScope {
-    directory: Arc<Directory>,
+    cluster_directory: Arc<Directory>,
     principal: Principal,
     operation: Operation,
     /// The loan products whose control accounts the caller may see, or `None` for all.
-    products: Option<BTreeSet<u64>>,
+    visible_loan_products: Option<BTreeSet<u64>>,
 }
 
 /// Returns the part of a control account's id that identifies its product.
@@ -51,24 +51,29 @@ impl Gateway {
     /// Returns the caller's read scope, or `None` if it is unrestricted.
     pub(super) fn caller_reading_scope(&self, operation: Operation) -> Option<ReadingScope> {
         let principal = Caller::current()?.principal.clone()?;
-        let directory = self.context.router.directory();
-        let permissions = directory.access.permission_table().get(&principal)?;
-        let (permission, is_enforced) =
-            (operation.permission(), directory.access.enforcement_mode() == EnforcementMode::Closed);
+        let cluster_directory = self.node_context.shard_router.directory();
+        let permissions = cluster_directory.access_control.permission_table().get(&principal)?;
+        let (permission, is_enforced) = (
+            operation.permission(),
+            cluster_directory.access_control.enforcement_mode() == EnforcementMode::Enforced,
+        );
         let is_limited =
             is_enforced && permissions.has_permission(permission) && !permissions.is_unrestricted(permission);
         if !is_limited {
             return None;
         }
-        let mut scope = ReadingScope { directory, principal, operation, products: None };
-        let all =
-            scope.directory.products.iter().filter_map(|entry| Some((entry.ledger, entry.id.parse().ok()?)));
+        let mut scope = ReadingScope { cluster_directory, principal, operation, visible_loan_products: None };
+        let all = scope
+            .cluster_directory
+            .products
+            .iter()
+            .filter_map(|entry| Some((entry.ledger, entry.id.parse().ok()?)));
         let hidden = |(ledger, product): &(u32, u128)| {
             scope.allows_ledger_and_product(*ledger, 0) && !scope.allows_ledger_and_product(*ledger, *product)
         };
         if all.clone().any(|product| hidden(&product)) {
             let visible = all.filter(|(ledger, product)| scope.allows_ledger_and_product(*ledger, *product));
-            scope.products =
+            scope.visible_loan_products =
                 Some(visible.map(|(_, product)| control_account_product_bits(product)).collect());
         }
         Some(scope)
@@ -89,7 +94,7 @@ impl Gateway {
 
 impl ReadingScope {
     fn permissions(&self) -> Option<&EffectivePermissions> {
-        self.directory.access.permission_table().get(&self.principal)
+        self.cluster_directory.access_control.permission_table().get(&self.principal)
     }
 
     /// Returns whether some ledgers are hidden.
@@ -103,13 +108,16 @@ impl ReadingScope {
         let touched = EventAttributes { ledger, product, ..EventAttributes::default() };
         let coverage =
             self.permissions().map(|permissions| permissions.covers(self.operation.permission(), &touched));
-        matches!(coverage, Some(ScopeCheckResult::Covered | ScopeCheckResult::AboveLimit(_)))
+        matches!(coverage, Some(ScopeCheckResult::WithinScope | ScopeCheckResult::AboveLimit(_)))
     }
 
     /// Returns the loan products that may be read.
     pub(super) fn readable_loan_products(&self) -> Vec<u128> {
-        let all =
-            self.directory.products.iter().filter_map(|entry| Some((entry.ledger, entry.id.parse().ok()?)));
+        let all = self
+            .cluster_directory
+            .products
+            .iter()
+            .filter_map(|entry| Some((entry.ledger, entry.id.parse().ok()?)));
         let mut visible: Vec<u128> = all
             .filter(|(ledger, product)| self.allows_ledger_and_product(*ledger, *product))
             .map(|(_, product)| product)
@@ -136,7 +144,7 @@ impl ReadingScope {
     /// loan's product.
     pub(super) fn allows_transfer(&self, transfer: &wire::Transfer) -> bool {
         let is_visible = |account| {
-            let product = self.products.as_ref().zip(product_of_control_account(account));
+            let product = self.visible_loan_products.as_ref().zip(product_of_control_account(account));
             product.is_none_or(|(visible, product)| visible.contains(&product))
         };
         self.allows_ledger_and_product(transfer.ledger, 0)
@@ -154,7 +162,7 @@ impl ReadingScope {
                 && self.allows_ledger_and_product(entry.ledger, 0)
                 && !self.allows_ledger_and_product(entry.ledger, product)
         };
-        if self.products.is_some() && self.directory.products.iter().any(is_hidden) {
+        if self.visible_loan_products.is_some() && self.cluster_directory.products.iter().any(is_hidden) {
             return Err(self.out_of_scope_error("all products, which this request covers"));
         }
         Ok(())
@@ -209,7 +217,7 @@ impl ReadingScope {
 
     /// Returns whether the loan in this document may be read.
     pub(super) fn allows_loan(&self, document: &str) -> bool {
-        let (ledger, product) = loan_ledger_and_product(&self.directory, document);
+        let (ledger, product) = loan_ledger_and_product(&self.cluster_directory, document);
         product != 0 && self.allows_ledger_and_product(ledger, product)
     }
 

@@ -97,7 +97,7 @@ impl Gateway {
     ) -> Result<Vec<AgreementOrder>, ServeError> {
         let receivables = || orders.iter().filter_map(|order| Some((order, as_receivable_command(order)?)));
         if receivables().any(|(_, order)| matches!(order.act, ReceivableAction::Settle { .. })) {
-            return Err(ServeError::Rejected(
+            return Err(ServeError::InvalidRequest(
                 "receivable payments can only be settled by the cluster itself".to_owned(),
             ));
         }
@@ -226,7 +226,7 @@ impl Gateway {
         }
         // Another gateway may have made the payment and received its outcome. Resubmitting the command gets
         // the outcome from the book.
-        let directory = self.context.router.directory();
+        let directory = self.node_context.shard_router.directory();
         unresolved.retain(|(_, (group, order))| !is_shard_local(&directory, *group, order));
         if unresolved.is_empty() {
             return Ok(());
@@ -271,7 +271,8 @@ impl Gateway {
         let ids: Vec<TransferId> =
             reversals.iter().flat_map(|(_, reversal_id, paid)| [*reversal_id, *paid]).collect();
         let found =
-            cross_shard_transfers::lookup_transfers(&self.context.router, &ids, call.deadline).await?;
+            cross_shard_transfers::lookup_transfers(&self.node_context.shard_router, &ids, call.deadline)
+                .await?;
         for ((index, reversal_id, _), found) in reversals.into_iter().zip(found.chunks_exact(2)) {
             if let [None, Some(paid)] = found
                 && paid.code.get() == SALE_CODE
@@ -294,9 +295,12 @@ impl Gateway {
         // The reversal of a sale refers to that sale's payment, and the first payment refers to the claim.
         let mut first = *paid;
         while let Some(before) = reversed_payment_id(&first) {
-            let found =
-                cross_shard_transfers::lookup_transfers(&self.context.router, &[before], call.deadline)
-                    .await?;
+            let found = cross_shard_transfers::lookup_transfers(
+                &self.node_context.shard_router,
+                &[before],
+                call.deadline,
+            )
+            .await?;
             let Some(sale) = found.into_iter().flatten().next() else { return Ok(false) };
             first = sale;
         }
@@ -324,7 +328,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<PaymentStatusesById, ServeError> {
         let mut payments = PaymentStatusesById::new();
-        if self.context.router.directory().shards.len() < 2 {
+        if self.node_context.shard_router.directory().shards.len() < 2 {
             return Ok(payments);
         }
         let leader_call = call.with_leader_only_reads();
@@ -365,7 +369,7 @@ impl Gateway {
             found.into_iter().flatten().flatten().filter_map(read).flat_map(|document| document.handovers);
         let day = |document: AssignmentResponse| Some((document.id.parse().ok()?, Day::parse(&document.on)?));
         let days: BTreeMap<u128, Day> = assignments.filter_map(day).collect();
-        let directory = self.context.router.directory();
+        let directory = self.node_context.shard_router.directory();
         let mut orders = Vec::new();
         for payment in paid {
             let Some(value_on) = days.get(&payment.id.get()).copied() else { continue };
@@ -388,8 +392,9 @@ impl Gateway {
         due: &[Transfer],
         call: &CallContext,
     ) -> Result<PaymentStatusesById, ServeError> {
-        let parts = batch_split::group_payments_by_payer_shard(&self.context.router.directory(), due)
-            .map_err(ServeError::rejected)?;
+        let parts =
+            batch_split::group_payments_by_payer_shard(&self.node_context.shard_router.directory(), due)
+                .map_err(ServeError::rejected)?;
         let responses = self.submit_sub_batches(kind::CREATE_TRANSFERS, parts, call).await?;
         let results = batch_split::merge_results(due.len(), &responses)
             .and_then(|response| records::unpack_results(&response));

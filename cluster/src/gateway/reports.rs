@@ -1,7 +1,7 @@
 //! Statements and reports across all shards: each shard produces its part, and the parts are merged.
 
 use super::all_shards::{describe_ids, sum_bank_account_parts};
-use super::merged_statement::{self, ShardCursors, ShardPage};
+use super::merged_statement::{self, ShardCursors, ShardStatementPage};
 use super::reading_scope::ReadingScope;
 use super::{CallContext, Gateway, malformed_response};
 use crate::directory::command_content::read_operation_for_report;
@@ -43,8 +43,8 @@ fn audit_subject(report: &Report) -> String {
         ReportSubject::Receivable => "receivable",
         ReportSubject::Loan if report.routing_account().is_some() => "loans of account",
         ReportSubject::Loan => "loan",
-        ReportSubject::Decision => "decision",
-        ReportSubject::Model => return "all models".to_owned(),
+        ReportSubject::CreditDecision => "decision",
+        ReportSubject::CreditModel => return "all models".to_owned(),
         ReportSubject::Product => return "all products".to_owned(),
         ReportSubject::Portfolio => return "the portfolio".to_owned(),
     };
@@ -183,7 +183,7 @@ impl Gateway {
         shards: &[GroupId],
         request: &wire::StatementRequest,
         call: &CallContext,
-    ) -> Result<Vec<ShardPage>, ServeError> {
+    ) -> Result<Vec<ShardStatementPage>, ServeError> {
         let cursors = &ShardCursors::parse(&request.after).map_err(ServeError::rejected)?;
         let requests = shards.iter().map(|shard| async move {
             let after = cursors.cursor_of_shard(shard.0);
@@ -202,7 +202,7 @@ impl Gateway {
                     previous_page.closing
                 }
             };
-            Ok(ShardPage::new(shard.0, after, before, page))
+            Ok(ShardStatementPage::new(shard.0, after, before, page))
         });
         join_all(requests).await.into_iter().collect()
     }

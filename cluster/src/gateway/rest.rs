@@ -315,7 +315,7 @@ fn error_response(failure: &ExecuteError) -> Response {
         ExecuteError::Serve(failure) => failure,
     };
     let status = match failure {
-        ServeError::Rejected(_) => StatusCode::BAD_REQUEST,
+        ServeError::InvalidRequest(_) => StatusCode::BAD_REQUEST,
         ServeError::Forbidden(_) | ServeError::NeedsApproval(_) | ServeError::AwaitingApproval { .. } => {
             StatusCode::FORBIDDEN
         }
@@ -410,9 +410,9 @@ fn command_route(op: &'static str) -> MethodRouter<Gateway> {
 #[derive(Clone, Copy)]
 struct JsonEndpointRequest<'a> {
     gateway: &'a Gateway,
-    call: &'a CallContext,
+    call_context: &'a CallContext,
     /// The id in the path, if there is one.
-    id: &'a str,
+    path_id: &'a str,
     query: &'a ParsedQueryString<'a>,
     /// Empty for a GET request.
     body: &'a [u8],
@@ -431,16 +431,22 @@ fn json_get_route(
                     path: RawPathParams,
                     RawQuery(query): RawQuery,
                     headers: HeaderMap| {
-            let call = &call_from_headers(&headers);
-            let id = path.iter().next().map_or("", |(_, id)| id);
+            let call_context = &call_from_headers(&headers);
+            let path_id = path.iter().next().map_or("", |(_, path_id)| path_id);
             let result = match ParsedQueryString::from_query_string(query.as_deref(), parameters) {
                 Ok(query) => {
-                    handler(JsonEndpointRequest { gateway: &gateway, call, id, query: &query, body: &[] })
-                        .await
+                    handler(JsonEndpointRequest {
+                        gateway: &gateway,
+                        call_context,
+                        path_id,
+                        query: &query,
+                        body: &[],
+                    })
+                    .await
                 }
                 Err(invalid) => Err(invalid),
             };
-            reports::json_response(result, call)
+            reports::json_response(result, call_context)
         },
     )
 }
@@ -455,16 +461,22 @@ fn json_post_route(
                     RawQuery(query): RawQuery,
                     headers: HeaderMap,
                     FullBody(body): FullBody| {
-            let call = &call_from_headers(&headers);
-            let id = path.iter().next().map_or("", |(_, id)| id);
+            let call_context = &call_from_headers(&headers);
+            let path_id = path.iter().next().map_or("", |(_, path_id)| path_id);
             let result = match ParsedQueryString::from_query_string(query.as_deref(), &[]) {
                 Ok(query) => {
-                    handler(JsonEndpointRequest { gateway: &gateway, call, id, query: &query, body: &body })
-                        .await
+                    handler(JsonEndpointRequest {
+                        gateway: &gateway,
+                        call_context,
+                        path_id,
+                        query: &query,
+                        body: &body,
+                    })
+                    .await
                 }
                 Err(invalid) => Err(invalid),
             };
-            reports::json_response(result, call)
+            reports::json_response(result, call_context)
         },
     )
 }
@@ -537,20 +549,20 @@ async fn serve_report(
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
-    let parameters = parameters::report_query_parameters(route.form);
+    let parameters = parameters::report_query_parameters(route.parameters);
     let query = match ParsedQueryString::from_query_string(query.as_deref(), &parameters) {
         Ok(query) => query,
         Err(invalid) => return error_response(&invalid),
     };
     let path_id = path.iter().next().map(|(_, id)| id).unwrap_or_default();
-    match route.form {
+    match route.parameters {
         ReportParameters::Query(_) => {
             let values = parameters.iter().filter_map(|parameter| {
                 Some((
                     parameter.name,
                     commands::query_value_to_json(
                         query.parameter_text(parameter.name)?,
-                        parameter.kind == "bool",
+                        parameter.schema_type == "bool",
                     ),
                 ))
             });
@@ -558,7 +570,7 @@ async fn serve_report(
             execute_command(&gateway, &headers, command, |reply| single_result_response(&reply)).await
         }
         ReportParameters::Ids => lookup_one(route.op, &gateway, &headers, path_id).await,
-        ReportParameters::Nothing => {
+        ReportParameters::NoParameters => {
             execute_command(
                 &gateway,
                 &headers,
@@ -567,7 +579,7 @@ async fn serve_report(
             )
             .await
         }
-        ReportParameters::Account => {
+        ReportParameters::AccountId => {
             match fen_json::id(&Json::Text(path_id.into()), &Place::Root.field("id")) {
                 Err(invalid) => error_response(&ExecuteError::Invalid(invalid)),
                 Ok(account) => {

@@ -47,7 +47,7 @@ impl Gateway {
         report: &Report,
         call: &CallContext,
     ) -> Result<Vec<ReportDocuments>, ServeError> {
-        let directory = self.context.router.directory();
+        let directory = self.node_context.shard_router.directory();
         let is_sharded = directory.shards.len() > 1;
         let responses = match report {
             Report::Deposits(ids) if is_sharded => {
@@ -83,7 +83,9 @@ impl Gateway {
                 return self.fetch_documents_by_id(IdKind::Loan, ids, Report::CollectionCases, call).await;
             }
             Report::Decisions(ids) if should_locate_by_home_shard(&directory) => {
-                return self.fetch_documents_by_id(IdKind::Decision, ids, Report::Decisions, call).await;
+                return self
+                    .fetch_documents_by_id(IdKind::CreditDecision, ids, Report::Decisions, call)
+                    .await;
             }
             Report::Receivables(ids) if should_locate_by_home_shard(&directory) => {
                 return self.fetch_documents_by_id(IdKind::Receivable, ids, Report::Receivables, call).await;
@@ -141,7 +143,7 @@ impl Gateway {
         report_of: impl Fn(Vec<u128>) -> Report,
         call: &CallContext,
     ) -> Result<Vec<ReportDocuments>, ServeError> {
-        let directory = self.context.router.directory();
+        let directory = self.node_context.shard_router.directory();
         let wanted = ids.iter().map(|id| (*id, None)).collect();
         let shards = self.locate_owning_shards(&directory, kind, wanted, call).await?;
         let mut indexes: BTreeMap<GroupId, Vec<usize>> = BTreeMap::new();

@@ -31,7 +31,7 @@ fn is_served_when_fenced(call: &str) -> bool {
 /// Returns the reason why this site rejects a call, if it does.
 pub(super) fn site_rejection_reason(context: &NodeContext, call: &str) -> Option<String> {
     context
-        .router
+        .shard_router
         .site_fence()
         .filter(|_| !is_served_when_fenced(call))
         .map(|fence| fence.rejection_message())
@@ -39,7 +39,7 @@ pub(super) fn site_rejection_reason(context: &NodeContext, call: &str) -> Option
 
 /// Adds a standby site's replication lag to the staleness header of a response.
 pub(super) fn add_standby_lag_to_staleness(context: &NodeContext, response: &mut Response) {
-    let Some(standby) = context.standby_status(&context.router.directory()) else { return };
+    let Some(standby) = context.standby_status(&context.shard_router.directory()) else { return };
     let replica_age_ms = response
         .headers()
         .get(RESPONSE_AGE_METADATA_KEY)
@@ -52,7 +52,7 @@ pub(super) fn add_standby_lag_to_staleness(context: &NodeContext, response: &mut
 
 /// Adds the Prometheus gauges for standby lag and fencing.
 pub(super) fn add_standby_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
-    if let Some(standby) = context.standby_status(&context.router.directory()) {
+    if let Some(standby) = context.standby_status(&context.shard_router.directory()) {
         let help = "On a standby site: age of the oldest change that has not been replicated yet";
         let site = format_extra_label("site", &standby.site);
         gauges.write_labelled_gauge(
@@ -62,7 +62,7 @@ pub(super) fn add_standby_gauges(context: &NodeContext, gauges: &mut GaugeWriter
             format_ms_as_seconds(standby.behind_ms),
         );
     }
-    if context.router.site_fence().is_some() {
+    if context.shard_router.site_fence().is_some() {
         gauges.write_single_gauge(
             "fen_site_fenced",
             "1 if this site is fenced because another site has taken over",
@@ -74,8 +74,8 @@ pub(super) fn add_standby_gauges(context: &NodeContext, gauges: &mut GaugeWriter
 impl Gateway {
     async fn change_site(&self, change: SiteChange, call: &CallContext) -> Result<(), ServeError> {
         let change = DirectoryChange::Site(Box::new(change));
-        self.context.router.submit_directory_change(&change, call.deadline).await?;
-        self.context.router.read_latest_directory(call.deadline).await.map(drop)
+        self.node_context.shard_router.submit_directory_change(&change, call.deadline).await?;
+        self.node_context.shard_router.read_latest_directory(call.deadline).await.map(drop)
     }
 
     /// Promotes the standby site, or records the request until a second operator approves it.
@@ -85,10 +85,17 @@ impl Gateway {
         accept_data_loss: bool,
         call: &CallContext,
     ) -> Result<(), Status> {
-        let directory =
-            self.context.router.read_latest_directory(call.deadline).await.map_err(to_grpc_status)?;
+        let directory = self
+            .node_context
+            .shard_router
+            .read_latest_directory(call.deadline)
+            .await
+            .map_err(to_grpc_status)?;
         if directory.standby.is_none()
-            && directory.takeover.as_ref().is_some_and(|takeover| takeover.site == request.site)
+            && directory
+                .site_takeover
+                .as_ref()
+                .is_some_and(|takeover| takeover.new_primary_site == request.site)
         {
             return Ok(());
         }
@@ -96,20 +103,21 @@ impl Gateway {
         let standby = standby.ok_or_else(|| {
             Status::invalid_argument("this site is not a standby, so it cannot be promoted")
         })?;
-        if standby.site != request.site {
-            let reason = format!("this is site {}, not {}: nothing was changed", standby.site, request.site);
+        if standby.site_name != request.site {
+            let reason =
+                format!("this is site {}, not {}: nothing was changed", standby.site_name, request.site);
             return Err(Status::invalid_argument(reason));
         }
         let requested_by = Caller::current().and_then(|caller| caller.principal.clone());
         self.change_site(SiteChange::Promote { by: requested_by, at: self.now_ms(), accept_data_loss }, call)
             .await
             .map_err(to_grpc_status)?;
-        let directory = self.context.router.directory();
+        let directory = self.node_context.shard_router.directory();
         let awaits_approval = directory
             .standby
             .as_ref()
             .is_some_and(|standby| !standby.is_promotion_approved(accept_data_loss));
-        if awaits_approval && directory.access.enforcement_mode() == EnforcementMode::Closed {
+        if awaits_approval && directory.access_control.enforcement_mode() == EnforcementMode::Enforced {
             return Err(Status::permission_denied(
                 "awaiting approval: a second operator must run the same command within an hour",
             ));
@@ -124,7 +132,7 @@ impl Gateway {
         request: wire::FenceRequest,
         call: &CallContext,
     ) -> Result<(), Status> {
-        let cluster_id = self.context.cluster_id();
+        let cluster_id = self.node_context.cluster_id();
         let is_own =
             u128::from_str_radix(&request.cluster, 16).ok() == u128::from_str_radix(cluster_id, 16).ok();
         if !is_own {
@@ -132,7 +140,7 @@ impl Gateway {
                 format!("this is cluster {cluster_id}, not {}: nothing was changed", request.cluster);
             return Err(Status::invalid_argument(reason));
         }
-        let fence = SiteFence { site: request.site, term: request.term };
+        let fence = SiteFence { new_primary_site: request.site, site_failover_count: request.term };
         self.change_site(SiteChange::Fence(fence), call).await.map_err(to_grpc_status)?;
         self.record_operator_action("site fenced: it no longer serves clients");
         Ok(())
@@ -144,9 +152,9 @@ impl Gateway {
         request: wire::LostRequest,
         call: &CallContext,
     ) -> Result<wire::LostReply, ServeError> {
-        if self.context.router.site_fence().is_none() {
+        if self.node_context.shard_router.site_fence().is_none() {
             let reason = "this site is not fenced, so no changes were lost with it (see fen cluster fence)";
-            return Err(ServeError::Rejected(reason.to_owned()));
+            return Err(ServeError::InvalidRequest(reason.to_owned()));
         }
         let request = wire::FeedRequest { from: request.from, ..wire::FeedRequest::default() };
         let mut pages = self.start_change_feed(&request)?;
@@ -175,7 +183,8 @@ impl Gateway {
         }
         let ids: Vec<TransferId> = records.keys().copied().collect();
         let resolved =
-            cross_shard_transfers::lookup_transfers(&self.context.router, &ids, call.deadline).await?;
+            cross_shard_transfers::lookup_transfers(&self.node_context.shard_router, &ids, call.deadline)
+                .await?;
         // An undecided payment is returned as stored.
         let payments =
             records.into_values().zip(resolved).map(|(record, resolved)| resolved.unwrap_or(record));

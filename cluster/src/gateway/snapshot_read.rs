@@ -61,7 +61,7 @@ type AccountsPerShard = Vec<(Vec<usize>, wire::Accounts)>;
 /// A read from a cut.
 #[derive(Clone, Copy)]
 struct ConsistentCutRead<'a> {
-    query: fn(CutRequest) -> ShardQuery,
+    build_shard_query: fn(CutRequest) -> ShardQuery,
     /// The accounts to read, or `None` for the sums of all shards.
     accounts: Option<&'a wire::Ids>,
 }
@@ -74,16 +74,20 @@ impl Gateway {
         ids: &wire::Ids,
         call: &CallContext,
     ) -> Result<Option<AccountsPerShard>, ServeError> {
-        if !call.wants_snapshot || accounts_by_shard(&self.context.router.directory(), ids).len() < 2 {
+        if !call.wants_consistent_snapshot
+            || accounts_by_shard(&self.node_context.shard_router.directory(), ids).len() < 2
+        {
             return Ok(None);
         }
         if ids.ids.len() > EVENTS_MAX {
-            return Err(ServeError::Rejected(format!("a snapshot read takes at most {EVENTS_MAX} accounts")));
+            return Err(ServeError::InvalidRequest(format!(
+                "a snapshot read takes at most {EVENTS_MAX} accounts"
+            )));
         }
         if let Some(reason) = self.cut_unavailable_reason(call).await? {
-            return Err(ServeError::Rejected(format!("a snapshot read is not available: {reason}")));
+            return Err(ServeError::InvalidRequest(format!("a snapshot read is not available: {reason}")));
         }
-        let read = ConsistentCutRead { query: ShardQuery::AccountsAtCut, accounts: Some(ids) };
+        let read = ConsistentCutRead { build_shard_query: ShardQuery::AccountsAtCut, accounts: Some(ids) };
         let part = |part: ShardStateAtCut| {
             let accounts: BTreeMap<u128, wire::Account> =
                 part.accounts.into_iter().map(|account| (u128_from_wire(account.id), account)).collect();
@@ -115,9 +119,9 @@ impl Gateway {
             // Clearing accounts are netted only once the cluster is upgraded, so that until then nodes of all
             // releases report the same lines. A day that was closed before the upgrade keeps its original
             // amounts.
-            let directory = self.context.router.directory();
-            let is_final = request.as_of.is_some_and(|day| Some(day) <= directory.gross_clearing_through);
-            if Behaviour::new(directory.behaviour).reads_consistent_cuts() && !is_final {
+            let directory = self.node_context.shard_router.directory();
+            let is_final = request.as_of.is_some_and(|day| Some(day) <= directory.last_gross_clearing_day);
+            if Behaviour::new(directory.behaviour_version).reads_consistent_cuts() && !is_final {
                 net_clearing_accounts(&mut parts);
             }
             return Ok(parts);
@@ -146,19 +150,19 @@ impl Gateway {
     /// Sums all shards at one point in time. Returns `None` if each shard is to be read separately instead.
     async fn totals_at_consistent_cut(
         &self,
-        query: fn(CutRequest) -> ShardQuery,
+        build_shard_query: fn(CutRequest) -> ShardQuery,
         call: &CallContext,
     ) -> Result<Option<ShardStatesAtCut>, ServeError> {
         // This node's copy of the directory suffices, so that the report does not need the directory's leader.
-        let directory = self.context.router.directory();
+        let directory = self.node_context.shard_router.directory();
         if call.allows_replica_reads
             || directory.shards.len() < 2
-            || !Behaviour::new(directory.behaviour).reads_consistent_cuts()
-            || self.context.router.read_only_reason().is_some()
+            || !Behaviour::new(directory.behaviour_version).reads_consistent_cuts()
+            || self.node_context.shard_router.read_only_reason().is_some()
         {
             return Ok(None);
         }
-        match self.read_consistent_cut(ConsistentCutRead { query, accounts: None }, call).await {
+        match self.read_consistent_cut(ConsistentCutRead { build_shard_query, accounts: None }, call).await {
             // A shard with a full disk cannot append the entry that completes the cut, but the ledger must stay
             // readable.
             Err(ServeError::DiskFull(_)) => Ok(None),
@@ -168,7 +172,7 @@ impl Gateway {
 
     /// Returns why the cluster cannot provide a cut, if it cannot.
     async fn cut_unavailable_reason(&self, call: &CallContext) -> Result<Option<String>, ServeError> {
-        if let Some(reason) = self.context.router.read_only_reason() {
+        if let Some(reason) = self.node_context.shard_router.read_only_reason() {
             return Ok(Some(reason));
         }
         let behaviour = Behaviour::since(Behaviour::reads_consistent_cuts);
@@ -186,7 +190,7 @@ impl Gateway {
             let mut lead =
                 if read.accounts.is_some() { ACCOUNT_CUT_LEAD_TIME } else { TRIAL_BALANCE_CUT_LEAD_TIME };
             loop {
-                let (directory, started) = (self.context.router.directory(), Instant::now());
+                let (directory, started) = (self.node_context.shard_router.directory(), Instant::now());
                 match self.try_read_consistent_cut(read, &directory, lead, call).await {
                     Ok(mut cut) => {
                         self.align_in_flight_transfer_sides(&mut cut, &directory, call).await?;
@@ -213,7 +217,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<ShardStatesAtCut, ServeError> {
         let lead_ns = u64::try_from(lead.as_nanos()).unwrap_or(u64::MAX);
-        let log_time = self.context.router.clocks().next_log_time().saturating_add(lead_ns);
+        let log_time = self.node_context.shard_router.clocks().next_log_time().saturating_add(lead_ns);
         let due = Instant::now() + lead;
         let shards: BTreeMap<GroupId, Vec<wire::Uint128>> = match read.accounts {
             Some(ids) => accounts_by_shard(directory, ids),
@@ -221,7 +225,7 @@ impl Gateway {
         };
         let reads = shards.into_iter().map(|(group, accounts)| async move {
             let query =
-                (read.query)(CutRequest { log_time, slot_count: directory.slot_count(group), accounts });
+                (read.build_shard_query)(CutRequest { log_time, slot_count: directory.slot_count(group), accounts });
             let response = tokio::select! {
                 biased;
                 response = self.read_shard(group, &query, call) => response?,
@@ -242,9 +246,9 @@ impl Gateway {
     ) -> Result<(), ServeError> {
         tokio::time::sleep_until(due).await;
         // The request carries this node's log time to the shard's leader.
-        self.context.router.clocks().log_time().observe(log_time);
-        let pulse = PeerRequest::Submit(PackedCommand { kind: kind::PULSE, body: Bytes::new() });
-        self.context.router.request_from_leader(group, &pulse, call.deadline).await.map(drop)
+        self.node_context.shard_router.clocks().log_time().observe(log_time);
+        let pulse = PeerRequest::SubmitCommand(PackedCommand { kind: kind::PULSE, body: Bytes::new() });
+        self.node_context.shard_router.request_from_leader(group, &pulse, call.deadline).await.map(drop)
     }
 
     /// Replaces the payer's side of each transfer in flight with the payee's side. A transfer to a shard

@@ -65,18 +65,18 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<(), ServeError> {
         let Some(caller) = Caller::current().filter(|_| parts.len() > 1) else { return Ok(()) };
-        let directory = self.context.router.directory();
-        let is_active = directory.access.enforcement_mode() == EnforcementMode::Closed
-            && Behaviour::new(directory.behaviour).authorises_requests_as_a_whole();
+        let directory = self.node_context.shard_router.directory();
+        let is_active = directory.access_control.enforcement_mode() == EnforcementMode::Enforced
+            && Behaviour::new(directory.behaviour_version).authorises_requests_as_a_whole();
         let Some(identity) = caller.logged_identity().filter(|_| is_active) else { return Ok(()) };
         let permissions = caller
             .principal
             .as_ref()
-            .and_then(|principal| directory.access.permission_table().get(principal));
+            .and_then(|principal| directory.access_control.permission_table().get(principal));
         let is_decided = permissions.is_some_and(|permissions| {
             !parts.iter().any(|(_, body)| needs_shard_authorization(permissions, kind_number, body))
         });
-        if is_decided && !caller.is_approved {
+        if is_decided && !caller.has_second_user_approval {
             return Ok(());
         }
         let (identity, call) = (identity.encode(), &call.with_leader_only_reads());

@@ -44,18 +44,18 @@ impl Gateway {
     ) -> SubmitReply {
         let events = records.len() / RECORD_BYTES;
         if records.len() != events * RECORD_BYTES {
-            return Err(ServeError::Rejected(format!(
+            return Err(ServeError::InvalidRequest(format!(
                 "{} bytes is not a multiple of the record size",
                 records.len()
             )));
         }
         if events > EVENTS_MAX {
-            return Err(ServeError::Rejected(format!(
+            return Err(ServeError::InvalidRequest(format!(
                 "{events} events exceed the maximum of {EVENTS_MAX} per call"
             )));
         }
         batch_split::reject_clearing_accounts(kind_number, &records).map_err(ServeError::rejected)?;
-        let content = CommandContent::Records(kind_number, &records);
+        let content = CommandContent::PackedRecords(kind_number, &records);
         self.authorize_and_run(content, call, || {
             self.submit_authorized_records(kind_number, records.clone(), call)
         })
@@ -69,7 +69,7 @@ impl Gateway {
         call: &CallContext,
     ) -> SubmitReply {
         let events = records.len() / RECORD_BYTES;
-        let directory = self.context.router.directory();
+        let directory = self.node_context.shard_router.directory();
         match &directory.shards[..] {
             [] => Err(not_bootstrapped_error()),
             [only] if !directory.may_use_clearing_accounts() => {
@@ -87,16 +87,21 @@ impl Gateway {
                 let routes = self.route_posts_and_voids(&directory, &records, call).await?;
                 let rejected = self.invalid_sale_payment_reversals(&directory, &records, call).await?;
                 let split = routes.split_by_shard(&directory, &records, &rejected)?;
-                if split.parts.is_empty() && !split.unrouted.is_empty() {
+                if split.sub_batches_by_shard.is_empty() && !split.unrouted_transfers.is_empty() {
                     self.check_grants_unchanged(call).await?;
                 }
                 let first_ids: Vec<TransferId> =
-                    split.unrouted.iter().map(|unroutable| unroutable.first.id).collect();
-                let existing =
-                    cross_shard_transfers::lookup_transfers(&self.context.router, &first_ids, call.deadline)
-                        .await?;
-                let mut responses = self.submit_sub_batches(kind_number, split.parts, call).await?;
-                responses.push(batch_split::results_for_unrouted_transfers(&split.unrouted, &existing));
+                    split.unrouted_transfers.iter().map(|unroutable| unroutable.first_transfer.id).collect();
+                let existing = cross_shard_transfers::lookup_transfers(
+                    &self.node_context.shard_router,
+                    &first_ids,
+                    call.deadline,
+                )
+                .await?;
+                let mut responses =
+                    self.submit_sub_batches(kind_number, split.sub_batches_by_shard, call).await?;
+                responses
+                    .push(batch_split::results_for_unrouted_transfers(&split.unrouted_transfers, &existing));
                 let results =
                     batch_split::merge_results(events, &responses).ok_or_else(malformed_response)?;
                 let statuses = || {
@@ -118,7 +123,8 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<(Bytes, NodeId), ServeError> {
         let command = PackedCommand { kind: kind_number, body };
-        let response = self.merger.submit(&self.context.router, group, command, call.deadline).await;
+        let response =
+            self.transfer_merger.submit(&self.node_context.shard_router, group, command, call.deadline).await;
         record_possible_execution(&response);
         let response = response.inspect_err(record_rejection)?;
         call.record_leader(response.leader);
@@ -136,7 +142,7 @@ impl Gateway {
         let mut tasks = Vec::new();
         for (group, part) in parts {
             let (router, merger, deadline) =
-                (self.context.router.clone(), self.merger.clone(), call.deadline);
+                (self.node_context.shard_router.clone(), self.transfer_merger.clone(), call.deadline);
             let records = part.records.freeze();
             let (caller, priority) = (Caller::current(), call.priority);
             let work = async move {
@@ -155,7 +161,7 @@ impl Gateway {
                     None => work.await,
                 }
             });
-            tasks.push((part.events, task));
+            tasks.push((part.original_event_indexes, task));
         }
         let mut responses = Vec::new();
         for (events, task) in tasks {
@@ -172,7 +178,7 @@ impl Gateway {
         records: Bytes,
         call: &CallContext,
     ) -> Result<wire::Receipts, ServeError> {
-        let content = CommandContent::Records(kind::CREATE_TRANSFERS_WITH_BALANCES, &records);
+        let content = CommandContent::PackedRecords(kind::CREATE_TRANSFERS_WITH_BALANCES, &records);
         self.authorize_and_run(content, call, || self.submit_authorized_with_receipts(&records, call)).await
     }
 
@@ -181,7 +187,7 @@ impl Gateway {
         records: &Bytes,
         call: &CallContext,
     ) -> Result<wire::Receipts, ServeError> {
-        let directory = self.context.router.directory();
+        let directory = self.node_context.shard_router.directory();
         let events = records.len() / RECORD_BYTES;
         let routes = self.route_posts_and_voids(&directory, records, call).await?;
         batch_split::reject_clearing_accounts(kind::CREATE_TRANSFERS, records)
@@ -191,11 +197,9 @@ impl Gateway {
         let (parts, unroutable) = split.reject_if_cross_shard().map_err(ServeError::rejected)?;
         let mut responses =
             self.submit_sub_batches(kind::CREATE_TRANSFERS_WITH_BALANCES, parts, call).await?;
-        responses.extend(
-            unroutable.iter().map(|unroutable| {
-                (unroutable.events.clone().collect(), encode_unrouted_receipts(unroutable))
-            }),
-        );
+        responses.extend(unroutable.iter().map(|unroutable| {
+            (unroutable.event_indexes.clone().collect(), encode_unrouted_receipts(unroutable))
+        }));
         let receipts = merge_responses(events, &responses, |part: wire::Receipts| part.receipts)?;
         self.consume_unmatched_event_ids(
             &routes,
@@ -212,7 +216,7 @@ impl Gateway {
         records: Bytes,
         call: &CallContext,
     ) -> Result<wire::Openings, ServeError> {
-        let content = CommandContent::Records(kind::OPEN_ACCOUNTS, &records);
+        let content = CommandContent::PackedRecords(kind::OPEN_ACCOUNTS, &records);
         self.authorize_and_run(content, call, || self.submit_authorized_openings(&records, call)).await
     }
 
@@ -221,7 +225,7 @@ impl Gateway {
         records: &Bytes,
         call: &CallContext,
     ) -> Result<wire::Openings, ServeError> {
-        let directory = self.context.router.directory();
+        let directory = self.node_context.shard_router.directory();
         let (events, parts) =
             batch_split::split_openings_by_shard(&directory, records).map_err(ServeError::rejected)?;
         let responses = self.submit_sub_batches(kind::OPEN_ACCOUNTS, parts, call).await?;
@@ -235,7 +239,7 @@ impl Gateway {
         records: Bytes,
         call: &CallContext,
     ) -> Result<wire::Results, ServeError> {
-        let content = CommandContent::Records(kind::SET_LIMITS, &records);
+        let content = CommandContent::PackedRecords(kind::SET_LIMITS, &records);
         self.authorize_and_run(content, call, || self.submit_authorized_limit_changes(&records, call)).await
     }
 
@@ -244,7 +248,7 @@ impl Gateway {
         records: &Bytes,
         call: &CallContext,
     ) -> Result<wire::Results, ServeError> {
-        let directory = self.context.router.directory();
+        let directory = self.node_context.shard_router.directory();
         let (events, parts) =
             batch_split::split_limit_changes_by_shard(&directory, records).map_err(ServeError::rejected)?;
         let responses = self.submit_sub_batches(kind::SET_LIMITS, parts, call).await?;
@@ -258,7 +262,7 @@ impl Gateway {
         records: Bytes,
         call: &CallContext,
     ) -> Result<wire::ChainResults, ServeError> {
-        let content = CommandContent::Records(kind::END_CHAINS, &records);
+        let content = CommandContent::PackedRecords(kind::END_CHAINS, &records);
         self.authorize_and_run(content, call, || self.submit_authorized_chain_ends(&records, call)).await
     }
 }
@@ -286,7 +290,7 @@ impl Gateway {
         self.authorise_sub_batches(kind_number, previews, call).await?;
         let _round = if bodies.len() > 1 && count >= BATCH_JOB_OPERATIONS_MIN {
             let bytes: usize = bodies.iter().map(|(_, _, body)| body.len()).sum();
-            Some(self.rounds.join(bytes / bodies.len()).await)
+            Some(self.batching_rounds.join(bytes / bodies.len()).await)
         } else {
             None
         };

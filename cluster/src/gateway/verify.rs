@@ -40,25 +40,25 @@ impl Gateway {
         &self,
         call: &CallContext,
     ) -> Result<(wire::VerifyReply, Vec<Finding>), ServeError> {
-        let directory = self.context.router.directory();
+        let directory = self.node_context.shard_router.directory();
         if !directory.is_initialised() {
             return Err(not_bootstrapped_error());
         }
         // Fail immediately if this node's peers reject it.
-        let directory = self.context.router.read_latest_directory(call.deadline).await?;
+        let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
         // Start with the slow part, which blocks no other work. On a long history it outlasts a call's
         // deadline, so the client retries.
         let replicas = directory
             .shards
             .iter()
-            .flat_map(|shard| shard.holders.iter().map(|node| (NodeId(*node), GroupId(shard.group))));
+            .flat_map(|shard| shard.replica_nodes.iter().map(|node| (NodeId(*node), GroupId(shard.group))));
         let until = call.deadline.checked_sub(COMPARISON_TIME_RESERVE).unwrap_or(call.deadline);
         let recalculated = join_all(replicas.map(|replica| self.recalculate_history(replica, until))).await;
         if recalculated.contains(&false) {
             return Err(ServeError::Unavailable("replicas are still recalculating their history".to_owned()));
         }
         let mut reply = wire::VerifyReply {
-            passed_over: directory.passed_over.iter().map(skipped_command_message).collect(),
+            passed_over: directory.skipped_commands.iter().map(skipped_command_message).collect(),
             ..wire::VerifyReply::default()
         };
         let mut findings = Vec::new();
@@ -69,13 +69,14 @@ impl Gateway {
             let remaining = call.deadline.saturating_duration_since(Instant::now());
             let deadline = Instant::now() + remaining / shards_remaining.saturating_add(1);
             let group = GroupId(shard.group);
-            let (replicas, errors) = self.verify_shard(group, &shard.holders, deadline).await;
+            let (replicas, errors) = self.verify_shard(group, &shard.replica_nodes, deadline).await;
             reply.members.extend(replicas);
             findings.extend(errors);
         }
         let registry = self.verify_payment_file_registry(call.deadline).await?;
-        findings
-            .extend(registry.into_iter().map(|error| Finding::new(FindingCode::RegistryInconsistent, error)));
+        findings.extend(
+            registry.into_iter().map(|error| Finding::new(FindingCode::FileRegistryInconsistent, error)),
+        );
         if directory.shards.len() > 1 {
             let (cross_shard_count, errors) = self.verify_clearing(call).await;
             reply.crossed = cross_shard_count;
@@ -93,7 +94,8 @@ impl Gateway {
     ) -> Result<wire::VerifyLoansReply, ServeError> {
         let (node, group) = (NodeId(request.node), GroupId(request.group));
         let shard_query = ShardQuery::AuditLives(request);
-        let response = self.context.router.query_replica(node, group, &shard_query, call.deadline).await?;
+        let response =
+            self.node_context.shard_router.query_replica(node, group, &shard_query, call.deadline).await?;
         peer_request::decode_message(response)
     }
 
@@ -105,9 +107,9 @@ impl Gateway {
         loop {
             let query = wire::BatchQuery { after, limit: ENTRIES_MAX, ..wire::BatchQuery::default() };
             let response = self
-                .context
-                .router
-                .request_from_directory_leader(&PeerRequest::Batches(query), deadline)
+                .node_context
+                .shard_router
+                .request_from_directory_leader(&PeerRequest::ListPaymentFiles(query), deadline)
                 .await?;
             let list: wire::BatchList = peer_request::decode_message(response)?;
             if list.entries.is_empty() {
@@ -126,9 +128,9 @@ impl Gateway {
         loop {
             let query = wire::StandingQuery { after: after.clone(), of_day: false, limit: ENTRIES_MAX };
             let response = self
-                .context
-                .router
-                .request_from_directory_leader(&PeerRequest::StandingInstructions(query), deadline)
+                .node_context
+                .shard_router
+                .request_from_directory_leader(&PeerRequest::ListStandingInstructions(query), deadline)
                 .await?;
             let list: wire::StandingList = peer_request::decode_message(response)?;
             let Some(last) = list.instructions.last() else { return Ok(errors) };
@@ -153,8 +155,8 @@ impl Gateway {
     ) -> Option<u64> {
         let index = async || {
             let response = self
-                .context
-                .router
+                .node_context
+                .shard_router
                 .request_from_leader(group, &PeerRequest::ReadIndex, deadline)
                 .await
                 .ok()?;
@@ -172,15 +174,18 @@ impl Gateway {
     /// replica that does not support this query does the work during the audit query instead.
     async fn recalculate_history(&self, (node, group): (NodeId, GroupId), deadline: Instant) -> bool {
         let started_at = Instant::now();
-        let result =
-            self.context.router.query_replica(node, group, &ShardQuery::AuditHistory, deadline).await;
+        let result = self
+            .node_context
+            .shard_router
+            .query_replica(node, group, &ShardQuery::AuditHistory, deadline)
+            .await;
         if result.is_ok() || started_at.elapsed() < REPLICA_BUSY_THRESHOLD {
             return true;
         }
         // A hung replica fails this query too, and is reported when the replicas are compared.
         let probe_deadline = Instant::now() + PROBE_TIMEOUT;
-        self.context
-            .router
+        self.node_context
+            .shard_router
             .query_replica(node, group, &ShardQuery::BusinessDate, probe_deadline)
             .await
             .is_err()
@@ -194,7 +199,8 @@ impl Gateway {
         (until, deadline): (Instant, Instant),
     ) -> Result<Bytes, ServeError> {
         loop {
-            let result = self.context.router.query_replica(node, group, shard_query, deadline).await;
+            let result =
+                self.node_context.shard_router.query_replica(node, group, shard_query, deadline).await;
             if result.is_ok() || Instant::now() + VERIFY_RETRY_DELAY >= until {
                 return result;
             }
@@ -255,12 +261,13 @@ impl Gateway {
 }
 
 fn skipped_command_message(listed: &SkippedCommand) -> wire::PassedOver {
-    let FailedCommand { entry, op, reason, set_aside: quarantined, .. } = &listed.failed;
+    let FailedCommand { log_index, operation_name, reason, quarantined_item: quarantined, .. } =
+        &listed.failed_command;
     let quarantined = quarantined.as_ref().map(|record| format!("{} {}", record.kind, record.id));
     wire::PassedOver {
         group: listed.group,
-        entry: *entry,
-        op: op.clone(),
+        entry: *log_index,
+        op: operation_name.clone(),
         reason: reason.clone(),
         set_aside: quarantined.unwrap_or_default(),
     }
@@ -288,7 +295,7 @@ fn find_replica_inconsistencies(
             }
             if one.commands != other.commands && is_idle {
                 report(
-                    FindingCode::NotCompared,
+                    FindingCode::ComparisonIncomplete,
                     format!(
                         "shard {}: replicas differ although the shard is idle: node {} has applied {} \
                      commands, node {} has applied {}. If one of them has just started, retry; `fen \
@@ -298,7 +305,7 @@ fn find_replica_inconsistencies(
                 );
             } else if one.commands != other.commands {
                 report(
-                    FindingCode::NotCompared,
+                    FindingCode::ComparisonIncomplete,
                     format!(
                         "shard {}: nodes {} and {} could not be compared, at {} and {} commands: retry \
                      under lower load",

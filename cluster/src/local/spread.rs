@@ -63,7 +63,7 @@ impl LocalCluster {
         timeout: Duration,
     ) -> Result<bool, LocalError> {
         let (client, deadline) = (self.client()?, Instant::now() + timeout);
-        let nodes: Vec<u64> = self.nodes.iter().map(|node| node.config.node).collect();
+        let nodes: Vec<u64> = self.nodes.iter().map(|node| node.config.node_id).collect();
         while Instant::now() < deadline {
             let mut groups = self.group_statuses_from_leaders().await?;
             let has_leaders = (0..=shards).all(|group| groups.contains_key(&group));

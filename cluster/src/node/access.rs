@@ -47,10 +47,10 @@ const CACHED_USERS_MAX: usize = 4_096;
 /// The state that a node needs to authenticate and audit callers.
 pub(crate) struct NodeAccess {
     node: u64,
-    issuer: Option<keys::RefreshingTokenIssuer>,
-    audit: Option<AuditLog>,
+    token_issuer: Option<keys::RefreshingTokenIssuer>,
+    audit_log: Option<AuditLog>,
     /// Limits each repeated report of a rejection, in the log or the console's event list, to one a minute.
-    repeats: LogRateLimiter,
+    rejection_log_limiter: LogRateLimiter,
     /// The users with a daily limit, and their totals as last seen by this node.
     daily_totals: Mutex<HashMap<Principal, DailyTotalsLock>>,
 }
@@ -63,52 +63,52 @@ impl NodeAccess {
         (data, retention): (&Path, AuditFileLimits),
         tokens: Option<&TokensConfig>,
     ) -> io::Result<Self> {
-        let issuer = tokens.map(keys::build_refreshing_issuer).transpose().map_err(io::Error::other)?;
+        let token_issuer = tokens.map(keys::build_refreshing_issuer).transpose().map_err(io::Error::other)?;
         let audit = AuditLog::open(&data.join(AUDIT_DIRECTORY), retention)?;
-        Ok(Self { audit: Some(audit), issuer, ..Self::for_internal_node(node) })
+        Ok(Self { audit_log: Some(audit), token_issuer, ..Self::for_internal_node(node) })
     }
 
     /// Creates the state for a node that is not reachable externally.
     pub(crate) fn for_internal_node(node: u64) -> Self {
         Self {
             node,
-            issuer: None,
-            audit: None,
-            repeats: LogRateLimiter::default(),
+            token_issuer: None,
+            audit_log: None,
+            rejection_log_limiter: LogRateLimiter::default(),
             daily_totals: Mutex::default(),
         }
     }
 
     /// Returns whether bearer tokens are also accepted for authentication.
     pub(crate) fn accepts_tokens(&self) -> bool {
-        self.issuer.is_some()
+        self.token_issuer.is_some()
     }
 
     /// Returns the trusted token issuer, if any.
     pub(crate) fn token_validator(&self) -> Option<&TokenValidator> {
-        self.issuer.as_ref().map(|watched| &*watched.issuer)
+        self.token_issuer.as_ref().map(|watched| &*watched.token_validator)
     }
 
     /// Refreshes the issuer's keys in case it has a new one.
     pub(crate) async fn refresh_keys(&self) {
-        if let Some(issuer) = &self.issuer {
+        if let Some(issuer) = &self.token_issuer {
             issuer.refresh_keys().await;
         }
     }
 
     /// Records in the audit log that a user logged in to the console with a login link.
     pub(crate) fn audit_login(&self, login: &fen_console::Login) {
-        let (Some(audit), Some(principal)) = (&self.audit, &login.who) else { return };
+        let (Some(audit), Some(principal)) = (&self.audit_log, &login.principal) else { return };
         let certificate =
             login.certificate.as_deref().map(|id| CertificateId::from_text(id).serial_hex().to_owned());
         let certificate = certificate.map_or_else(String::new, |serial| format!(", certificate {serial}"));
         let entry = AuditEntry {
             node: self.node,
-            who: principal.clone(),
-            by: "link".to_owned(),
-            op: Operation::LogIn.name().to_owned(),
-            about: format!("a login by a link{certificate}"),
-            ended: "answered".to_owned(),
+            principal: principal.clone(),
+            authentication_method: "link".to_owned(),
+            operation: Operation::LogIn.name().to_owned(),
+            subject: format!("a login by a link{certificate}"),
+            outcome: "answered".to_owned(),
             ..AuditEntry::default()
         };
         audit.record(now_ms(), entry);
@@ -116,13 +116,13 @@ impl NodeAccess {
 
     /// Returns the audit log.
     pub(crate) fn audit(&self) -> Option<&AuditLog> {
-        self.audit.as_ref()
+        self.audit_log.as_ref()
     }
 
     /// Logs, once a minute, a call that would be rejected if grants were enforced.
     pub(crate) fn warn_unenforced_rejection(&self, caller: &Caller, rejection: &str) {
         caller.record_rejection(rejection.to_owned());
-        if let Some(times) = self.repeats.record_occurrence(rejection.to_owned()) {
+        if let Some(times) = self.rejection_log_limiter.record_occurrence(rejection.to_owned()) {
             tracing::warn!(
                 refusal = rejection,
                 times,
@@ -136,7 +136,7 @@ impl NodeAccess {
     pub(crate) fn rejection_event(&self, caller: &Caller) -> Option<String> {
         let reason =
             Some(caller.lock_audit_details().rejection_reason.clone()).filter(|reason| !reason.is_empty())?;
-        self.repeats.record_occurrence(format!("event: {reason}")).map(|_| reason)
+        self.rejection_log_limiter.record_occurrence(format!("event: {reason}")).map(|_| reason)
     }
 
     /// Locks a user's daily totals, so that only one call at a time checks them.
@@ -159,15 +159,15 @@ impl NodeAccess {
         description: &str,
         outcome: &str,
     ) {
-        let Some(audit) = &self.audit else { return };
+        let Some(audit) = &self.audit_log else { return };
         let entry = AuditEntry {
             node: self.node,
-            who: proposal.by.to_string(),
-            released_by: approved_by.to_string(),
-            by: "proposal".to_owned(),
-            op: proposal.operation.clone(),
-            about: format!("{} (proposal {}): {description}", proposal.text, proposal.id),
-            ended: outcome.to_owned(),
+            principal: proposal.requester.to_string(),
+            approved_by: approved_by.to_string(),
+            authentication_method: "proposal".to_owned(),
+            operation: proposal.operation.clone(),
+            subject: format!("{} (proposal {}): {description}", proposal.description, proposal.id),
+            outcome: outcome.to_owned(),
             ..AuditEntry::default()
         };
         audit.record(now_ms(), entry);
@@ -175,39 +175,39 @@ impl NodeAccess {
 
     /// Audits that a command in a shard's log is skipped because a quorum of its replicas failed on it.
     pub(crate) fn audit_skipped_command(&self, group: u32, failed: &FailedCommand) {
-        let Some(audit) = &self.audit else { return };
-        let FailedCommand { entry, op, reason, set_aside, .. } = failed;
-        let quarantine_note = set_aside
+        let Some(audit) = &self.audit_log else { return };
+        let FailedCommand { log_index, operation_name, reason, quarantined_item, .. } = failed;
+        let quarantine_note = quarantined_item
             .as_ref()
             .map_or_else(String::new, |record| format!(", {} {} is quarantined", record.kind, record.id));
-        let entry = AuditEntry {
+        let log_index = AuditEntry {
             node: self.node,
-            op: "pass_over".to_owned(),
-            about: format!("{op} in entry {entry} of shard {group}{quarantine_note}"),
-            ended: "passed_over".to_owned(),
-            why: reason.clone(),
+            operation: "pass_over".to_owned(),
+            subject: format!("{operation_name} in entry {log_index} of shard {group}{quarantine_note}"),
+            outcome: "passed_over".to_owned(),
+            rejection_reason: reason.clone(),
             ..AuditEntry::default()
         };
-        audit.record(now_ms(), entry);
+        audit.record(now_ms(), log_index);
     }
 
     /// Audits a call. Completed payments are omitted because the ledger records them, and so are cluster
     /// status reads, which are public.
-    pub(crate) fn audit_call(&self, caller: &Caller, mode: EnforcementMode, call: String, outcome: &str) {
-        let Some(audit) = &self.audit else { return };
+    pub(crate) fn audit_call(&self, caller: &Caller, mode: EnforcementMode, api_call: String, outcome: &str) {
+        let Some(audit) = &self.audit_log else { return };
         let notes = caller.lock_audit_details();
         let permission = notes.operation.map(Operation::permission);
         let is_access_operation =
-            matches!(permission, Some(Permission::GrantAccess | Permission::ReadAccess));
+            matches!(permission, Some(Permission::GrantAccess | Permission::ReadGrantsAndAuditLog));
         // Payments by programs are numerous and already in the ledger. Those by human users are audited,
         // because auditors search by user and day.
         let is_person =
             caller.principal.as_ref().is_some_and(|principal| principal.kind() == PrincipalKind::Person);
         let is_routine = match permission {
-            Some(Permission::Anyone) => notes.operation != Some(Operation::LogIn),
-            Some(Permission::Pay) => !is_person || mode == EnforcementMode::Open,
+            Some(Permission::NoRoleRequired) => notes.operation != Some(Operation::LogIn),
+            Some(Permission::Pay) => !is_person || mode == EnforcementMode::Unrestricted,
             None => true,
-            Some(_) => mode == EnforcementMode::Open && !is_access_operation,
+            Some(_) => mode == EnforcementMode::Unrestricted && !is_access_operation,
         };
         if is_routine && outcome == "answered" && notes.rejection_reason.is_empty() {
             return;
@@ -219,14 +219,14 @@ impl NodeAccess {
         };
         let entry = AuditEntry {
             node: self.node,
-            who: caller.principal.as_ref().map(Principal::to_string).unwrap_or_default(),
-            by: caller.auth_method.to_owned(),
-            from: caller.from.map(|from| from.to_string()).unwrap_or_default(),
-            op: notes.operation.map_or("", Operation::name).to_owned(),
-            about: notes.subject.clone(),
-            call,
-            ended: outcome.to_owned(),
-            why: notes.rejection_reason.clone(),
+            principal: caller.principal.as_ref().map(Principal::to_string).unwrap_or_default(),
+            authentication_method: caller.auth_method.to_owned(),
+            source_address: caller.remote_ip.map(|from| from.to_string()).unwrap_or_default(),
+            operation: notes.operation.map_or("", Operation::name).to_owned(),
+            subject: notes.target_description.clone(),
+            api_call,
+            outcome: outcome.to_owned(),
+            rejection_reason: notes.rejection_reason.clone(),
             ..AuditEntry::default()
         };
         audit.record(now_ms(), entry);
@@ -247,7 +247,7 @@ pub(crate) fn forbidden_error(rejection: impl ToString) -> ServeError {
 
 /// Returns the version of a directory's grants, or `None` if the ledger's log does not record callers yet.
 pub(crate) fn known_grants_version(directory: &Directory) -> Option<u32> {
-    (directory.behaviour >= LEAVING_SINCE).then(|| directory.access.grants_version())
+    (directory.behaviour_version >= LEAVING_SINCE).then(|| directory.access_control.grants_version())
 }
 
 /// Records an access rejection in the current caller's audit details. This also covers a call that the gateway
@@ -267,8 +267,12 @@ pub(crate) fn record_rejection(error: &ServeError) {
 /// Attaches the caller's name to a request that enters a log on another node. A directory change carries the
 /// name itself.
 pub(crate) fn attach_caller(request: &PeerRequest) -> Cow<'_, PeerRequest> {
-    let enters_a_log =
-        matches!(request, PeerRequest::Submit(_) | PeerRequest::CrossShard(..) | PeerRequest::Batch(_));
+    let enters_a_log = matches!(
+        request,
+        PeerRequest::SubmitCommand(_)
+            | PeerRequest::SubmitCrossShardBatch(..)
+            | PeerRequest::PaymentFileCommand(_)
+    );
     match Caller::current().filter(|_| enters_a_log).and_then(|caller| caller.logged_identity()) {
         Some(identity) => {
             let behalf =
@@ -292,10 +296,11 @@ pub(crate) fn attach_requester_to_change<'a>(
             | DirectoryChange::Site(_)
     );
     let needs_authorisation = !authorises_itself;
-    let caller = Caller::current().filter(|_| needs_authorisation && directory.behaviour >= GRANTS_SINCE);
+    let caller =
+        Caller::current().filter(|_| needs_authorisation && directory.behaviour_version >= GRANTS_SINCE);
     match caller.and_then(|caller| caller.logged_identity()) {
-        Some(caller) => Cow::Owned(DirectoryChange::Asked {
-            by: caller.name().to_string(),
+        Some(caller) => Cow::Owned(DirectoryChange::WithCaller {
+            caller: caller.name().to_string(),
             change: Box::new(change.clone()),
         }),
         None => Cow::Borrowed(change),
@@ -309,29 +314,29 @@ pub(crate) fn reauthorise_peer_caller(
     behalf: &CallerContext,
     request: &PeerRequest,
 ) -> Result<(), ServeError> {
-    let access = &directory.access;
+    let access = &directory.access_control;
     // A string that names two users is not a principal: an approved proposal was already authorised for both.
     let principal = behalf.caller.parse::<Principal>().ok();
     let has_newer_grants =
-        access.grants_version() > behalf.grants_version && directory.behaviour < GRANTS_SINCE;
-    if access.enforcement_mode() != EnforcementMode::Closed || !has_newer_grants || principal.is_none() {
+        access.grants_version() > behalf.grants_version && directory.behaviour_version < GRANTS_SINCE;
+    if access.enforcement_mode() != EnforcementMode::Enforced || !has_newer_grants || principal.is_none() {
         return Ok(());
     }
     let facts = GatewayAuthorisationFacts::from_directory(directory);
     let authorise = |content: CommandContent<'_>| {
         content.authorise(&facts.authoriser_for(principal.as_ref(), ApprovalRole::Maker))
     };
-    let decision = if let PeerRequest::Submit(command) = request
+    let decision = if let PeerRequest::SubmitCommand(command) = request
         && command.kind == kind::LOANS
     {
         match LoanCommand::decode(&command.body) {
-            Ok(LoanCommand::Orders(orders)) => authorise(CommandContent::Orders(&orders)),
+            Ok(LoanCommand::Orders(orders)) => authorise(CommandContent::LoanEvents(&orders)),
             Ok(LoanCommand::PutProduct(_) | LoanCommand::DayEnd { .. }) | Err(_) => Ok(()),
         }
-    } else if let PeerRequest::Submit(command) = request {
-        authorise(CommandContent::Records(command.kind, &command.body))
-    } else if let PeerRequest::CrossShard(transfers, _) = request {
-        authorise(CommandContent::Records(kind::CREATE_TRANSFERS, transfers))
+    } else if let PeerRequest::SubmitCommand(command) = request {
+        authorise(CommandContent::PackedRecords(command.kind, &command.body))
+    } else if let PeerRequest::SubmitCrossShardBatch(transfers, _) = request {
+        authorise(CommandContent::PackedRecords(kind::CREATE_TRANSFERS, transfers))
     } else {
         Ok(())
     };

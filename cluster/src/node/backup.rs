@@ -70,14 +70,14 @@ pub enum BackupError {
     Corrupt(String),
     /// The request cannot be carried out. The message gives the remedy.
     #[error("{0}")]
-    Rejected(String),
+    InvalidRequest(String),
     /// The cluster is not responding.
     #[error(transparent)]
     Client(#[from] ClientError),
 }
 
 fn rejection_error(reason: impl std::fmt::Display) -> BackupError {
-    BackupError::Rejected(reason.to_string())
+    BackupError::InvalidRequest(reason.to_string())
 }
 
 fn file_error(path: &Path) -> impl FnOnce(io::Error) -> BackupError {
@@ -91,11 +91,14 @@ type ContentCheck<'a> = dyn Fn(&[u8]) -> bool + 'a;
 /// The manifest of one backup.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 struct Manifest {
-    version: u32,
+    #[serde(rename = "version")]
+    format_version: u32,
     /// The cluster that was backed up.
-    cluster: String,
+    #[serde(rename = "cluster")]
+    source_cluster_id: String,
     /// The hash of the encoded cluster directory.
-    directory: String,
+    #[serde(rename = "directory")]
+    cluster_directory_hash: String,
     shards: Vec<ManifestShardEntry>,
 }
 
@@ -103,14 +106,15 @@ struct Manifest {
 struct ManifestShardEntry {
     group: u32,
     /// The hash of the contents list of the shard's snapshot.
-    contents: String,
+    #[serde(rename = "contents")]
+    table_of_contents_hash: String,
 }
 
 /// The progress of a backup or restore.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct BackupProgress {
     /// The total size of the backup in bytes, as far as it is known.
-    pub bytes: u64,
+    pub bytes_total: u64,
     /// The bytes stored so far, including those that already existed.
     pub bytes_done: u64,
     /// The bytes that had to be fetched.
@@ -129,12 +133,12 @@ fn sha256_hex(bytes: &[u8]) -> String {
 pub struct BackupDirectory {
     path: PathBuf,
     storage: BackupStorage,
-    keys: Option<Arc<Keys>>,
+    encryption_keys: Option<Arc<Keys>>,
 }
 
 impl From<&Path> for BackupDirectory {
     fn from(path: &Path) -> Self {
-        Self { path: path.to_owned(), storage: BackupStorage::from_root(path), keys: None }
+        Self { path: path.to_owned(), storage: BackupStorage::from_root(path), encryption_keys: None }
     }
 }
 
@@ -148,7 +152,7 @@ impl BackupDirectory {
     /// Sets the encryption keys. Unencrypted files remain readable.
     #[must_use]
     pub fn with_encryption_keys(self, keys: Option<Keys>) -> Self {
-        Self { keys: keys.map(Arc::new), ..self }
+        Self { encryption_keys: keys.map(Arc::new), ..self }
     }
 
     /// Returns a file's name. Encryption binds a file's contents to this name.
@@ -158,7 +162,7 @@ impl BackupDirectory {
 
     /// Writes a file, encrypted if there is a key.
     fn write(&self, path: &Path, bytes: &[u8]) -> Result<(), BackupError> {
-        match &self.keys {
+        match &self.encryption_keys {
             None => self.storage.write(path, bytes),
             Some(keys) => {
                 let sealed = keys.seal(&Self::name(path), bytes);
@@ -173,9 +177,9 @@ impl BackupDirectory {
         if !keys::has_encryption_header(&bytes) {
             return Ok(bytes);
         }
-        let rejected = |reason: String| BackupError::Rejected(format!("{}: {reason}", path.display()));
+        let rejected = |reason: String| BackupError::InvalidRequest(format!("{}: {reason}", path.display()));
         let keys = self
-            .keys
+            .encryption_keys
             .as_ref()
             .ok_or_else(|| rejected("the file is encrypted: specify the key with --key".to_owned()))?;
         keys.open(&Self::name(path), bytes).map_err(|error| rejected(error.to_string()))
@@ -184,8 +188,8 @@ impl BackupDirectory {
     /// Returns whether a file of this size is stored correctly. If `is_valid` is given, the contents are also
     /// verified and must be encrypted with the newest key.
     fn has_valid_file(&self, path: &Path, size: u64, is_valid: Option<&ContentCheck<'_>>) -> bool {
-        let stored_size = size + self.keys.as_ref().map_or(0, |_| keys::ENCRYPTION_OVERHEAD_BYTES);
-        let uses_newest_key = || match &self.keys {
+        let stored_size = size + self.encryption_keys.as_ref().map_or(0, |_| keys::ENCRYPTION_OVERHEAD_BYTES);
+        let uses_newest_key = || match &self.encryption_keys {
             Some(keys) => self.storage.read(path).is_ok_and(|bytes| keys.uses_newest_key(&bytes)),
             None => true,
         };
@@ -199,7 +203,7 @@ impl BackupDirectory {
     /// Returns whether a file's key is among the given keys. Otherwise a backup that depends on the file
     /// could not be restored.
     fn has_decryption_key_for(&self, path: &Path) -> bool {
-        let Some(keys) = &self.keys else { return true };
+        let Some(keys) = &self.encryption_keys else { return true };
         self.storage
             .read_file_prefix(path, keys::ENCRYPTION_OVERHEAD_BYTES)
             .is_ok_and(|header| !keys.lacks_key_for(&header))
@@ -210,11 +214,11 @@ impl BackupDirectory {
     fn reject_mixed_encryption(&self) -> Result<(), BackupError> {
         let Some(last) = self.list_backups()?.pop() else { return Ok(()) };
         let Ok(manifest) = self.read_manifest(&last) else { return Ok(()) };
-        let path = self.contents_list_path(&manifest.directory);
+        let path = self.contents_list_path(&manifest.cluster_directory_hash);
         if !self.storage.read(&path).is_ok_and(|bytes| keys::has_encryption_header(&bytes)) {
             return Ok(());
         }
-        let reason = match &self.keys {
+        let reason = match &self.encryption_keys {
             None => "its backups are encrypted: specify the key with --key",
             Some(_) if self.read(&path).is_err() => {
                 "its backups are encrypted with a different key: put the new key on the first line \
@@ -222,7 +226,7 @@ impl BackupDirectory {
             }
             Some(_) => return Ok(()),
         };
-        Err(BackupError::Rejected(format!("{}: {reason}", self.path.display())))
+        Err(BackupError::InvalidRequest(format!("{}: {reason}", self.path.display())))
     }
 
     fn contents_list_path(&self, hash: &str) -> PathBuf {
@@ -247,8 +251,8 @@ impl BackupDirectory {
         let is_same: &ContentCheck<'_> = &|stored| stored == bytes;
         let size = bytes.len() as u64;
         let is_stored = match scope {
-            VerificationScope::All => self.has_valid_file(&path, size, Some(is_same)),
-            VerificationScope::Daily(_) => {
+            VerificationScope::AllFiles => self.has_valid_file(&path, size, Some(is_same)),
+            VerificationScope::DailyShareOfFiles(_) => {
                 self.has_valid_file(&path, size, None)
                     && self.read(&path).is_ok_and(|stored| is_same(&stored))
             }
@@ -271,8 +275,8 @@ impl BackupDirectory {
 
     /// Writes the manifest, which completes the backup.
     fn write_manifest(&self, manifest: &Manifest) -> Result<String, BackupError> {
-        let text =
-            serde_json::to_vec_pretty(manifest).map_err(|error| BackupError::Rejected(error.to_string()))?;
+        let text = serde_json::to_vec_pretty(manifest)
+            .map_err(|error| BackupError::InvalidRequest(error.to_string()))?;
         // Include milliseconds: a small cluster is backed up within a second, and the names alone determine
         // the order.
         let now = jiff::Timestamp::now().strftime("%Y-%m-%dT%H-%M-%S%.3fZ");
@@ -297,13 +301,13 @@ impl BackupDirectory {
             return Err(BackupError::Corrupt(path.display().to_string()));
         }
         let manifest: Manifest = serde_json::from_slice(&text)
-            .map_err(|error| BackupError::Rejected(format!("{}: {error}", path.display())))?;
-        if manifest.version > MANIFEST_FORMAT_VERSION {
+            .map_err(|error| BackupError::InvalidRequest(format!("{}: {error}", path.display())))?;
+        if manifest.format_version > MANIFEST_FORMAT_VERSION {
             let reason = format!(
                 "{name} has version {}; this release supports up to {MANIFEST_FORMAT_VERSION}",
-                manifest.version
+                manifest.format_version
             );
-            return Err(BackupError::Rejected(reason));
+            return Err(BackupError::InvalidRequest(reason));
         }
         Ok(manifest)
     }

@@ -30,7 +30,7 @@ pub(crate) async fn watch_certificate_files(
         let (credentials, directory) = (credentials.clone(), router.directory());
         // Read on a blocking thread, so that a hung disk blocks no other task.
         let reload = tokio::task::spawn_blocking(move || {
-            reload_credentials(&config, &credentials, directory.access.revocation_lists_pem())
+            reload_credentials(&config, &credentials, directory.access_control.revocation_lists_pem())
         });
         match reload.await {
             Ok(Ok(is_new)) => {
@@ -51,13 +51,17 @@ pub(crate) async fn watch_certificate_files(
     }
 }
 
-/// Reloads the credentials. `revoked` is the revocation list stored in the cluster, applied in addition to
+/// Reloads the credentials. `revocation_lists` is the revocation list stored in the cluster, applied in addition to
 /// the configured file.
-fn reload_credentials(config: &Config, credentials: &Credentials, revoked: &str) -> Result<bool, NodeError> {
+fn reload_credentials(
+    config: &Config,
+    credentials: &Credentials,
+    revocation_lists: &str,
+) -> Result<bool, NodeError> {
     let pem = config.read_tls_credentials()?;
-    let own_name = node_name(NodeId(config.node));
+    let own_name = node_name(NodeId(config.node_id));
     if let Some(pem) = &pem
-        && !certificate_names(&pem.certificate).contains(&own_name)
+        && !certificate_names(&pem.certificate_chain).contains(&own_name)
     {
         // Peers would reject the node, at the latest after its next restart.
         return Err(NetError::Rejected(format!(
@@ -66,10 +70,10 @@ fn reload_credentials(config: &Config, credentials: &Credentials, revoked: &str)
         .into());
     }
     match pem {
-        Some(pem) if revoked.is_empty() => Ok(credentials.renew(pem)?),
+        Some(pem) if revocation_lists.is_empty() => Ok(credentials.renew(pem)?),
         Some(pem) => {
-            let revoked = format!("{}\n{revoked}", pem.revoked);
-            Ok(credentials.renew(PemBundle { revoked, ..pem })?)
+            let revocation_lists = format!("{}\n{revocation_lists}", pem.revocation_lists);
+            Ok(credentials.renew(PemBundle { revocation_lists, ..pem })?)
         }
         None => Ok(false),
     }
@@ -78,7 +82,7 @@ fn reload_credentials(config: &Config, credentials: &Credentials, revoked: &str)
 /// Warns if the CA key is on this node. Its holder can issue node and client certificates, so it must not be
 /// stored with customer funds.
 fn warn_if_ca_key_present(config: &Config) {
-    let key = config.security.authority.as_ref().map(|ca_path| ca_path.with_extension("key"));
+    let key = config.security.ca_certificate_path.as_ref().map(|ca_path| ca_path.with_extension("key"));
     if let Some(key) = key.filter(|key| !config.peer_address.ip().is_loopback() && key.exists()) {
         tracing::warn!(key = %key.display(), "the CA private key is stored on this node: move it to a machine that runs no node, and \
              delete it here");

@@ -64,9 +64,12 @@ async fn compare_peer_clocks(clocks: &PeerClockMonitor, router: &ShardRouter, ro
         let response = response?;
         // The peer read its clock at some point during the round trip. Assume the midpoint.
         let midpoint = local_time.saturating_add(to_nanoseconds(sent_at.elapsed()) / 2);
-        let ahead_ns = i64::try_from(i128::from(response.clock) - i128::from(midpoint)).unwrap_or(i64::MAX);
-        (response.clock != 0)
-            .then_some((*id, ClockSample { ahead_ns, data_dir_id: response.folder, at: Instant::now() }))
+        let peer_clock_offset_ns =
+            i64::try_from(i128::from(response.clock) - i128::from(midpoint)).unwrap_or(i64::MAX);
+        (response.clock != 0).then_some((
+            *id,
+            ClockSample { peer_clock_offset_ns, data_dir_id: response.folder, sampled_at: Instant::now() },
+        ))
     });
     let samples = join_all(request).await;
     clocks.record_samples(|node| directory.nodes.contains_key(&node), samples.into_iter().flatten());
@@ -123,8 +126,10 @@ async fn step_down_if_skewed<M: StateMachine>(
         // This node's clock is the skewed one, so a voter with a large offset from it belongs to the majority.
         let has_correct_clock =
             |node: &NodeId| offsets.get(&node.0).is_some_and(|ms| ms.abs() > CLOCK_SKEW_MAX_NS / 1_000_000);
-        let voters =
-            status.lag.iter().filter(|(node, _)| status.voters.contains(node) && has_correct_clock(node));
+        let voters = status
+            .lag_entries_by_replica
+            .iter()
+            .filter(|(node, _)| status.voters.contains(node) && has_correct_clock(node));
         if let Some((to, _)) = voters.min_by_key(|(_, lag)| **lag) {
             let transferred = group.transfer_leadership(*to).await.is_ok();
             tracing::warn!(

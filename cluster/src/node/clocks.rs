@@ -34,10 +34,10 @@ pub(super) const CLOCK_SKEW_MAX_NS: i64 = 1_000_000_000;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ClockSample {
     /// The offset of the peer's clock from this node's, in nanoseconds. Positive if the peer is ahead.
-    pub(super) ahead_ns: i64,
+    pub(super) peer_clock_offset_ns: i64,
     /// The id of the peer's data directory.
     pub(super) data_dir_id: u64,
-    pub(super) at: Instant,
+    pub(super) sampled_at: Instant,
 }
 
 /// This node's view of its peers' clocks, and its source of timestamps. Cheap to clone.
@@ -46,9 +46,9 @@ pub(crate) struct PeerClockMonitor {
     system_clock: Arc<dyn ProposalClock>,
     samples: Arc<Mutex<BTreeMap<u64, ClockSample>>>,
     /// The number of consecutive missed responses of each peer.
-    missed: Arc<Mutex<BTreeMap<u64, u32>>>,
+    missed_responses_by_peer: Arc<Mutex<BTreeMap<u64, u32>>>,
     /// The time of the last comparison and the system clock's value then.
-    compared: Arc<Mutex<(Instant, u64)>>,
+    last_comparison: Arc<Mutex<(Instant, u64)>>,
     log_time: LogTime,
 }
 
@@ -63,7 +63,7 @@ pub(super) fn to_nanoseconds(duration: Duration) -> u64 {
 impl ProposalClock for PeerClockMonitor {
     fn now(&self) -> u64 {
         let now = self.system_clock.now();
-        let (at, last_value) = *lock_ignoring_poison(&self.compared);
+        let (at, last_value) = *lock_ignoring_poison(&self.last_comparison);
         let expected = last_value.saturating_add(to_nanoseconds(at.elapsed()));
         let is_jump = now > expected.saturating_add(CLOCK_SKEW_MAX_NS.unsigned_abs());
         if is_jump && !self.system_clock.may_jump() { expected } else { now }
@@ -81,8 +81,14 @@ impl ProposalClock for PeerClockMonitor {
 impl PeerClockMonitor {
     pub(crate) fn new(system_clock: Arc<dyn ProposalClock>) -> Self {
         let compared = (Instant::now(), system_clock.now());
-        let (samples, missed, log_time) = Default::default();
-        Self { system_clock, samples, missed, compared: Arc::new(Mutex::new(compared)), log_time }
+        let (samples, missed_responses_by_peer, log_time) = Default::default();
+        Self {
+            system_clock,
+            samples,
+            missed_responses_by_peer,
+            last_comparison: Arc::new(Mutex::new(compared)),
+            log_time,
+        }
     }
 
     /// Returns the latest log time known to this node.
@@ -98,8 +104,8 @@ impl PeerClockMonitor {
     /// Returns how far each recently sampled peer is ahead of this node, in milliseconds.
     pub(crate) fn peer_offsets_ms(&self) -> BTreeMap<u64, i64> {
         let samples = lock_ignoring_poison(&self.samples);
-        let fresh = samples.iter().filter(|(_, samples)| samples.at.elapsed() < CLOCK_SAMPLE_AGE_MAX);
-        fresh.map(|(node, samples)| (*node, samples.ahead_ns / 1_000_000)).collect()
+        let fresh = samples.iter().filter(|(_, samples)| samples.sampled_at.elapsed() < CLOCK_SAMPLE_AGE_MAX);
+        fresh.map(|(node, samples)| (*node, samples.peer_clock_offset_ns / 1_000_000)).collect()
     }
 
     /// Returns the id of a peer's data directory, if the peer was sampled recently.
@@ -107,7 +113,7 @@ impl PeerClockMonitor {
         let samples = lock_ignoring_poison(&self.samples);
         samples
             .get(&node)
-            .filter(|samples| samples.at.elapsed() < CLOCK_SAMPLE_AGE_MAX && samples.data_dir_id != 0)
+            .filter(|samples| samples.sampled_at.elapsed() < CLOCK_SAMPLE_AGE_MAX && samples.data_dir_id != 0)
             .map(|samples| samples.data_dir_id)
     }
 
@@ -145,27 +151,27 @@ impl PeerClockMonitor {
 
     /// Records whether a peer responded to a clock request.
     pub(super) fn record_probe(&self, node: u64, has_responded: bool) {
-        let mut missed = lock_ignoring_poison(&self.missed);
+        let mut missed = lock_ignoring_poison(&self.missed_responses_by_peer);
         let missed = missed.entry(node).or_default();
         *missed = if has_responded { 0 } else { missed.saturating_add(1) };
     }
 
     /// Returns whether a peer did not respond to its latest clock request.
     pub(super) fn has_missed_probe(&self, node: u64) -> bool {
-        lock_ignoring_poison(&self.missed).get(&node).is_some_and(|missed| *missed > 0)
+        lock_ignoring_poison(&self.missed_responses_by_peer).get(&node).is_some_and(|missed| *missed > 0)
     }
 
     /// Returns whether a peer has not responded for several seconds. A link that drops all packets breaks no
     /// connection, and is detected only here.
     pub(crate) fn is_unresponsive(&self, node: u64) -> bool {
-        lock_ignoring_poison(&self.missed)
+        lock_ignoring_poison(&self.missed_responses_by_peer)
             .get(&node)
             .is_some_and(|missed| *missed >= MISSED_CLOCK_SAMPLES_MAX)
     }
 
     /// Accepts the system clock's current value.
     pub(super) fn accept_system_time(&self) {
-        *lock_ignoring_poison(&self.compared) = (Instant::now(), self.system_clock.now());
+        *lock_ignoring_poison(&self.last_comparison) = (Instant::now(), self.system_clock.now());
     }
 }
 
@@ -188,7 +194,11 @@ mod tests {
     fn clocks_with_offsets(offsets_ms: &[(u64, i64)]) -> PeerClockMonitor {
         let clocks = PeerClockMonitor::new(Arc::new(ManualClock(AtomicU64::new(SECOND_NS))));
         for (node, ahead_ms) in offsets_ms {
-            let seen = ClockSample { ahead_ns: ahead_ms * 1_000_000, data_dir_id: 0, at: Instant::now() };
+            let seen = ClockSample {
+                peer_clock_offset_ns: ahead_ms * 1_000_000,
+                data_dir_id: 0,
+                sampled_at: Instant::now(),
+            };
             lock_ignoring_poison(&clocks.samples).insert(*node, seen);
         }
         clocks

@@ -29,13 +29,17 @@ const PEER_CONSOLE_TIMEOUT: Duration = Duration::from_secs(2);
 #[derive(Clone, Serialize, Deserialize, Debug)]
 enum ConsoleRequest {
     /// Looks up a login by its hash. The response is an optional [`Login`].
-    Login(String),
+    #[serde(rename = "Login")]
+    LookUpLogin(String),
     /// Announces a login or logout. The response is empty.
-    Learn(Login),
+    #[serde(rename = "Learn")]
+    AnnounceLoginOrLogout(Login),
     /// Queries the node's audit stream. The response is the matching lines, oldest first.
-    Audit(AuditQuery),
+    #[serde(rename = "Audit")]
+    QueryAuditLog(AuditQuery),
     /// Checks whether the node rejects all of these certificates.
-    Refuses(Vec<String>),
+    #[serde(rename = "Refuses")]
+    CheckCertificatesRejected(Vec<String>),
 }
 
 /// The lines of all audit streams, oldest first, and the nodes that did not return theirs, with the reasons.
@@ -57,7 +61,7 @@ impl NodeContext {
     ) -> Result<Vec<AuditEntry>, ServeError> {
         let context = self.clone();
         let reading = tokio::task::spawn_blocking(move || {
-            context.access.audit().map_or(Ok(Vec::new()), |audit| audit.read(&query))
+            context.access_control.audit().map_or(Ok(Vec::new()), |audit| audit.read(&query))
         });
         let read_error =
             |error: &dyn std::fmt::Display| ServeError::Unavailable(format!("audit stream: {error}"));
@@ -72,21 +76,21 @@ impl NodeContext {
         let limit = query.limit;
         let (mut lines, mut failed_nodes) = (self.local_audit_lines(query.clone()).await?, Vec::new());
         for (node, response) in
-            self.router.query_consoles::<Vec<AuditEntry>>(&ConsoleRequest::Audit(query)).await
+            self.shard_router.query_consoles::<Vec<AuditEntry>>(&ConsoleRequest::QueryAuditLog(query)).await
         {
             match response {
                 Ok(response) => lines.extend(response),
                 Err(error) => failed_nodes.push((node, error.to_string())),
             }
         }
-        lines.sort_by(|left, right| left.at.cmp(&right.at));
+        lines.sort_by(|left, right| left.timestamp.cmp(&right.timestamp));
         lines.drain(..lines.len().saturating_sub(limit));
         Ok((lines, failed_nodes))
     }
 
     /// Returns whether this node rejects all of these certificates.
     fn rejects_all_certificates(&self, certificates: &[CertificateId]) -> bool {
-        let credentials = self.health.tls_credentials();
+        let credentials = self.health_probe.tls_credentials();
         credentials.is_some_and(|credentials| certificates.iter().all(|id| credentials.is_revoked(id)))
     }
 
@@ -97,14 +101,14 @@ impl NodeContext {
         deadline: Instant,
     ) -> Vec<u64> {
         let texts: Vec<String> = certificates.iter().map(|id| id.as_str().to_owned()).collect();
-        let request = ConsoleRequest::Refuses(texts);
+        let request = ConsoleRequest::CheckCertificatesRejected(texts);
         let until = deadline.min(Instant::now() + REVOCATION_TIMEOUT);
         loop {
-            let others = self.router.query_consoles::<bool>(&request).await.into_iter();
+            let others = self.shard_router.query_consoles::<bool>(&request).await.into_iter();
             let mut unconfirmed: Vec<u64> =
                 others.filter(|(_, response)| !matches!(response, Ok(true))).map(|(node, _)| node).collect();
             if !self.rejects_all_certificates(certificates) {
-                unconfirmed.push(self.node.0);
+                unconfirmed.push(self.node_id.0);
             }
             if unconfirmed.is_empty() || Instant::now() >= until {
                 return unconfirmed;
@@ -115,14 +119,16 @@ impl NodeContext {
 
     /// Announces a login to all other nodes. A node that misses it looks it up when needed.
     pub(crate) async fn broadcast_login(&self, login: Login) {
-        let _responses = self.router.query_consoles::<()>(&ConsoleRequest::Learn(login)).await;
+        let _responses =
+            self.shard_router.query_consoles::<()>(&ConsoleRequest::AnnounceLoginOrLogout(login)).await;
     }
 
     /// Looks up a login on the other nodes. A logout takes precedence over any other response.
     pub(crate) async fn find_login_on_peers(&self, hash: String) -> Option<Login> {
-        let responses = self.router.query_consoles::<Option<Login>>(&ConsoleRequest::Login(hash)).await;
+        let responses =
+            self.shard_router.query_consoles::<Option<Login>>(&ConsoleRequest::LookUpLogin(hash)).await;
         let known = responses.into_iter().filter_map(|(_, responses)| responses.ok().flatten());
-        known.min_by_key(|login| login.who.is_some())
+        known.min_by_key(|login| login.principal.is_some())
     }
 }
 
@@ -130,15 +136,17 @@ impl ShardRouter {
     /// Serves a request from a peer's console.
     pub(crate) async fn serve_peer_console_request(&self, request: &[u8]) -> Result<Bytes, ServeError> {
         let request: ConsoleRequest =
-            serde_json::from_slice(request).map_err(|error| ServeError::Rejected(error.to_string()))?;
+            serde_json::from_slice(request).map_err(|error| ServeError::InvalidRequest(error.to_string()))?;
         let context = self.recent_activity().node_context();
         let context =
             context.ok_or_else(|| ServeError::Unavailable("the node is still starting".to_owned()))?;
         match request {
-            ConsoleRequest::Login(hash) => encode_json(&context.logins.lookup(&hash)),
-            ConsoleRequest::Learn(login) => encode_json(&context.logins.apply_replicated_login(&login)),
-            ConsoleRequest::Audit(query) => encode_json(&context.local_audit_lines(query).await?),
-            ConsoleRequest::Refuses(certificates) => {
+            ConsoleRequest::LookUpLogin(hash) => encode_json(&context.console_logins.lookup(&hash)),
+            ConsoleRequest::AnnounceLoginOrLogout(login) => {
+                encode_json(&context.console_logins.apply_replicated_login(&login))
+            }
+            ConsoleRequest::QueryAuditLog(query) => encode_json(&context.local_audit_lines(query).await?),
+            ConsoleRequest::CheckCertificatesRejected(certificates) => {
                 let ids = certificates.iter().map(|id| CertificateId::from_text(id));
                 encode_json(&context.rejects_all_certificates(&ids.collect::<Vec<_>>()))
             }

@@ -30,10 +30,10 @@ use crate::peer_request::Priority;
 use crate::shard::cross_shard_transfer::steps::TRANSFERS_PER_STEP_MAX;
 use crate::shard::cross_shard_transfer::tracker::CrossShardTracker;
 use crate::shard::proposer::Proposer;
-use sender::{StepSender, TargetShardResponses};
+use sender::{CrossShardStepSender, TargetShardResponses};
 use std::sync::Arc;
 use std::time::Duration;
-use streams::{CrossShardStreams, StreamKey};
+use streams::{CrossShardStreamKey, CrossShardStreams};
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::Instant;
 
@@ -43,9 +43,9 @@ const CROSS_SHARD_POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The result of one of the driver's tasks.
 enum DriverTaskResult {
     /// A target shard has responded.
-    Step(Priority, StreamKey, Result<TargetShardResponses, ServeError>),
+    TargetShardResponded(Priority, CrossShardStreamKey, Result<TargetShardResponses, ServeError>),
     /// Responses were recorded in this shard's log.
-    Recorded(Result<(), ServeError>),
+    ResponsesLogged(Result<(), ServeError>),
 }
 
 /// The cross-shard transfer driver. See the module documentation.
@@ -53,28 +53,28 @@ pub(crate) struct CrossShardDriver {
     router: ShardRouter,
     proposer: Proposer,
     tracker: Arc<CrossShardTracker>,
-    sender: Arc<StepSender>,
+    step_sender: Arc<CrossShardStepSender>,
     config: CrossShardConfig,
-    work: TermWork,
+    term_state: CrossShardDriverTermState,
 }
 
 /// The driver's work during one term. Dropping it cancels the requests in flight.
-struct TermWork {
-    term: u64,
+struct CrossShardDriverTermState {
+    raft_term: u64,
     /// The sequence number up to which the table of open transfers has been scanned.
-    cursor: u64,
-    scanned_at: Option<Instant>,
+    last_scanned_sequence: u64,
+    last_scan_at: Option<Instant>,
     /// The highest-numbered shard with which this one has completed or abandoned a split, as of the last scan.
-    highest_split_peer: u32,
+    highest_split_partner_shard: u32,
     /// Whether the shard's behaviour version allowed decisions for ranges at the last scan.
-    uses_ranges: bool,
-    normal: CrossShardStreams,
-    bulk: CrossShardStreams,
+    allows_range_decisions: bool,
+    normal_priority_streams: CrossShardStreams,
+    bulk_priority_streams: CrossShardStreams,
     /// Responses that are not in this shard's log yet.
-    unrecorded: TargetShardResponses,
-    /// The time at which `unrecorded` is written to the log, even if responses of the same round are outstanding.
-    record_at: Option<Instant>,
-    is_recording: bool,
+    unlogged_responses: TargetShardResponses,
+    /// The time at which `unlogged_responses` is written to the log, even if responses of the same round are outstanding.
+    log_responses_at: Option<Instant>,
+    is_logging_responses: bool,
     tasks: JoinSet<DriverTaskResult>,
 }
 
@@ -86,9 +86,17 @@ impl CrossShardDriver {
         tracker: Arc<CrossShardTracker>,
         config: CrossShardConfig,
     ) {
-        let sender = Arc::new(StepSender::new(router.clone(), proposer.clone()));
+        let step_sender = Arc::new(CrossShardStepSender::new(router.clone(), proposer.clone()));
         tokio::spawn(
-            Self { router, proposer, tracker, sender, config, work: TermWork::new(0, config) }.run(),
+            Self {
+                router,
+                proposer,
+                tracker,
+                step_sender,
+                config,
+                term_state: CrossShardDriverTermState::new(0, config),
+            }
+            .run(),
         );
     }
 
@@ -97,15 +105,16 @@ impl CrossShardDriver {
             self.wait().await;
             let status = self.proposer.group().status();
             let is_active = status.is_leader && self.router.read_only_reason().is_none();
-            if !is_active || status.term != self.work.term {
-                self.work = TermWork::new(status.term, self.config);
+            if !is_active || status.term != self.term_state.raft_term {
+                self.term_state = CrossShardDriverTermState::new(status.term, self.config);
             }
             if !is_active {
                 continue;
             }
             self.record_due_responses();
             let now = Instant::now();
-            let is_paused = self.work.normal.paused_until().is_some_and(|until| until > now);
+            let is_paused =
+                self.term_state.normal_priority_streams.paused_until().is_some_and(|until| until > now);
             if !is_paused && self.queue_due_transfers().await.is_err() {
                 return;
             }
@@ -117,36 +126,38 @@ impl CrossShardDriver {
     /// Waits until a task completes, it is time to record responses or to start the next round, or, outside a
     /// pause of the normal streams, a transfer becomes ready for its next step.
     async fn wait(&mut self) {
-        let paused_until = self.work.normal.paused_until();
+        let paused_until = self.term_state.normal_priority_streams.paused_until();
         let next_round = paused_until.unwrap_or_else(|| Instant::now() + CROSS_SHARD_POLL_INTERVAL);
-        let record_at = self.work.record_at.filter(|_| !self.work.is_recording);
-        let wake_at =
-            [record_at, self.work.bulk.paused_until()].into_iter().flatten().fold(next_round, Instant::min);
+        let record_at = self.term_state.log_responses_at.filter(|_| !self.term_state.is_logging_responses);
+        let wake_at = [record_at, self.term_state.bulk_priority_streams.paused_until()]
+            .into_iter()
+            .flatten()
+            .fold(next_round, Instant::min);
         let mut completed = tokio::select! {
             biased;
-            Some(completed) = self.work.tasks.join_next() => Some(completed),
+            Some(completed) = self.term_state.tasks.join_next() => Some(completed),
             () = self.tracker.wait_for_due_step(), if paused_until.is_none() => None,
             () = tokio::time::sleep_until(wake_at) => None,
         };
         while let Some(completion) = completed {
-            self.work.handle_task_completion(completion, self.config);
-            completed = self.work.tasks.try_join_next();
+            self.term_state.handle_task_completion(completion, self.config);
+            completed = self.term_state.tasks.try_join_next();
         }
     }
 
     /// Queues the transfers that have become due since the last scan.
     async fn queue_due_transfers(&mut self) -> Result<(), ServeError> {
-        let work = &mut self.work;
-        let is_recent = work.scanned_at.is_some_and(|at| at.elapsed() < CROSS_SHARD_POLL_INTERVAL);
-        if is_recent && self.tracker.last_sequence() == work.cursor {
+        let work = &mut self.term_state;
+        let is_recent = work.last_scan_at.is_some_and(|at| at.elapsed() < CROSS_SHARD_POLL_INTERVAL);
+        if is_recent && self.tracker.last_sequence() == work.last_scanned_sequence {
             return Ok(());
         }
         loop {
-            let cursor = work.cursor;
+            let cursor = work.last_scanned_sequence;
             let read = self.proposer.group().read_local(move |machine| {
                 let books = machine.books();
                 let highest_split_peer =
-                    books.slot_ownership().map_or(0, |ownership| ownership.highest_split_peer);
+                    books.slot_ownership().map_or(0, |ownership| ownership.highest_split_partner_shard);
                 (
                     books.due_transfers_after(cursor, TRANSFERS_PER_STEP_MAX),
                     books.cross_shard_transfers().last_sequence(),
@@ -155,9 +166,11 @@ impl CrossShardDriver {
                 )
             });
             let (due, last_sequence, highest_split_peer, uses_ranges) = read.await?;
-            work.uses_ranges = uses_ranges;
+            work.allows_range_decisions = uses_ranges;
             // Payers that were frozen for a split are served again if the split was abandoned.
-            if std::mem::replace(&mut work.highest_split_peer, highest_split_peer) != highest_split_peer {
+            if std::mem::replace(&mut work.highest_split_partner_shard, highest_split_peer)
+                != highest_split_peer
+            {
                 work.reset_scan();
                 continue;
             }
@@ -166,25 +179,29 @@ impl CrossShardDriver {
                 due.iter().map(|(_, transfer)| transfer),
                 |transfer, priority| {
                     work.streams(priority)
-                        .push(StreamKey::for_transfer(transfer, source, &directory), *transfer);
+                        .push(CrossShardStreamKey::for_transfer(transfer, source, &directory), *transfer);
                 },
             );
             let Some((last, _)) = due.get(TRANSFERS_PER_STEP_MAX - 1) else {
-                (work.cursor, work.scanned_at) = (last_sequence, Some(Instant::now()));
+                (work.last_scanned_sequence, work.last_scan_at) = (last_sequence, Some(Instant::now()));
                 return Ok(());
             };
-            work.cursor = *last;
+            work.last_scanned_sequence = *last;
         }
     }
 
     /// Starts a round on the streams of one priority, if one is due.
     fn send_due_requests(&mut self, priority: Priority) {
         for (key, transfers) in
-            self.work.streams(priority).take_due_requests(Instant::now(), self.proposer.now())
+            self.term_state.streams(priority).take_due_requests(Instant::now(), self.proposer.now())
         {
-            let sender = self.sender.clone();
-            self.work.tasks.spawn(async move {
-                DriverTaskResult::Step(priority, key, delay_failure(sender.send(key, &transfers).await).await)
+            let sender = self.step_sender.clone();
+            self.term_state.tasks.spawn(async move {
+                DriverTaskResult::TargetShardResponded(
+                    priority,
+                    key,
+                    delay_failure(sender.send(key, &transfers).await).await,
+                )
             });
         }
     }
@@ -192,43 +209,44 @@ impl CrossShardDriver {
     /// Records the responses of all streams in this shard's log, once they are due and the earlier ones are
     /// recorded.
     fn record_due_responses(&mut self) {
-        let is_due =
-            !self.work.is_recording && self.work.record_at.take_if(|at| *at <= Instant::now()).is_some();
-        if !is_due || self.work.unrecorded.is_empty() {
+        let is_due = !self.term_state.is_logging_responses
+            && self.term_state.log_responses_at.take_if(|at| *at <= Instant::now()).is_some();
+        if !is_due || self.term_state.unlogged_responses.is_empty() {
             return;
         }
-        self.work.is_recording = true;
-        let (sender, responses) = (self.sender.clone(), std::mem::take(&mut self.work.unrecorded));
-        let uses_ranges = self.work.uses_ranges;
-        self.work.tasks.spawn(async move {
-            DriverTaskResult::Recorded(
+        self.term_state.is_logging_responses = true;
+        let (sender, responses) =
+            (self.step_sender.clone(), std::mem::take(&mut self.term_state.unlogged_responses));
+        let uses_ranges = self.term_state.allows_range_decisions;
+        self.term_state.tasks.spawn(async move {
+            DriverTaskResult::ResponsesLogged(
                 delay_failure(sender.record_responses(&responses, uses_ranges).await).await,
             )
         });
     }
 }
 
-impl TermWork {
-    fn new(term: u64, config: CrossShardConfig) -> Self {
+impl CrossShardDriverTermState {
+    fn new(raft_term: u64, config: CrossShardConfig) -> Self {
         Self {
-            term,
-            cursor: 0,
-            scanned_at: None,
-            highest_split_peer: 0,
-            uses_ranges: false,
-            normal: CrossShardStreams::new(Priority::Normal, config),
-            bulk: CrossShardStreams::new(Priority::Bulk, config),
-            unrecorded: TargetShardResponses::default(),
-            record_at: None,
-            is_recording: false,
+            raft_term,
+            last_scanned_sequence: 0,
+            last_scan_at: None,
+            highest_split_partner_shard: 0,
+            allows_range_decisions: false,
+            normal_priority_streams: CrossShardStreams::new(Priority::Normal, config),
+            bulk_priority_streams: CrossShardStreams::new(Priority::Bulk, config),
+            unlogged_responses: TargetShardResponses::default(),
+            log_responses_at: None,
+            is_logging_responses: false,
             tasks: JoinSet::new(),
         }
     }
 
     fn streams(&mut self, priority: Priority) -> &mut CrossShardStreams {
         match priority {
-            Priority::Normal => &mut self.normal,
-            Priority::Bulk => &mut self.bulk,
+            Priority::Normal => &mut self.normal_priority_streams,
+            Priority::Bulk => &mut self.bulk_priority_streams,
         }
     }
 
@@ -238,18 +256,19 @@ impl TermWork {
         config: CrossShardConfig,
     ) {
         let result = match completion {
-            Ok(DriverTaskResult::Step(priority, key, result)) => {
+            Ok(DriverTaskResult::TargetShardResponded(priority, key, result)) => {
                 let record_at = Instant::now() + self.streams(priority).finish(key);
-                self.record_at = Some(self.record_at.map_or(record_at, |earlier| earlier.min(record_at)));
-                result.map(|responses| self.unrecorded.append(responses))
+                self.log_responses_at =
+                    Some(self.log_responses_at.map_or(record_at, |earlier| earlier.min(record_at)));
+                result.map(|responses| self.unlogged_responses.append(responses))
             }
-            Ok(DriverTaskResult::Recorded(result)) => {
-                self.is_recording = false;
+            Ok(DriverTaskResult::ResponsesLogged(result)) => {
+                self.is_logging_responses = false;
                 result
             }
             // The task's stream is unknown, so start again from the table.
             Err(error) => {
-                *self = Self::new(self.term, config);
+                *self = Self::new(self.raft_term, config);
                 Err(ServeError::Unavailable(error.to_string()))
             }
         };
@@ -261,9 +280,9 @@ impl TermWork {
 
     /// Makes the next scan queue all due transfers again.
     fn reset_scan(&mut self) {
-        (self.cursor, self.scanned_at) = (0, None);
-        self.normal.clear_waiting();
-        self.bulk.clear_waiting();
+        (self.last_scanned_sequence, self.last_scan_at) = (0, None);
+        self.normal_priority_streams.clear_waiting();
+        self.bulk_priority_streams.clear_waiting();
     }
 }
 

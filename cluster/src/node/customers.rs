@@ -59,40 +59,48 @@ use tokio::sync::Notify;
 const CUSTOMER_KEYS_DIR: &str = "customer-keys";
 
 /// A node's state for customer records, apart from the records themselves.
-pub(crate) struct NodeCustomers {
-    keys_dir: PathBuf,
+pub(crate) struct NodeCustomerRecordState {
+    encryption_keys_dir: PathBuf,
     /// Loaded on first use, and again after an error.
-    keys: Arc<Mutex<Option<KeyRing>>>,
+    key_ring: Arc<Mutex<Option<KeyRing>>>,
     /// Wakes the task that synchronises the keys (`key_sync.rs`).
     keys_changed: Notify,
-    local_file: Arc<LocalCustomerFile>,
+    local_customer_file: Arc<LocalCustomerFile>,
     /// This site's log archive, if it has one.
-    archive: Option<Arc<dyn Disk>>,
-    shards: Mutex<HashMap<GroupId, Arc<CustomerLeaderState>>>,
+    log_archive_disk: Option<Arc<dyn Disk>>,
+    leader_state_by_shard: Mutex<HashMap<GroupId, Arc<CustomerLeaderState>>>,
 }
 
 /// The state of a shard's leader that can be rebuilt from the records.
 #[derive(Default)]
 struct CustomerLeaderState {
     /// Held from reading a record until its change is applied. It only avoids conflicts; the log detects them.
-    changing: tokio::sync::Mutex<()>,
-    index: tokio::sync::Mutex<CustomerNameIndex>,
+    record_change_lock: tokio::sync::Mutex<()>,
+    name_index: tokio::sync::Mutex<CustomerNameIndex>,
 }
 
-impl NodeCustomers {
+impl NodeCustomerRecordState {
     pub(crate) fn new(config: &Config, environment: &NodeEnvironment) -> Self {
         Self {
-            keys_dir: config.data.join(CUSTOMER_KEYS_DIR),
-            keys: Arc::default(),
+            encryption_keys_dir: config.data_dir.join(CUSTOMER_KEYS_DIR),
+            key_ring: Arc::default(),
             keys_changed: Notify::new(),
-            local_file: Arc::new(LocalCustomerFile::new(config.data.join("customers"), config.node)),
-            archive: environment.archive.clone(),
-            shards: Mutex::default(),
+            local_customer_file: Arc::new(LocalCustomerFile::new(
+                config.data_dir.join("customers"),
+                config.node_id,
+            )),
+            log_archive_disk: environment.log_archive_disk.clone(),
+            leader_state_by_shard: Mutex::default(),
         }
     }
 
     fn leader_state(&self, group: GroupId) -> Arc<CustomerLeaderState> {
-        self.shards.lock().unwrap_or_else(PoisonError::into_inner).entry(group).or_default().clone()
+        self.leader_state_by_shard
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .entry(group)
+            .or_default()
+            .clone()
     }
 
     /// Accesses this node's keys on a blocking thread.
@@ -100,7 +108,7 @@ impl NodeCustomers {
         &self,
         operation: impl FnOnce(&mut KeyRing) -> io::Result<T> + Send + 'static,
     ) -> Result<T, ServeError> {
-        let (keys, dir) = (self.keys.clone(), self.keys_dir.clone());
+        let (keys, dir) = (self.key_ring.clone(), self.encryption_keys_dir.clone());
         run_blocking(move || {
             let mut loaded = keys.lock().unwrap_or_else(PoisonError::into_inner);
             let mut ring = loaded.take().map_or_else(|| KeyRing::load(&dir), Ok)?;
@@ -113,7 +121,7 @@ impl NodeCustomers {
 }
 
 fn replicates_customer_records(directory: &Directory) -> bool {
-    Behaviour::new(directory.behaviour).logs_customer_records()
+    Behaviour::new(directory.behaviour_version).logs_customer_records()
 }
 
 async fn run_blocking<T: Send + 'static>(
@@ -123,7 +131,7 @@ async fn run_blocking<T: Send + 'static>(
     result.map_err(io::Error::other).flatten().map_err(|error| {
         let kind = error.kind();
         if kind == io::ErrorKind::InvalidInput {
-            ServeError::Rejected(error.to_string())
+            ServeError::InvalidRequest(error.to_string())
         } else if kind == io::ErrorKind::StorageFull {
             ServeError::DiskFull(error.to_string())
         } else {
@@ -135,20 +143,22 @@ async fn run_blocking<T: Send + 'static>(
 impl NodeContext {
     /// Performs a linearizable read of a shard's records. Fails unless this node is the shard's leader.
     async fn read_records_as_leader(&self, group: GroupId) -> Result<CustomerRecordsView, ServeError> {
-        let proposer = self.router.proposer(group).ok_or(ServeError::NotLeader(None))?;
+        let proposer = self.shard_router.proposer(group).ok_or(ServeError::NotLeader(None))?;
         Ok(proposer.group().read(|machine| machine.books().customer_records_view()).await?)
     }
 
     /// Returns the records of this node's replica of a shard, which may be stale.
     async fn read_local_replica_records(&self, group: GroupId) -> Result<CustomerRecordsView, ServeError> {
-        let proposer = self.router.proposer(group).ok_or(ServeError::NotLeader(None))?;
+        let proposer = self.shard_router.proposer(group).ok_or(ServeError::NotLeader(None))?;
         Ok(proposer.group().read_local(|machine| machine.books().customer_records_view()).await?)
     }
 
     /// Rejects changes on a standby or a fenced site.
     fn check_site_is_writable(&self) -> Result<(), ServeError> {
-        match self.router.read_only_reason() {
-            Some(reason) if self.router.directory().is_taking_over() => Err(ServeError::Unavailable(reason)),
+        match self.shard_router.read_only_reason() {
+            Some(reason) if self.shard_router.directory().is_taking_over() => {
+                Err(ServeError::Unavailable(reason))
+            }
             Some(reason) => Err(ServeError::Forbidden(reason)),
             None => Ok(()),
         }

@@ -38,8 +38,11 @@ fn failure_reports_to_send(
 ) -> Vec<(u32, FailedCommand)> {
     let mut reports = Vec::new();
     for (group, failed) in own {
-        let reported =
-            directory.failures.iter().filter(|other| other.group == group).map(|other| &other.failed);
+        let reported = directory
+            .reported_command_failures
+            .iter()
+            .filter(|other| other.group == group)
+            .map(|other| &other.failed_command);
         let same = reported.filter(|other| other.is_same_failure(&failed) && other.digest == failed.digest);
         reports.extend(same.filter(|other| **other != failed).map(|other| (group, other.clone())));
         reports.push((group, failed));
@@ -49,7 +52,7 @@ fn failure_reports_to_send(
 
 /// Runs until the node stops.
 pub(crate) async fn report_failed_commands(context: Arc<NodeContext>) {
-    let router = &context.router;
+    let router = &context.shard_router;
     let (mut failed, mut changes) =
         (router.failures().subscribe_to_failures(), router.subscribe_to_directory());
     let mut reported: Vec<(u32, FailedCommand)> = Vec::new();
@@ -57,24 +60,26 @@ pub(crate) async fn report_failed_commands(context: Arc<NodeContext>) {
     loop {
         failed.mark_unchanged();
         let directory = changes.borrow_and_update().clone();
-        let skipped_count = directory.passed_over.len();
+        let skipped_count = directory.skipped_commands.len();
         // Commands listed before this node started were reported at the time.
-        for new in directory.passed_over.iter().skip(known_count.unwrap_or(skipped_count)) {
-            context.access.audit_skipped_command(new.group, &new.failed);
+        for new in directory.skipped_commands.iter().skip(known_count.unwrap_or(skipped_count)) {
+            context.access_control.audit_skipped_command(new.group, &new.failed_command);
         }
         known_count = Some(skipped_count);
         let mut all_reported = true;
         let due = failure_reports_to_send(&directory, router.failures().failed_shards());
         reported.retain(|report| due.contains(report));
         for report in due {
-            if reported.contains(&report) || !Behaviour::new(directory.behaviour).skips_failed_commands() {
+            if reported.contains(&report)
+                || !Behaviour::new(directory.behaviour_version).skips_failed_commands()
+            {
                 continue;
             }
             let (group, failed) = report;
             let change = DirectoryChange::CommandFailed {
                 group,
-                node: context.node.0,
-                failed: Box::new(failed.clone()),
+                node: context.node_id.0,
+                failed_command: Box::new(failed.clone()),
             };
             match router.submit_directory_change(&change, Instant::now() + FAILURE_REPORT_TIMEOUT).await {
                 Ok(()) => reported.push((group, failed)),
@@ -107,25 +112,30 @@ mod tests {
     use crate::directory::NodeEntry;
 
     /// Node 1 reports first and only once, as release 0.3.0 does. Returns how many commands are skipped after
-    /// node 2 has failed at `entry`.
-    fn skipped_count_after_failure_at(entry: u64) -> usize {
+    /// node 2 has failed at `log_index`.
+    fn skipped_count_after_failure_at(log_index: u64) -> usize {
         let node =
             |id: u64| (id, NodeEntry { peer_address: format!("h:{id}"), client_address: format!("h:{id}1") });
         let mut directory = Directory::default();
         let nodes = (1..=3).map(node).collect();
         directory.apply_change(DirectoryChange::Found { nodes, shards: 1, replicas: 0 }).unwrap();
-        let failed = |entry, reason: &str| FailedCommand {
-            entry,
-            command: 0,
-            op: "write_off".to_owned(),
+        let failed = |log_index, reason: &str| FailedCommand {
+            log_index,
+            index_in_entry: 0,
+            operation_name: "write_off".to_owned(),
             reason: reason.to_owned(),
-            set_aside: None,
+            quarantined_item: None,
             digest: String::new(),
         };
-        let report =
-            |node, failed| DirectoryChange::CommandFailed { group: 1, node, failed: Box::new(failed) };
+        let report = |node, failed| DirectoryChange::CommandFailed {
+            group: 1,
+            node,
+            failed_command: Box::new(failed),
+        };
         directory.apply_change(report(1, failed(8, "released wording"))).unwrap();
-        for (_, failed) in failure_reports_to_send(&directory, vec![(1, failed(entry, "current wording"))]) {
+        for (_, failed) in
+            failure_reports_to_send(&directory, vec![(1, failed(log_index, "current wording"))])
+        {
             directory.apply_change(report(2, failed)).unwrap();
         }
         directory.skipped_commands_of_shard(1).len()

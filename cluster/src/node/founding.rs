@@ -34,19 +34,19 @@ impl NodeContext {
         let common = join_all(probes).await.into_iter().min().flatten();
         if let Some(version) = common.filter(|version| Behaviour::new(*version).balances_replicas()) {
             let change = DirectoryChange::FoundAtVersion { nodes, shards, replicas, version };
-            return self.router.submit_directory_change(&change, deadline).await;
+            return self.shard_router.submit_directory_change(&change, deadline).await;
         }
-        self.router
+        self.shard_router
             .submit_directory_change(&DirectoryChange::Found { nodes, shards, replicas }, deadline)
             .await?;
         // The upgrade queries the nodes listed in this node's copy of the directory, which lags if another node has
         // become the leader.
-        self.router.read_latest_directory(deadline).await?;
+        self.shard_router.read_latest_directory(deadline).await?;
         if let Err(error) = self.activate_behaviour_version(None, deadline).await {
             tracing::warn!(fault = %error, "the cluster starts on the first behaviour version: run fen cluster upgrade");
         }
-        if self.router.read_latest_directory(deadline).await?.has_balancer() {
-            self.router
+        if self.shard_router.read_latest_directory(deadline).await?.has_balancer() {
+            self.shard_router
                 .submit_directory_change(&DirectoryChange::Balancer(BalancerChange::Resume), deadline)
                 .await?;
         }
@@ -61,7 +61,7 @@ impl NodeContext {
         deadline: Instant,
     ) -> Option<u16> {
         loop {
-            if let Ok(release) = self.router.fetch_release_at_address(node, &entry.peer_address).await {
+            if let Ok(release) = self.shard_router.fetch_release_at_address(node, &entry.peer_address).await {
                 return u16::try_from(release.behaviour).ok();
             }
             if Instant::now() >= deadline {

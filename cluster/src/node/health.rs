@@ -36,10 +36,10 @@ const PROBE_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// The cached probe result, and the location of this node's data and certificate.
 #[derive(Default)]
 pub(crate) struct HealthProbeState {
-    cached: Mutex<Option<(Instant, Vec<wire::GroupHealth>)>>,
+    cached_group_health: Mutex<Option<(Instant, Vec<wire::GroupHealth>)>>,
     /// The latest backup reported to this node.
-    backup: Mutex<Option<wire::BackupTakenRequest>>,
-    host: Option<HostResources>,
+    latest_backup: Mutex<Option<wire::BackupTakenRequest>>,
+    host_resources: Option<HostResources>,
 }
 
 /// File in the data directory that records when the last backup was taken, in milliseconds since 1970, and
@@ -48,7 +48,7 @@ const LAST_BACKUP_TIME_FILE: &str = "BACKUP";
 
 /// Host resources of a node. Absent in a simulation.
 pub(crate) struct HostResources {
-    pub(crate) data: PathBuf,
+    pub(crate) data_dir: PathBuf,
     /// The node's current certificate.
     pub(crate) credentials: Option<Credentials>,
 }
@@ -56,30 +56,32 @@ pub(crate) struct HostResources {
 impl HealthProbeState {
     /// Returns the node's certificate and trust settings, or `None` in plaintext mode.
     pub(crate) fn tls_credentials(&self) -> Option<&Credentials> {
-        self.host.as_ref()?.credentials.as_ref()
+        self.host_resources.as_ref()?.credentials.as_ref()
     }
 
-    pub(crate) fn from_host_resources(host: Option<HostResources>) -> Self {
-        let backup = host
-            .as_ref()
-            .and_then(|host| std::fs::read_to_string(host.data.join(LAST_BACKUP_TIME_FILE)).ok());
+    pub(crate) fn from_host_resources(host_resources: Option<HostResources>) -> Self {
+        let backup = host_resources.as_ref().and_then(|host_resources| {
+            std::fs::read_to_string(host_resources.data_dir.join(LAST_BACKUP_TIME_FILE)).ok()
+        });
         let backup = backup.as_deref().and_then(|text| {
             let (at_ms, is_checked) = text.trim().split_once(' ')?;
             Some(wire::BackupTakenRequest { at_ms: at_ms.parse().ok()?, is_checked: is_checked == "right" })
         });
-        Self { cached: Mutex::default(), backup: Mutex::new(backup), host }
+        Self { cached_group_health: Mutex::default(), latest_backup: Mutex::new(backup), host_resources }
     }
 
     /// Records a backup for metrics and status.
     pub(crate) async fn record_backup(&self, backup: wire::BackupTakenRequest) -> Result<(), ServeError> {
-        let mut last = self.backup.lock().await;
+        let mut last = self.latest_backup.lock().await;
         if last.is_some_and(|last| last.at_ms > backup.at_ms) {
             return Ok(());
         }
         *last = Some(backup);
-        let Some(host) = &self.host else { return Ok(()) };
-        let (path, state) =
-            (host.data.join(LAST_BACKUP_TIME_FILE), if backup.is_checked { "right" } else { "unchecked" });
+        let Some(host) = &self.host_resources else { return Ok(()) };
+        let (path, state) = (
+            host.data_dir.join(LAST_BACKUP_TIME_FILE),
+            if backup.is_checked { "right" } else { "unchecked" },
+        );
         let text = format!("{} {state}\n", backup.at_ms);
         let written = tokio::task::spawn_blocking(move || write_owner_only_file(&path, &text)).await;
         match written {
@@ -101,7 +103,7 @@ impl NodeContext {
     pub(crate) async fn health_with_findings(&self) -> (wire::HealthReply, Vec<Finding>) {
         let groups = {
             // Concurrent callers wait for the lock and get the same result.
-            let mut cached = self.health.cached.lock().await;
+            let mut cached = self.health_probe.cached_group_health.lock().await;
             match &*cached {
                 Some((at, groups)) if at.elapsed() < HEALTH_CACHE_TTL => groups.clone(),
                 Some(_) | None => {
@@ -112,24 +114,25 @@ impl NodeContext {
             }
         };
         let (disk_free_bytes, disk_bytes) = self.free_and_total_disk_bytes().unwrap_or_default();
-        let host = self.health.host.as_ref();
+        let host = self.health_probe.host_resources.as_ref();
         let now = jiff::Timestamp::now().as_second();
-        let backup = *self.health.backup.lock().await;
+        let backup = *self.health_probe.latest_backup.lock().await;
         let expires_at = host.and_then(|host| host.credentials.as_ref()?.expires_at());
         let exclusions = self.group_exclusion_findings();
-        let rejected_peers = self.router.rejected_peers().into_iter().map(|(node, _, reason)| {
-            Finding::new(FindingCode::PeerRejected, encode_rejected_node(node, reason)).on_node(node)
+        let rejected_peers = self.shard_router.rejected_peers().into_iter().map(|(node, _, reason)| {
+            Finding::new(FindingCode::PeerRejectedByThisNode, encode_rejected_node(node, reason))
+                .on_node(node)
         });
         let rejected_peers: Vec<Finding> = rejected_peers.collect();
         let messages = |findings: &[Finding]| -> Vec<String> {
             findings.iter().map(|finding| finding.message.clone()).collect()
         };
         let reply = wire::HealthReply {
-            node: self.node.0,
+            node: self.node_id.0,
             groups,
             disk_free_bytes,
             disk_bytes,
-            clock_ahead_ms: self.router.clocks().offset_from_median_ms(),
+            clock_ahead_ms: self.shard_router.clocks().offset_from_median_ms(),
             certificate_days: expires_at
                 .map(|expires_at| i32::try_from((expires_at - now) / 86_400).unwrap_or(i32::MAX)),
             refusals: messages(&exclusions),
@@ -144,14 +147,14 @@ impl NodeContext {
 
     /// Returns why this node does not take part in its groups: peers that reject it, and stopped replicas.
     fn group_exclusion_findings(&self) -> Vec<Finding> {
-        let directory = self.router.directory();
+        let directory = self.shard_router.directory();
         // Ignore rejections from nodes of other clusters, which may have been probed for joining. Keep those that
         // indicate a lost disk: this node then has no cluster directory, or the peer reports a different data
         // directory.
-        let rejections = self.router.rejections_by_peers().into_iter().filter(|(node, reason)| {
+        let rejections = self.shard_router.rejections_by_peers().into_iter().filter(|(node, reason)| {
             !directory.is_initialised()
                 || directory.nodes.contains_key(node)
-                || is_data_dir_mismatch(reason, self.node)
+                || is_data_dir_mismatch(reason, self.node_id)
         });
         let rejections = rejections.map(|(node, reason)| {
             Finding::new(FindingCode::RejectedByPeer, format!("rejected by node {node}: {reason}"))
@@ -162,7 +165,7 @@ impl NodeContext {
                 FindingCode::ReplicaStopped,
                 format!("{}: {reason}", replica_stopped_prefix(group)),
             );
-            finding.on_node(self.node.0).in_shard(group)
+            finding.on_node(self.node_id.0).in_shard(group)
         });
         rejections.chain(stopped).collect()
     }
@@ -170,7 +173,7 @@ impl NodeContext {
     /// Explains why a node without a cluster directory serves no requests. A node that has lost its disk must
     /// not bootstrap a second cluster.
     pub(crate) fn uninitialised_reason(&self) -> String {
-        match self.router.rejections_by_peers().into_iter().next() {
+        match self.shard_router.rejections_by_peers().into_iter().next() {
             Some((peer, reason)) => format!("node {peer} rejects this node: {reason}"),
             None => "this node does not belong to any cluster. If it used to, its data directory is lost or \
                  not mounted: start its peers, which will report what to do. Initialise only a cluster \
@@ -181,10 +184,11 @@ impl NodeContext {
 
     /// Returns the groups whose replica on this node has stopped, with the reasons.
     pub(crate) fn stopped_replicas(&self) -> Vec<(u32, String)> {
-        let directory_status = self.router.directory_group().map(|group| (0, group.status().stopped));
-        let shards = self.router.proposers().into_iter().map(|proposer| {
+        let directory_status =
+            self.shard_router.directory_group().map(|group| (0, group.status().stop_reason));
+        let shards = self.shard_router.proposers().into_iter().map(|proposer| {
             let group = proposer.group();
-            (group.id().0, group.status().stopped)
+            (group.id().0, group.status().stop_reason)
         });
         let mut stopped: Vec<(u32, String)> = directory_status
             .into_iter()
@@ -197,22 +201,23 @@ impl NodeContext {
 
     /// Returns this node's view of the archive lag of each of its groups.
     fn archive_health(&self) -> Vec<wire::ArchiveHealth> {
-        let status = self.archiver.as_ref().map(LogArchiver::statuses_by_group).unwrap_or_default();
+        let status = self.log_archiver.as_ref().map(LogArchiver::statuses_by_group).unwrap_or_default();
         let health = |(group, status): (u32, ArchiveStatus)| wire::ArchiveHealth {
             group,
             behind_ms: u64::try_from(status.lag().as_millis()).unwrap_or(u64::MAX),
-            fault: status.error,
+            fault: status.last_error,
             is_diverged: status.is_diverged,
         };
         status.into_iter().map(health).collect()
     }
 
     async fn probe_groups(&self) -> Vec<wire::GroupHealth> {
-        let directory = self.router.directory();
+        let directory = self.shard_router.directory();
         let deadline = Instant::now() + PROBE_TIMEOUT;
         let probes = directory.shards.iter().map(|shard| async move {
-            let request = PeerRequest::Submit(PackedCommand { kind: kind::PULSE, body: Bytes::new() });
-            let result = self.router.request_from_leader(GroupId(shard.group), &request, deadline).await;
+            let request = PeerRequest::SubmitCommand(PackedCommand { kind: kind::PULSE, body: Bytes::new() });
+            let result =
+                self.shard_router.request_from_leader(GroupId(shard.group), &request, deadline).await;
             let time_ahead_ms = self.time_ahead_ms(GroupId(shard.group), deadline).await;
             wire::GroupHealth { time_ahead_ms, ..to_group_health(shard.group, result.map(|_| ())) }
         });
@@ -222,7 +227,7 @@ impl NodeContext {
             }
             Some(to_group_health(
                 0,
-                self.router
+                self.shard_router
                     .request_from_directory_leader(&PeerRequest::ReadIndex, deadline)
                     .await
                     .map(|_| ()),
@@ -236,15 +241,15 @@ impl NodeContext {
     /// Returns how far a shard's ledger time is ahead of this node's clock, or zero if the node has no
     /// replica of the shard.
     async fn time_ahead_ms(&self, group: GroupId, deadline: Instant) -> u64 {
-        let Some(proposer) = self.router.proposer(group) else { return 0 };
+        let Some(proposer) = self.shard_router.proposer(group) else { return 0 };
         let clock = proposer.group().read_local(|machine| machine.shard().book().clock().get());
         let Ok(Ok(clock)) = tokio::time::timeout_at(deadline, clock).await else { return 0 };
-        clock.saturating_sub(self.router.clocks().system_time()) / 1_000_000
+        clock.saturating_sub(self.shard_router.clocks().system_time()) / 1_000_000
     }
 
     /// Returns the free and total bytes of the disk that holds the node's data.
     pub(crate) fn free_and_total_disk_bytes(&self) -> Option<(u64, u64)> {
-        let stats = rustix::fs::statvfs(&self.health.host.as_ref()?.data).ok()?;
+        let stats = rustix::fs::statvfs(&self.health_probe.host_resources.as_ref()?.data_dir).ok()?;
         Some((stats.f_bavail.saturating_mul(stats.f_frsize), stats.f_blocks.saturating_mul(stats.f_frsize)))
     }
 }
@@ -257,7 +262,7 @@ fn to_group_health(group: u32, result: Result<(), ServeError>) -> wire::GroupHea
         Err(
             error @ (ServeError::DiskFull(_)
             | ServeError::NotLeader(_)
-            | ServeError::Rejected(_)
+            | ServeError::InvalidRequest(_)
             | ServeError::Forbidden(_)
             | ServeError::NeedsApproval(_)
             | ServeError::AwaitingApproval { .. }

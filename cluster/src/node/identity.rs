@@ -29,23 +29,23 @@ const PEER_RECORD_BYTES: usize = 32;
 /// The kinds of record stored in pages. Each kind has two pages.
 #[derive(Clone, Copy)]
 enum IdentityPageKind {
-    Starts = 1,
-    Peers = 3,
+    OwnStartHistory = 1,
+    ObservedPeerStarts = 3,
 }
 
 /// The identity file of a data directory.
 pub(crate) struct DataDirectoryIdentity {
     file: Arc<dyn File>,
     /// The identity of this start of the node.
-    pub(crate) instance: Incarnation,
+    pub(crate) incarnation: Incarnation,
     /// The sequence number of this start of the node on this data directory. Zero if it could not be recorded
     /// because the disk was full.
     pub(crate) start_number: u64,
     /// The random id of each start, newest first.
-    pub(crate) starts: Vec<u64>,
+    pub(crate) process_start_ids: Vec<u64>,
     /// The latest observed start of each peer.
-    pub(crate) peers: BTreeMap<u64, NodeStart>,
-    peers_sequence: u64,
+    pub(crate) latest_start_by_peer: BTreeMap<u64, NodeStart>,
+    peers_page_sequence: u64,
 }
 
 impl DataDirectoryIdentity {
@@ -60,26 +60,33 @@ impl DataDirectoryIdentity {
             Err(error) => return Err(error),
         };
         let (previous_starts, starts) =
-            read_latest_page(&*file, IdentityPageKind::Starts)?.unwrap_or_default();
-        let (peers_sequence, peers) = read_latest_page(&*file, IdentityPageKind::Peers)?.unwrap_or_default();
+            read_latest_page(&*file, IdentityPageKind::OwnStartHistory)?.unwrap_or_default();
+        let (peers_page_sequence, peers) =
+            read_latest_page(&*file, IdentityPageKind::ObservedPeerStarts)?.unwrap_or_default();
         let start = random_id();
         let earlier = decode_u64s(&starts).take_while(|start| *start != 0);
         let mut identity = Self {
             file,
-            instance: Incarnation { data_dir_id: folder_id, start_id: start },
+            incarnation: Incarnation { data_dir_id: folder_id, start_id: start },
             start_number: previous_starts + 1,
-            starts: [start].into_iter().chain(earlier).take(RETAINED_NODE_STARTS_MAX).collect(),
-            peers: decode_peer_starts(&peers),
-            peers_sequence,
+            process_start_ids: [start].into_iter().chain(earlier).take(RETAINED_NODE_STARTS_MAX).collect(),
+            latest_start_by_peer: decode_peer_starts(&peers),
+            peers_page_sequence,
         };
-        let starts: Vec<u8> = identity.starts.iter().flat_map(|start| start.to_le_bytes()).collect();
+        let starts: Vec<u8> =
+            identity.process_start_ids.iter().flat_map(|start| start.to_le_bytes()).collect();
         let pages = 1 + 2 * 2;
         let allocated = match identity.file.size()? {
             size if size >= (pages * PAGE_BYTES) as u64 => Ok(()),
             _earlier_release => identity.file.allocate((pages * PAGE_BYTES) as u64),
         };
         match allocated.and_then(|()| {
-            overwrite_older_page(&*identity.file, IdentityPageKind::Starts, identity.start_number, &starts)
+            overwrite_older_page(
+                &*identity.file,
+                IdentityPageKind::OwnStartHistory,
+                identity.start_number,
+                &starts,
+            )
         }) {
             Ok(()) => {}
             Err(error) if error.kind() == io::ErrorKind::StorageFull => {
@@ -97,14 +104,19 @@ impl DataDirectoryIdentity {
     /// Persists the latest starts of peers.
     pub(crate) fn write_peer_starts(&mut self, peers: BTreeMap<u64, NodeStart>) -> io::Result<()> {
         let fields = peers.iter().rev().flat_map(|(node, peer_start)| {
-            [*node, peer_start.data_dir_id, peer_start.number, peer_start.nonce]
+            [*node, peer_start.data_dir_id, peer_start.start_counter, peer_start.nonce]
         });
         let mut bytes: Vec<u8> = fields.flat_map(u64::to_le_bytes).collect();
         // If not all nodes fit, keep those that joined last.
         bytes.truncate((PAGE_BYTES - HEADER_BYTES) / PEER_RECORD_BYTES * PEER_RECORD_BYTES);
-        self.peers_sequence += 1;
-        overwrite_older_page(&*self.file, IdentityPageKind::Peers, self.peers_sequence, &bytes)?;
-        self.peers = peers;
+        self.peers_page_sequence += 1;
+        overwrite_older_page(
+            &*self.file,
+            IdentityPageKind::ObservedPeerStarts,
+            self.peers_page_sequence,
+            &bytes,
+        )?;
+        self.latest_start_by_peer = peers;
         Ok(())
     }
 }
@@ -142,7 +154,7 @@ fn decode_u64s(bytes: &[u8]) -> impl Iterator<Item = u64> {
 fn decode_peer_starts(bytes: &[u8]) -> BTreeMap<u64, NodeStart> {
     let peers = bytes.chunks_exact(PEER_RECORD_BYTES).filter_map(|peer| {
         let peer: Vec<u64> = decode_u64s(peer).collect();
-        let start = NodeStart { data_dir_id: peer[1], number: peer[2], nonce: peer[3] };
+        let start = NodeStart { data_dir_id: peer[1], start_counter: peer[2], nonce: peer[3] };
         (peer[0] != 0).then_some((peer[0], start))
     });
     peers.collect()
@@ -207,12 +219,12 @@ mod tests {
         let disk = MemoryDisk::new();
         let (first, second) =
             (DataDirectoryIdentity::open(&disk).unwrap(), DataDirectoryIdentity::open(&disk).unwrap());
-        assert_eq!(first.instance.data_dir_id, second.instance.data_dir_id);
+        assert_eq!(first.incarnation.data_dir_id, second.incarnation.data_dir_id);
         assert_eq!((first.start_number, second.start_number), (1, 2));
-        assert_eq!(second.starts, [second.instance.start_id, first.instance.start_id]);
+        assert_eq!(second.process_start_ids, [second.incarnation.start_id, first.incarnation.start_id]);
         assert_ne!(
-            DataDirectoryIdentity::open(&MemoryDisk::new()).unwrap().instance.data_dir_id,
-            first.instance.data_dir_id
+            DataDirectoryIdentity::open(&MemoryDisk::new()).unwrap().incarnation.data_dir_id,
+            first.incarnation.data_dir_id
         );
         disk.flip_bit(Path::new(IDENTITY_FILE_NAME), 3, 2);
         assert!(
@@ -224,21 +236,22 @@ mod tests {
     fn peer_starts_survive_power_loss_during_write() {
         for seed in 0..40 {
             let disk = MemoryDisk::new();
-            let seen = |number| BTreeMap::from([(7, NodeStart { data_dir_id: 9, number, nonce: 5 })]);
+            let seen =
+                |start_counter| BTreeMap::from([(7, NodeStart { data_dir_id: 9, start_counter, nonce: 5 })]);
             let mut identity = DataDirectoryIdentity::open(&disk).unwrap();
             identity.write_peer_starts(seen(1)).unwrap();
             disk.inject_fault(fen_store::disk::InjectedFault {
-                call: Some(fen_store::disk::DiskCallKind::Write),
-                after: 0,
+                call_kind: Some(fen_store::disk::DiskCallKind::Write),
+                calls_before_fault: 0,
                 effect: fen_store::disk::InjectedFaultEffect::Halt,
             });
             assert!(identity.write_peer_starts(seen(2)).is_err());
             disk.simulate_power_loss(seed);
             let reopened = DataDirectoryIdentity::open(&disk).unwrap();
             assert!(
-                reopened.peers == seen(1) || reopened.peers == seen(2),
+                reopened.latest_start_by_peer == seen(1) || reopened.latest_start_by_peer == seen(2),
                 "seed {seed}: {:?}",
-                reopened.peers
+                reopened.latest_start_by_peer
             );
             assert_eq!(reopened.start_number, 2, "seed {seed}");
         }
@@ -251,7 +264,7 @@ mod tests {
         file.write_at(&[7_u64.to_le_bytes(), (!7_u64).to_le_bytes()].concat(), 0).unwrap();
         disk.set_capacity(Some(disk.used_bytes()));
         let uncounted = DataDirectoryIdentity::open(&disk).unwrap();
-        assert_eq!((uncounted.instance.data_dir_id, uncounted.start_number), (7, 0));
+        assert_eq!((uncounted.incarnation.data_dir_id, uncounted.start_number), (7, 0));
         disk.set_capacity(None);
         assert_eq!(DataDirectoryIdentity::open(&disk).unwrap().start_number, 1);
         disk.set_capacity(Some(disk.used_bytes()));

@@ -24,10 +24,10 @@ const SHARD_SAMPLE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The recent samples and events of a node.
 #[derive(Default)]
 pub(crate) struct RecentActivity {
-    samples: Mutex<VecDeque<Sample>>,
+    metric_samples: Mutex<VecDeque<Sample>>,
     events: Mutex<VecDeque<Event>>,
     /// The node's context, which provides its status once it has started.
-    context: OnceLock<Weak<NodeContext>>,
+    node_context: OnceLock<Weak<NodeContext>>,
 }
 
 fn push<T>(buffer: &Mutex<VecDeque<T>>, capacity: usize, item: T) {
@@ -55,12 +55,12 @@ impl RecentActivity {
     /// Attaches the context of the node to report on.
     pub(crate) fn attach_context(&self, context: &Arc<NodeContext>) {
         // A node has only one context.
-        let _first = self.context.set(Arc::downgrade(context));
+        let _first = self.node_context.set(Arc::downgrade(context));
     }
 
     /// Returns the node's context, once it has started.
     pub(crate) fn node_context(&self) -> Option<Arc<NodeContext>> {
-        self.context.get().and_then(Weak::upgrade)
+        self.node_context.get().and_then(Weak::upgrade)
     }
 
     /// Returns this node's report. The future is boxed because it is recursive: a report queries shards,
@@ -77,11 +77,11 @@ impl RecentActivity {
 
 impl NodeContext {
     fn build_report_with_health(&self, health: fen_api::wire::HealthReply) -> NodeReport {
-        let recent = self.router.recent_activity();
+        let recent = self.shard_router.recent_activity();
         NodeReport {
             status: Some(self.status()),
             health: Some(health),
-            samples: copy_buffer(&recent.samples),
+            samples: copy_buffer(&recent.metric_samples),
             events: copy_buffer(&recent.events),
         }
     }
@@ -91,9 +91,9 @@ impl NodeContext {
 #[derive(Default)]
 struct WorkCounters {
     /// The number of ledger records in each shard that the node leads.
-    records: HashMap<GroupId, u64>,
+    ledger_records_by_shard: HashMap<GroupId, u64>,
     /// The number of entries that its groups have applied.
-    entries: u64,
+    applied_log_entries: u64,
     cpu_ms: u64,
 }
 
@@ -117,7 +117,7 @@ pub(crate) async fn run_activity_sampler(context: Arc<NodeContext>) {
         since = Instant::now();
         if !is_first {
             push(
-                &context.router.recent_activity().samples,
+                &context.shard_router.recent_activity().metric_samples,
                 ACTIVITY_SAMPLES_MAX,
                 build_activity_sample(&context, &before, &current, interval),
             );
@@ -129,11 +129,11 @@ pub(crate) async fn run_activity_sampler(context: Arc<NodeContext>) {
 
 async fn read_counters(context: &NodeContext) -> WorkCounters {
     let mut current = WorkCounters {
-        entries: context.status().groups.iter().map(|group| group.applied_index).sum(),
+        applied_log_entries: context.status().groups.iter().map(|group| group.applied_index).sum(),
         cpu_ms: process_cpu_time_ms(),
         ..WorkCounters::default()
     };
-    for proposer in context.router.proposers() {
+    for proposer in context.shard_router.proposers() {
         if !proposer.group().status().is_leader {
             continue;
         }
@@ -142,7 +142,7 @@ async fn read_counters(context: &NodeContext) -> WorkCounters {
             open.first().get().saturating_add(open.records.len() as u64)
         });
         if let Ok(Ok(records)) = tokio::time::timeout(SHARD_SAMPLE_TIMEOUT, records).await {
-            current.records.insert(proposer.group().id(), records);
+            current.ledger_records_by_shard.insert(proposer.group().id(), records);
         }
     }
     current
@@ -155,17 +155,17 @@ fn build_activity_sample(
     interval: Duration,
 ) -> Sample {
     // Skip shards that this node did not lead before, because another node booked their records.
-    let booked = current.records.iter().filter_map(|(group, records)| {
-        before.records.get(group).map(|before| records.saturating_sub(*before))
+    let booked = current.ledger_records_by_shard.iter().filter_map(|(group, records)| {
+        before.ledger_records_by_shard.get(group).map(|before| records.saturating_sub(*before))
     });
     let groups = context.status().groups;
-    let lags = groups.iter().filter(|group| group.leader == context.node.0).flat_map(|group| &group.lags);
+    let lags = groups.iter().filter(|group| group.leader == context.node_id.0).flat_map(|group| &group.lags);
     Sample {
         at_ms: now_ms(),
         lasts_ms: u64::try_from(interval.as_millis()).unwrap_or(u64::MAX),
         transfers: booked.sum(),
         latency_p99_us: payment_latency::take_p99_us(),
-        entries: current.entries.saturating_sub(before.entries),
+        entries: current.applied_log_entries.saturating_sub(before.applied_log_entries),
         lag_entries: lags.map(|lag| lag.entries).max().unwrap_or(0),
         memory_bytes: super::memory::resident_memory_bytes(),
         disk_free_bytes: context.free_and_total_disk_bytes().map_or(0, |(free, _)| free),

@@ -16,7 +16,10 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Returns the other voters in order of increasing lag. Empty unless this node is the leader.
 pub(crate) fn leader_candidates(status: &GroupStatus) -> Vec<NodeId> {
-    let others = status.lag.iter().filter(|(node, _)| status.is_leader && status.voters.contains(node));
+    let others = status
+        .lag_entries_by_replica
+        .iter()
+        .filter(|(node, _)| status.is_leader && status.voters.contains(node));
     let mut others: Vec<_> = others.map(|(node, lag)| (*lag, *node)).collect();
     others.sort_unstable();
     others.into_iter().map(|(_, node)| node).collect()

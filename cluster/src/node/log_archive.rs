@@ -67,7 +67,7 @@ fn to_archive_entry(group: GroupId, entry: &CommittedEntry) -> ArchivedLogEntry<
         term: entry.position.term,
         kind: entry.kind,
         timestamp: entry.timestamp,
-        time: entry.entry_batch().map_or(0, |entry_batch| log_time_of(group, &entry_batch)),
+        log_time: entry.entry_batch().map_or(0, |entry_batch| log_time_of(group, &entry_batch)),
         body: &entry.body,
     }
 }

@@ -35,7 +35,7 @@ impl From<ServeError> for MemberCheckError {
 impl From<MemberCheckError> for ServeError {
     fn from(error: MemberCheckError) -> Self {
         match error {
-            MemberCheckError::Unresponsive(finding) => Self::Rejected(finding.message),
+            MemberCheckError::Unresponsive(finding) => Self::InvalidRequest(finding.message),
             MemberCheckError::Other(error) => error,
         }
     }
@@ -51,7 +51,7 @@ impl NodeContext {
         let until = deadline.min(Instant::now() + RESPONSE_TIMEOUT);
         let (id, address) = (NodeId(node.id), &node.peer_address);
         let release_info = loop {
-            match self.router.fetch_release_at_address(id, address).await {
+            match self.shard_router.fetch_release_at_address(id, address).await {
                 Ok(release_info) => break release_info,
                 Err(_error) if Instant::now() + RETRY_DELAY < until => tokio::time::sleep(RETRY_DELAY).await,
                 Err(error) => {
@@ -61,9 +61,9 @@ impl NodeContext {
                 }
             }
         };
-        let active = u32::from(self.router.directory().behaviour);
+        let active = u32::from(self.shard_router.directory().behaviour_version);
         if release_info.behaviour < active {
-            return Err(MemberCheckError::Other(ServeError::Rejected(format!(
+            return Err(MemberCheckError::Other(ServeError::InvalidRequest(format!(
                 "node {}: release {} supports behaviour version {} at most, but the cluster uses \
                  {active}: install the newer release",
                 node.id, release_info.release, release_info.behaviour
@@ -78,7 +78,7 @@ impl NodeContext {
         node: u64,
         deadline: Instant,
     ) -> Result<(), MemberCheckError> {
-        let directory = self.router.directory();
+        let directory = self.shard_router.directory();
         // The cluster directory itself reports an unknown node.
         let Some(entry) = directory.node_entry(NodeId(node)) else { return Ok(()) };
         let (peer_address, client_address) = (entry.peer_address.clone(), entry.client_address.clone());
@@ -88,11 +88,11 @@ impl NodeContext {
 
     /// Checks that the active behaviour version supports the directory changes added after the first version.
     pub(crate) fn check_supports_node_removal(&self) -> Result<(), ServeError> {
-        let active = self.router.directory().behaviour;
+        let active = self.shard_router.directory().behaviour_version;
         if active >= LEAVING_SINCE {
             return Ok(());
         }
-        Err(ServeError::Rejected(format!(
+        Err(ServeError::InvalidRequest(format!(
             "this requires behaviour version {LEAVING_SINCE}, but {active} is active: install the \
              newer release on all nodes, then run fen cluster upgrade"
         )))
@@ -100,15 +100,15 @@ impl NodeContext {
 
     /// Checks that the active behaviour version has the balancer and can cancel splits.
     pub(crate) fn check_has_balancer(&self) -> Result<(), ServeError> {
-        let directory = self.router.directory();
+        let directory = self.shard_router.directory();
         if directory.has_balancer() {
             return Ok(());
         }
-        Err(ServeError::Rejected(format!(
+        Err(ServeError::InvalidRequest(format!(
             "this requires behaviour version {}, but {} is active: install the newer release on all nodes, \
              then run fen cluster upgrade",
             Behaviour::SIXTH.get(),
-            directory.behaviour
+            directory.behaviour_version
         )))
     }
 
@@ -120,15 +120,15 @@ impl NodeContext {
         deadline: Instant,
     ) -> Result<(), MemberCheckError> {
         self.check_reachable_and_compatible(node, deadline).await?;
-        let directory = self.router.directory();
+        let directory = self.shard_router.directory();
         let id = NodeId(node.id);
         let Some(known) = directory.node_entry(id) else { return Ok(()) };
         if known.peer_address != node.peer_address
-            && let Ok(at_old) = self.router.fetch_release_at_address(id, &known.peer_address).await
-            && let Ok(at_new) = self.router.fetch_release_at_address(id, &node.peer_address).await
+            && let Ok(at_old) = self.shard_router.fetch_release_at_address(id, &known.peer_address).await
+            && let Ok(at_new) = self.shard_router.fetch_release_at_address(id, &node.peer_address).await
             && at_old.start != at_new.start
         {
-            return Err(MemberCheckError::Other(ServeError::Rejected(format!(
+            return Err(MemberCheckError::Other(ServeError::InvalidRequest(format!(
                 "{id} is running twice, at {} and at {}. Stop the copy, then retry",
                 known.peer_address, node.peer_address
             ))));
@@ -137,7 +137,7 @@ impl NodeContext {
     }
 
     fn unreachable_message(&self, node: NodeId, address: &str, error: &ServeError) -> String {
-        let reason = self.router.last_connection_error(node).unwrap_or_else(|| error.to_string());
+        let reason = self.shard_router.last_connection_error(node).unwrap_or_else(|| error.to_string());
         format!(
             "{node} does not respond at {address}: {reason}. Nothing was changed: start the node (fen \
              start --config FILE), check the cluster id, node id, address and certificate in its \

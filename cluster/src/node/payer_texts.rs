@@ -101,7 +101,7 @@ impl RemittanceTextStore {
         result.map_err(|error| {
             let (kind, text) = (error.kind(), error.to_string());
             if kind == io::ErrorKind::InvalidInput {
-                ServeError::Rejected(text)
+                ServeError::InvalidRequest(text)
             } else if kind == io::ErrorKind::StorageFull {
                 ServeError::DiskFull(text)
             } else {
@@ -125,7 +125,7 @@ impl RemittanceTextStore {
                 self.erase(&query)?;
                 Bytes::new()
             }
-            RemittanceTextsRequest::Names(peer_digest, after) => {
+            RemittanceTextsRequest::ListFileNames(peer_digest, after) => {
                 let names = self.list_stored_names()?;
                 if digest_of_file_names(&names) == peer_digest {
                     return Ok(Bytes::new());

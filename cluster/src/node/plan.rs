@@ -12,11 +12,11 @@ const LISTED_MOVES_MAX: usize = 100;
 #[derive(Default)]
 pub(crate) struct ReconcilerPlan {
     /// The cluster directory that was compared with the actual state.
-    pub(crate) compared: Option<Arc<Directory>>,
-    pub(crate) steps: Vec<String>,
-    pub(crate) balancer: BalancerView,
+    pub(crate) compared_cluster_directory: Option<Arc<Directory>>,
+    pub(crate) remaining_steps: Vec<String>,
+    pub(crate) balancer_view: BalancerView,
     /// Whether a status request has read this plan, which brings the next round forward.
-    pub(crate) was_read: bool,
+    pub(crate) was_read_by_status_request: bool,
 }
 
 /// The cluster state that the balancer observed in its last round.
@@ -24,42 +24,43 @@ pub(crate) struct ReconcilerPlan {
 pub(crate) struct BalancerView {
     pub(crate) placement: ClusterPlacement,
     /// The reason why the balancer is postponing moves, if it is.
-    pub(crate) waiting: Option<String>,
+    pub(crate) postponement_reason: Option<String>,
 }
 
 impl ReconcilerPlan {
     /// Returns the steps for `directory`, which may be newer than the one that was compared.
     pub(crate) fn pending_reconciler_steps(&mut self, directory: &Arc<Directory>) -> Vec<String> {
-        self.was_read = true;
-        if self.compared.as_ref().is_some_and(|compared| Arc::ptr_eq(compared, directory)) {
-            return self.steps.clone();
+        self.was_read_by_status_request = true;
+        if self.compared_cluster_directory.as_ref().is_some_and(|compared| Arc::ptr_eq(compared, directory)) {
+            return self.remaining_steps.clone();
         }
         vec!["the latest change is being planned".to_owned()]
     }
 
     /// Returns the balancer's view, or `None` if it is older than `directory`.
     pub(crate) fn current_balancer_view(&mut self, directory: &Arc<Directory>) -> Option<BalancerView> {
-        self.was_read = true;
-        let is_current = self.compared.as_ref().is_some_and(|compared| Arc::ptr_eq(compared, directory));
-        is_current.then(|| self.balancer.clone())
+        self.was_read_by_status_request = true;
+        let is_current =
+            self.compared_cluster_directory.as_ref().is_some_and(|compared| Arc::ptr_eq(compared, directory));
+        is_current.then(|| self.balancer_view.clone())
     }
 }
 
 impl BalancerView {
     /// Returns the current placement, and the moves that a rebalance would make if an operator requested one now.
     pub(crate) fn into_rebalance_plan(self, is_automatic: bool) -> wire::RebalancePlan {
-        let Self { mut placement, waiting } = self;
+        let Self { mut placement, postponement_reason } = self;
         let (replicas, leaders) = (placement.replica_counts(), placement.leader_counts());
         let nodes = placement.nodes.iter().map(|(id, node)| wire::NodePlacement {
             node: *id,
             zone: node.zone.clone().unwrap_or_default(),
-            state: node.state.name().to_owned(),
+            state: node.availability.name().to_owned(),
             replicas: replicas[id] as u64,
             leaders: leaders[id] as u64,
         });
         let shards = placement.shards.iter().map(|shard| wire::ShardPlacement {
             shard: shard.group,
-            replicas: shard.replicas.clone(),
+            replicas: shard.replica_nodes.clone(),
             leader: shard.leader.unwrap_or(0),
         });
         let (nodes, shards) = (nodes.collect(), shards.collect());
@@ -72,9 +73,9 @@ impl BalancerView {
         let planned = placement.plan_moves(LISTED_MOVES_MAX + 1);
         let moves = planned.iter().take(LISTED_MOVES_MAX).map(|planned| wire::RebalanceMove {
             shard: planned.group,
-            from: planned.from,
-            to: planned.to,
-            is_leadership: planned.reason == MovePurpose::Leaders,
+            from: planned.source_node,
+            to: planned.target_node,
+            is_leadership: planned.reason == MovePurpose::BalanceLeaderCounts,
             reason: planned.reason.name().to_owned(),
             description: planned.to_string(),
         });
@@ -84,7 +85,11 @@ impl BalancerView {
             shards,
             moves: moves.collect(),
             has_more_moves: planned.len() > LISTED_MOVES_MAX,
-            notes: waiting.filter(|_| !planned.is_empty()).into_iter().chain(without_zone).collect(),
+            notes: postponement_reason
+                .filter(|_| !planned.is_empty())
+                .into_iter()
+                .chain(without_zone)
+                .collect(),
         }
     }
 }

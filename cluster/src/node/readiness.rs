@@ -16,16 +16,16 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 /// The reasons why the node is not ready; empty if it is.
 pub(crate) async fn not_ready_reasons(context: &NodeContext) -> Vec<String> {
     let mut reasons = Vec::new();
-    let (directory, node) = (context.router.directory(), context.node.0);
+    let (directory, node) = (context.shard_router.directory(), context.node_id.0);
     if !directory.is_initialised() {
         reasons.push(context.uninitialised_reason());
     } else if !directory.nodes.contains_key(&node) {
         reasons.push("this node was removed from the cluster: stop it".to_owned());
-    } else if directory.leaving.contains(&node) {
+    } else if directory.departing_nodes.contains(&node) {
         // A removed node stops receiving the directory's log before the entry that completes its removal.
         reasons.push("this node is leaving the cluster, or has left it".to_owned());
     }
-    reasons.extend(context.router.site_fence().map(|fence| fence.rejection_message()));
+    reasons.extend(context.shard_router.site_fence().map(|fence| fence.rejection_message()));
     let health = context.probe_health().await;
     let (working, failed): (Vec<_>, Vec<_>) = health.groups.iter().partition(|group| group.fault.is_empty());
     if working.iter().all(|group| GroupId(group.group) == GroupId::DIRECTORY) {
@@ -35,11 +35,14 @@ pub(crate) async fn not_ready_reasons(context: &NodeContext) -> Vec<String> {
     }
     let is_local = |group: &GroupId| {
         *group == GroupId::DIRECTORY
-            || directory.shard_entry(*group).is_some_and(|shard| shard.wanted.contains(&node))
+            || directory.shard_entry(*group).is_some_and(|shard| shard.desired_voters.contains(&node))
     };
     let local = working.iter().map(|group| GroupId(group.group)).filter(is_local);
     reasons.extend(
-        join_all(local.map(|group| replica_lag_reason(&context.router, group))).await.into_iter().flatten(),
+        join_all(local.map(|group| replica_lag_reason(&context.shard_router, group)))
+            .await
+            .into_iter()
+            .flatten(),
     );
     reasons.extend(health.refusals);
     reasons

@@ -51,33 +51,38 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(3);
 /// Runs until the node stops.
 pub(crate) async fn run(router: ShardRouter, plan: Arc<Mutex<ReconcilerPlan>>, config: BalancerConfig) {
     let mut changes = router.subscribe_to_directory();
-    let mut stalls = DayEndProgressByShard::new();
-    let mut timers = BalancerTimers::new(config.clone());
+    let mut day_end_progress_by_shard = DayEndProgressByShard::new();
+    let mut balancer_timers = BalancerTimers::new(config.clone());
     loop {
         let directory = changes.borrow_and_update().clone();
         let is_leader = router.directory_group().is_some_and(|group| group.status().is_leader);
         let outcome = if is_leader && directory.is_initialised() {
-            timers.update_for_round(&router, &directory);
-            let (stalls, timers, leaders) = (&mut stalls, &mut timers, BTreeMap::new());
+            balancer_timers.update_for_round(&router, &directory);
+            let (day_end_progress_by_shard, balancer_timers, leaders_by_group) =
+                (&mut day_end_progress_by_shard, &mut balancer_timers, BTreeMap::new());
             ReconcilerRound {
                 router: &router,
-                directory: &directory,
-                stalls,
-                timers,
-                leaders,
-                steps: Vec::new(),
+                cluster_directory: &directory,
+                day_end_progress_by_shard,
+                balancer_timers,
+                leaders_by_group,
+                pending_steps: Vec::new(),
                 running_day_ends: 0,
             }
             .run()
             .await
         } else {
-            timers = BalancerTimers::new(config.clone());
-            RoundOutcome::default()
+            balancer_timers = BalancerTimers::new(config.clone());
+            ReconcilerRoundOutcome::default()
         };
-        let RoundOutcome { steps, balancer, is_busy } = outcome;
-        *plan.lock().unwrap_or_else(PoisonError::into_inner) =
-            ReconcilerPlan { compared: is_leader.then_some(directory), steps, balancer, was_read: false };
-        let is_running = if is_busy {
+        let ReconcilerRoundOutcome { pending_steps: steps, balancer_view, has_own_work_pending } = outcome;
+        *plan.lock().unwrap_or_else(PoisonError::into_inner) = ReconcilerPlan {
+            compared_cluster_directory: is_leader.then_some(directory),
+            remaining_steps: steps,
+            balancer_view,
+            was_read_by_status_request: false,
+        };
+        let is_running = if has_own_work_pending {
             wait_for_change(&mut changes, RECONCILE_BUSY_INTERVAL).await.is_some()
         } else {
             wait_while_idle(&router, &plan, &mut changes).await.is_some()
@@ -108,7 +113,7 @@ async fn wait_while_idle(
     while !wait_for_change(changes, RECONCILE_IDLE_INTERVAL_MIN).await? {
         let needs_refresh = {
             let plan = plan.lock().unwrap_or_else(PoisonError::into_inner);
-            plan.was_read || plan.compared.is_none()
+            plan.was_read_by_status_request || plan.compared_cluster_directory.is_none()
         };
         let has_unresponsive_node = directory.nodes.keys().any(|node| router.clocks().is_unresponsive(*node));
         if needs_refresh || has_unresponsive_node || Instant::now() >= due_at {
@@ -130,37 +135,39 @@ type DayEndProgressByShard = BTreeMap<u32, (Option<i32>, Instant)>;
 
 struct ReconcilerRound<'a> {
     router: &'a ShardRouter,
-    directory: &'a Directory,
-    stalls: &'a mut DayEndProgressByShard,
-    timers: &'a mut BalancerTimers,
+    cluster_directory: &'a Directory,
+    day_end_progress_by_shard: &'a mut DayEndProgressByShard,
+    balancer_timers: &'a mut BalancerTimers,
     /// The leader of each group that has responded in this round.
-    leaders: BTreeMap<u32, u64>,
+    leaders_by_group: BTreeMap<u32, u64>,
     /// The pending steps found in this round.
-    steps: Vec<String>,
+    pending_steps: Vec<String>,
     /// How many of those steps are day-ends that their caller is still driving.
     running_day_ends: usize,
 }
 
 #[derive(Default)]
-struct RoundOutcome {
-    steps: Vec<String>,
-    balancer: BalancerView,
+struct ReconcilerRoundOutcome {
+    pending_steps: Vec<String>,
+    balancer_view: BalancerView,
     /// Whether any step is the reconciler's own work.
-    is_busy: bool,
+    has_own_work_pending: bool,
 }
 
 impl ReconcilerRound<'_> {
-    async fn run(mut self) -> RoundOutcome {
-        let voters = self.directory.directory_voters.clone();
+    async fn run(mut self) -> ReconcilerRoundOutcome {
+        let voters = self.cluster_directory.directory_voters.clone();
         // Every node has the directory; those that are not voters replicate it as learners.
-        let is_learner = |node: &&u64| !voters.contains(*node) && !self.directory.leaving.contains(*node);
-        let learners: Vec<u64> = self.directory.nodes.keys().filter(is_learner).copied().collect();
+        let is_learner =
+            |node: &&u64| !voters.contains(*node) && !self.cluster_directory.departing_nodes.contains(*node);
+        let learners: Vec<u64> = self.cluster_directory.nodes.keys().filter(is_learner).copied().collect();
         self.reconcile_group_membership(GroupId::DIRECTORY, &voters, &learners).await;
-        for shard in &self.directory.shards {
+        for shard in &self.cluster_directory.shards {
             let group = GroupId(shard.group);
-            let is_settled = self.reconcile_group_membership(group, &shard.wanted, &[]).await;
-            if is_settled && sorted_ids(&shard.holders) != sorted_ids(&shard.wanted) {
-                self.try_change_directory(&DirectoryChange::MembersLeft { group: shard.group }).await;
+            let is_settled = self.reconcile_group_membership(group, &shard.desired_voters, &[]).await;
+            if is_settled && sorted_ids(&shard.replica_nodes) != sorted_ids(&shard.desired_voters) {
+                self.try_change_directory(&DirectoryChange::DepartingReplicasRemoved { group: shard.group })
+                    .await;
             }
             // Do not act on state that came from another site's log.
             if self.router.read_only_reason().is_none() {
@@ -172,43 +179,50 @@ impl ReconcilerRound<'_> {
         }
         if self.router.read_only_reason().is_none() {
             self.advance_split().await;
-            self.steps.extend(self.router.record_existing_ids().await);
+            self.pending_steps.extend(self.router.record_existing_ids().await);
         }
         self.record_data_dir_ids().await;
-        for node in &self.directory.leaving {
-            if self.directory.all_shard_entries().any(|shard| shard.holders.contains(node)) {
+        for node in &self.cluster_directory.departing_nodes {
+            if self.cluster_directory.all_shard_entries().any(|shard| shard.replica_nodes.contains(node)) {
                 continue;
             }
-            if self.steps.is_empty() {
-                self.try_change_directory(&DirectoryChange::Retire { node: *node }).await;
+            if self.pending_steps.is_empty() {
+                self.try_change_directory(&DirectoryChange::NodeRemovalCompleted { node: *node }).await;
             }
         }
-        let balancer = if self.directory.has_balancer() {
+        let balancer_view = if self.cluster_directory.has_balancer() {
             self.rebalance_one_step().await
         } else {
             BalancerView::default()
         };
-        RoundOutcome { is_busy: self.steps.len() > self.running_day_ends, steps: self.steps, balancer }
+        ReconcilerRoundOutcome {
+            has_own_work_pending: self.pending_steps.len() > self.running_day_ends,
+            pending_steps: self.pending_steps,
+            balancer_view,
+        }
     }
 
     /// Records each node's data directory id, so that no node can return with a different directory.
     async fn record_data_dir_ids(&mut self) {
-        if self.directory.behaviour < LEAVING_SINCE {
+        if self.cluster_directory.behaviour_version < LEAVING_SINCE {
             return;
         }
-        let directory = self.directory;
-        for node in directory.nodes.keys().filter(|node| !directory.folders.contains_key(node)) {
+        let directory = self.cluster_directory;
+        for node in directory.nodes.keys().filter(|node| !directory.data_dir_ids_by_node.contains_key(node)) {
             // An unresponsive node is recorded once it responds.
             if let Some(folder_id) = self.router.data_dir_id_of(*node) {
-                self.try_change_directory(&DirectoryChange::Identify { node: *node, folder: folder_id })
-                    .await;
+                self.try_change_directory(&DirectoryChange::RecordDataDirectoryId {
+                    node: *node,
+                    data_dir_id: folder_id,
+                })
+                .await;
             }
         }
     }
 
     async fn try_change_directory(&mut self, change: &DirectoryChange) {
         if let Err(error) = self.router.submit_directory_change(change, Instant::now() + STEP_TIMEOUT).await {
-            self.steps.push(format!("cannot change the cluster directory at the moment: {error}"));
+            self.pending_steps.push(format!("cannot change the cluster directory at the moment: {error}"));
         }
     }
 
@@ -226,21 +240,21 @@ impl ReconcilerRound<'_> {
         let status = match status {
             Ok(status) => status,
             Err(error) => {
-                self.steps.push(format!("{group}: {error}"));
+                self.pending_steps.push(format!("{group}: {error}"));
                 return false;
             }
         };
-        self.leaders.insert(group.0, status.leader);
+        self.leaders_by_group.insert(group.0, status.leader);
         let step = next_membership_step(&status, desired, learners);
         let Some(description) = step.describe(group) else { return true };
         if let Some(unresponsive) = self.unresponsive_new_voter(&step, &status).await {
-            self.steps.push(format!("{description}: node {unresponsive} does not respond"));
+            self.pending_steps.push(format!("{description}: node {unresponsive} does not respond"));
             return false;
         }
         let ids = |ids: Vec<u64>| wire::NodeIds { ids };
         let request = match step {
-            MembershipStep::Done | MembershipStep::Wait { .. } => None,
-            MembershipStep::AddLearner(node) => self.directory.nodes.get(&node).map(|entry| {
+            MembershipStep::Done | MembershipStep::WaitForCatchUp { .. } => None,
+            MembershipStep::AddLearner(node) => self.cluster_directory.nodes.get(&node).map(|entry| {
                 MembershipRequest::AddLearner(wire::Node {
                     id: node,
                     peer_address: entry.peer_address.clone(),
@@ -262,7 +276,7 @@ impl ReconcilerRound<'_> {
                 Err(error) => description = format!("{description} ({error})"),
             }
         }
-        self.steps.push(description);
+        self.pending_steps.push(description);
         false
     }
 
@@ -276,7 +290,7 @@ impl ReconcilerRound<'_> {
         let mut candidates = desired.to_vec();
         candidates.sort_by_key(|node| *node != preferred);
         for node in candidates {
-            if !self.timers.is_down(node) && self.router.is_caught_up(NodeId(node), group).await {
+            if !self.balancer_timers.is_down(node) && self.router.is_caught_up(NodeId(node), group).await {
                 return node;
             }
         }
@@ -288,7 +302,7 @@ impl ReconcilerRound<'_> {
     async fn unresponsive_new_voter(&self, step: &MembershipStep, status: &wire::GroupStatus) -> Option<u64> {
         let MembershipStep::SetVoters(voters) = step else { return None };
         for node in voters.iter().filter(|node| !status.voters.contains(node)) {
-            let address = self.directory.nodes.get(node).map_or("", |entry| &entry.peer_address);
+            let address = self.cluster_directory.nodes.get(node).map_or("", |entry| &entry.peer_address);
             if self.router.fetch_node_release(NodeId(*node), address).await.is_err() {
                 return Some(*node);
             }
@@ -319,43 +333,48 @@ impl ReconcilerRound<'_> {
     ) -> Result<wire::LoanReply, ServeError> {
         let kind =
             if AgreementCommand::is_agreement_command(&command) { kind::AGREEMENTS } else { kind::LOANS };
-        let request = PeerRequest::Submit(PackedCommand { kind, body: Bytes::from(command) });
+        let request = PeerRequest::SubmitCommand(PackedCommand { kind, body: Bytes::from(command) });
         peer_request::decode_message(self.request_from_leader(group, &request).await?)
     }
 
     /// Activates the cluster's behaviour version on a shard, through an entry in the shard's log.
     async fn activate_behaviour(&mut self, shard: &ShardEntry) {
-        let (group, version) = (shard.group, self.directory.behaviour);
-        if shard.behaviour >= version {
+        let (group, version) = (shard.group, self.cluster_directory.behaviour_version);
+        if shard.behaviour_version >= version {
             return;
         }
         let body = Bytes::copy_from_slice(&version.to_le_bytes());
-        let request = PeerRequest::Submit(PackedCommand { kind: steps::kind::ACTIVATE_BEHAVIOUR, body });
+        let request =
+            PeerRequest::SubmitCommand(PackedCommand { kind: steps::kind::ACTIVATE_BEHAVIOUR, body });
         match self.request_from_leader(GroupId(group), &request).await {
             Ok(_done) => {
-                self.try_change_directory(&DirectoryChange::BehaviourReached { group, version }).await;
+                self.try_change_directory(&DirectoryChange::ShardBehaviourVersionReached { group, version })
+                    .await;
             }
             Err(error) => {
-                self.steps.push(format!("shard {group}: activating version {version}: {error}"));
+                self.pending_steps.push(format!("shard {group}: activating version {version}: {error}"));
             }
         }
     }
 
     /// Sends the current grants to a shard, through entries in the shard's log.
     async fn propagate_grants(&mut self, shard: &ShardEntry) {
-        let (group, mut since) = (shard.group, shard.grants);
-        if shard.behaviour < GRANTS_SINCE {
+        let (group, mut since) = (shard.group, shard.grants_version);
+        if shard.behaviour_version < GRANTS_SINCE {
             return;
         }
-        while let Some(update) = self.directory.access.next_grants_update(since) {
+        while let Some(update) = self.cluster_directory.access_control.next_grants_update(since) {
             let body = Bytes::from(serde_json::to_vec(&update).expect("grants always serialise"));
-            let request = PeerRequest::Submit(PackedCommand { kind: steps::kind::REPLACE_GRANTS, body });
+            let request =
+                PeerRequest::SubmitCommand(PackedCommand { kind: steps::kind::REPLACE_GRANTS, body });
             if let Err(error) = self.request_from_leader(GroupId(group), &request).await {
-                self.steps.push(format!("shard {group}: the latest grants are not applied yet: {error}"));
+                self.pending_steps
+                    .push(format!("shard {group}: the latest grants are not applied yet: {error}"));
                 return;
             }
             since = update.version;
-            self.try_change_directory(&DirectoryChange::Granted { group, version: since }).await;
+            self.try_change_directory(&DirectoryChange::ShardGrantsVersionReached { group, version: since })
+                .await;
         }
     }
 
@@ -364,10 +383,10 @@ impl ReconcilerRound<'_> {
     /// recognises it as the current version.
     async fn register_products(&mut self, shard: &ShardEntry) {
         for (index, product) in
-            self.directory.products.iter().enumerate().skip(shard.registered_product_count)
+            self.cluster_directory.products.iter().enumerate().skip(shard.registered_product_count)
         {
-            let Ok(command) = HEXLOWER.decode(product.command.as_bytes()) else {
-                self.steps.push(format!("product {}: malformed definition", product.id));
+            let Ok(command) = HEXLOWER.decode(product.encoded_command_hex.as_bytes()) else {
+                self.pending_steps.push(format!("product {}: malformed definition", product.id));
                 return;
             };
             match self.submit_loan_command(GroupId(shard.group), command).await {
@@ -376,7 +395,8 @@ impl ReconcilerRound<'_> {
                     // A product that collides with a shard's accounts is skipped. Its loans on that shard are
                     // rejected, and later products are still registered.
                     if !["created", "exists", "control_account_exists"].contains(&outcome) {
-                        self.steps.push(format!("shard {}: product {}: {outcome}", shard.group, product.id));
+                        self.pending_steps
+                            .push(format!("shard {}: product {}: {outcome}", shard.group, product.id));
                         return;
                     }
                     self.try_change_directory(&DirectoryChange::ProductsRegistered {
@@ -386,7 +406,8 @@ impl ReconcilerRound<'_> {
                     .await;
                 }
                 Err(error) => {
-                    self.steps.push(format!("shard {}: product {}: {error}", shard.group, product.id));
+                    self.pending_steps
+                        .push(format!("shard {}: product {}: {error}", shard.group, product.id));
                     return;
                 }
             }
@@ -395,26 +416,26 @@ impl ReconcilerRound<'_> {
 
     /// Closes days on a shard that lags behind the others because it is new or its day-end was interrupted.
     async fn catch_up_day_end(&mut self, shard: &ShardEntry) {
-        let Some(through) = self.directory.closed_through else { return };
+        let Some(through) = self.cluster_directory.last_closed_day else { return };
         let group = GroupId(shard.group);
         let date = match self.request_from_leader(group, &PeerRequest::Read(ShardQuery::BusinessDate)).await {
             Ok(response) => <[u8; 4]>::try_from(&response[..]).ok().map(i32::from_le_bytes),
             Err(error) => {
-                self.steps.push(format!("shard {}: {error}", shard.group));
+                self.pending_steps.push(format!("shard {}: {error}", shard.group));
                 return;
             }
         };
         if date.is_some_and(|date| date > through) {
-            self.stalls.remove(&shard.group);
+            self.day_end_progress_by_shard.remove(&shard.group);
             return;
         }
         let now = Instant::now();
-        let (last_date, since) = *self.stalls.entry(shard.group).or_insert((date, now));
+        let (last_date, since) = *self.day_end_progress_by_shard.entry(shard.group).or_insert((date, now));
         if last_date != date || since.elapsed() < DAY_END_TIMEOUT {
             if last_date != date {
-                self.stalls.insert(shard.group, (date, now));
+                self.day_end_progress_by_shard.insert(shard.group, (date, now));
             }
-            self.steps.push(format!("shard {}: day-end is in progress", shard.group));
+            self.pending_steps.push(format!("shard {}: day-end is in progress", shard.group));
             self.running_day_ends += 1;
             return;
         }
@@ -424,7 +445,7 @@ impl ReconcilerRound<'_> {
             Ok(_step) => format!("shard {}: resuming day-end", shard.group),
             Err(error) => format!("shard {}: day-end: {error}", shard.group),
         };
-        self.steps.push(description);
+        self.pending_steps.push(description);
     }
 }
 

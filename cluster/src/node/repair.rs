@@ -54,7 +54,7 @@ fn record_corruption_metric(kind: &'static str, status: &'static str) {
 fn other_replicas(router: &ShardRouter, group: GroupId) -> Vec<NodeId> {
     let directory = router.directory();
     let shard = directory.shard_entry(group);
-    let holders = shard.map_or(&[][..], |shard| &shard.holders);
+    let holders = shard.map_or(&[][..], |shard| &shard.replica_nodes);
     holders.iter().copied().map(NodeId).filter(|holder| *holder != router.node()).collect()
 }
 
@@ -222,7 +222,7 @@ async fn fetch_segment(
 /// Fetches shard snapshots from replicas that have them.
 pub(crate) struct SnapshotFetcher<'a> {
     pub(crate) router: &'a ShardRouter,
-    pub(crate) inbox: &'a SnapshotInbox,
+    pub(crate) snapshot_inbox: &'a SnapshotInbox,
     pub(crate) executor: &'a Executor,
 }
 
@@ -333,7 +333,7 @@ impl SnapshotFetcher<'_> {
         let contents_bytes = contents_bytes.freeze();
         let contents = install::decode_snapshot_contents(contents_bytes.clone())?;
         let parts = iter::once(SnapshotPart::from_content(&contents_bytes)).chain(contents.parts()).collect();
-        let mut incoming = self.inbox.begin_receiving(to, parts, Some(local)).await?;
+        let mut incoming = self.snapshot_inbox.begin_receiving(to, parts, Some(local)).await?;
         for range in incoming.missing_ranges() {
             let mut offset = range.start;
             while offset < range.end {
@@ -372,7 +372,7 @@ impl SnapshotFetcher<'_> {
             next.activate(&shard_dir)
         };
         self.executor.run_blocking(install).await.flatten()?;
-        self.inbox.clear(group).await
+        self.snapshot_inbox.clear(group).await
     }
 }
 
@@ -380,9 +380,9 @@ impl SnapshotFetcher<'_> {
 struct RemoteSnapshot<'a> {
     router: &'a ShardRouter,
     group: GroupId,
-    replica: NodeId,
-    position: (u64, u64),
-    size: u64,
+    source_node: NodeId,
+    log_term_and_index: (u64, u64),
+    size_bytes: u64,
 }
 
 impl<'a> RemoteSnapshot<'a> {
@@ -390,7 +390,7 @@ impl<'a> RemoteSnapshot<'a> {
     /// bytes.
     async fn request_from_peer(
         router: &'a ShardRouter,
-        (group, replica): (GroupId, NodeId),
+        (group, source_node): (GroupId, NodeId),
         at_least: u64,
     ) -> Result<(Self, BytesMut), ServeError> {
         let deadline = Instant::now() + STATE_SNAPSHOT_TIMEOUT;
@@ -398,7 +398,7 @@ impl<'a> RemoteSnapshot<'a> {
         let mut first = loop {
             let chunk_deadline = Instant::now() + CHUNK_TIMEOUT;
             match router
-                .query_replica(replica, group, &ShardQuery::StateSnapshotPiece(request), chunk_deadline)
+                .query_replica(source_node, group, &ShardQuery::StateSnapshotPiece(request), chunk_deadline)
                 .await
             {
                 Ok(first) if first.len() > STATE_SNAPSHOT_HEAD_BYTES => break first,
@@ -409,14 +409,14 @@ impl<'a> RemoteSnapshot<'a> {
                 Err(_not_ready) => tokio::time::sleep(RETRY_DELAY).await,
             }
         };
-        let position = (first.get_u64_le(), first.get_u64_le());
-        let size = first.get_u64_le();
-        Ok((Self { router, group, replica, position, size }, BytesMut::from(&first[..])))
+        let log_term_and_index = (first.get_u64_le(), first.get_u64_le());
+        let size_bytes = first.get_u64_le();
+        Ok((Self { router, group, source_node, log_term_and_index, size_bytes }, BytesMut::from(&first[..])))
     }
 
     /// Fetches up to `bytes` bytes at an offset.
     async fn fetch_chunk(&self, offset: u64, bytes: u64) -> io::Result<Bytes> {
-        let (term, index) = self.position;
+        let (term, index) = self.log_term_and_index;
         let query = ShardQuery::StateSnapshotPiece(wire::ImagePieceRequest {
             at_least: 0,
             offset,
@@ -425,7 +425,7 @@ impl<'a> RemoteSnapshot<'a> {
             bytes,
         });
         let deadline = Instant::now() + CHUNK_TIMEOUT;
-        let pending = self.router.query_replica(self.replica, self.group, &query, deadline);
+        let pending = self.router.query_replica(self.source_node, self.group, &query, deadline);
         let mut chunk = pending.await.map_err(io_error)?;
         if chunk.len() <= STATE_SNAPSHOT_HEAD_BYTES
             || chunk.len() as u64 > STATE_SNAPSHOT_HEAD_BYTES as u64 + bytes
@@ -433,7 +433,7 @@ impl<'a> RemoteSnapshot<'a> {
             return Err(io_error("the peer's snapshot chunk has an invalid length"));
         }
         let position = (chunk.get_u64_le(), chunk.get_u64_le());
-        if position != self.position || chunk.get_u64_le() != self.size {
+        if position != self.log_term_and_index || chunk.get_u64_le() != self.size_bytes {
             return Err(io_error("the peer has switched to a different snapshot"));
         }
         Ok(chunk)

@@ -21,7 +21,7 @@ use super::clocks::PeerClockMonitor;
 use super::last_hour::RecentActivity;
 use super::payer_texts::RemittanceTextStore;
 use super::plan::ReconcilerPlan;
-use super::standby::state::SiteState;
+use super::standby::state::SiteFailoverState;
 use crate::clock::ProposalClock;
 use crate::directory::{Directory, DirectoryMachine};
 use crate::entry_batch::PackedCommand;
@@ -72,27 +72,27 @@ impl std::ops::Deref for ShardRouter {
 /// The state that the clones of a [`ShardRouter`] share. Every request clones the router, so it has one reference count.
 pub struct RouterState {
     node: NodeId,
-    links: LinkPool,
-    directory: watch::Receiver<Arc<Directory>>,
+    peer_connections: LinkPool,
+    cluster_directory: watch::Receiver<Arc<Directory>>,
     proposers: Arc<RwLock<HashMap<GroupId, Proposer>>>,
-    directory_group: Arc<RwLock<Option<ReplicationGroup<DirectoryMachine>>>>,
-    plan: Arc<Mutex<ReconcilerPlan>>,
+    cluster_directory_group: Arc<RwLock<Option<ReplicationGroup<DirectoryMachine>>>>,
+    reconciler_plan: Arc<Mutex<ReconcilerPlan>>,
     /// The node's clocks, which also timestamp entries of the payment file registry.
-    clocks: PeerClockMonitor,
+    peer_clock_monitor: PeerClockMonitor,
     /// The time at which this node was last caught up on each shard.
-    last_synced: Arc<Mutex<HashMap<GroupId, Instant>>>,
+    last_caught_up_at: Arc<Mutex<HashMap<GroupId, Instant>>>,
     /// This node's record of the last hour.
-    recent: Arc<RecentActivity>,
+    recent_activity: Arc<RecentActivity>,
     /// The payers' remittance texts stored on this node. Set once the node has started.
-    pub(crate) texts: Arc<OnceLock<RemittanceTextStore>>,
+    pub(crate) remittance_texts: Arc<OnceLock<RemittanceTextStore>>,
     /// The commands on which this node's shard replicas fail.
-    failures: FailureRegistry,
+    failed_commands: FailureRegistry,
     /// This node's two-site state: the fence, replication errors and the standbys' progress.
-    sites: Arc<SiteState>,
-    slow_shards: gather::RecentShardOutages,
-    backfill: Arc<tokio::sync::Mutex<id_backfill::IdBackfillProgress>>,
+    site_failover_state: Arc<SiteFailoverState>,
+    recent_shard_outages: gather::RecentShardOutages,
+    id_backfill_progress: Arc<tokio::sync::Mutex<id_backfill::IdBackfillProgress>>,
     /// Held while this node divides the limits of a loan product, so that its own shards do not compete.
-    quota_rounds: Arc<tokio::sync::Mutex<()>>,
+    lending_quota_lock: Arc<tokio::sync::Mutex<()>>,
 }
 
 /// A response and the node that sent it.
@@ -104,29 +104,29 @@ pub struct RoutedResponse {
 }
 
 impl ShardRouter {
-    /// Creates the router of a node that observes the cluster through `directory`.
+    /// Creates the router of a node that observes the cluster through `cluster_directory`.
     pub fn new(
         node: NodeId,
-        links: LinkPool,
-        directory: watch::Receiver<Arc<Directory>>,
+        peer_connections: LinkPool,
+        cluster_directory: watch::Receiver<Arc<Directory>>,
         clock: Arc<dyn ProposalClock>,
     ) -> Self {
         Self(Arc::new(RouterState {
             node,
-            links,
-            directory,
+            peer_connections,
+            cluster_directory,
             proposers: Arc::default(),
-            directory_group: Arc::default(),
-            plan: Arc::default(),
-            clocks: PeerClockMonitor::new(clock),
-            last_synced: Arc::default(),
-            recent: Arc::default(),
-            texts: Arc::default(),
-            failures: FailureRegistry::default(),
-            sites: Arc::default(),
-            slow_shards: gather::RecentShardOutages::default(),
-            backfill: Arc::default(),
-            quota_rounds: Arc::default(),
+            cluster_directory_group: Arc::default(),
+            reconciler_plan: Arc::default(),
+            peer_clock_monitor: PeerClockMonitor::new(clock),
+            last_caught_up_at: Arc::default(),
+            recent_activity: Arc::default(),
+            remittance_texts: Arc::default(),
+            failed_commands: FailureRegistry::default(),
+            site_failover_state: Arc::default(),
+            recent_shard_outages: gather::RecentShardOutages::default(),
+            id_backfill_progress: Arc::default(),
+            lending_quota_lock: Arc::default(),
         }))
     }
 
@@ -137,33 +137,33 @@ impl ShardRouter {
 
     /// Returns this node's record of the last hour.
     pub(crate) fn recent_activity(&self) -> &RecentActivity {
-        &self.recent
+        &self.recent_activity
     }
 
     /// Returns the commands on which this node's shard replicas fail.
     pub(crate) fn failures(&self) -> &FailureRegistry {
-        &self.failures
+        &self.failed_commands
     }
 
     /// Returns this node's clock and its view of its peers' clocks.
     pub(crate) fn clocks(&self) -> &PeerClockMonitor {
-        &self.clocks
+        &self.peer_clock_monitor
     }
 
     /// Returns this node's copy of the cluster directory.
     pub fn directory(&self) -> Arc<Directory> {
-        self.directory.borrow().clone()
+        self.cluster_directory.borrow().clone()
     }
 
     /// Subscribes to changes of this node's copy of the cluster directory.
     pub(crate) fn subscribe_to_directory(&self) -> watch::Receiver<Arc<Directory>> {
-        self.directory.clone()
+        self.cluster_directory.clone()
     }
 
     /// Returns the actions planned by the directory leader on this node, as computed by the
     /// [`reconciler`](crate::node::reconciler).
     pub(crate) fn plan(&self) -> Arc<Mutex<ReconcilerPlan>> {
-        self.plan.clone()
+        self.reconciler_plan.clone()
     }
 
     /// Waits until this node's copy of the cluster directory satisfies `predicate`. Returns `false` on
@@ -173,7 +173,7 @@ impl ShardRouter {
         predicate: impl Fn(&Directory) -> bool,
         deadline: Instant,
     ) -> bool {
-        let mut changes = self.directory.clone();
+        let mut changes = self.cluster_directory.clone();
         let waiting = changes.wait_for(|directory| predicate(directory));
         tokio::time::timeout_at(deadline, waiting).await.is_ok_and(|result| result.is_ok())
     }
@@ -201,12 +201,12 @@ impl ShardRouter {
 
     /// Registers the directory group that now runs on this node.
     pub fn set_directory_group(&self, group: ReplicationGroup<DirectoryMachine>) {
-        *self.directory_group.write().unwrap_or_else(PoisonError::into_inner) = Some(group);
+        *self.cluster_directory_group.write().unwrap_or_else(PoisonError::into_inner) = Some(group);
     }
 
     /// Returns the directory group, if it is running on this node.
     pub fn directory_group(&self) -> Option<ReplicationGroup<DirectoryMachine>> {
-        self.directory_group.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.cluster_directory_group.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Stops all groups of this node.
@@ -215,7 +215,7 @@ impl ShardRouter {
         for proposer in proposers.into_values() {
             proposer.group().stop().await;
         }
-        let directory = self.directory_group.write().unwrap_or_else(PoisonError::into_inner).take();
+        let directory = self.cluster_directory_group.write().unwrap_or_else(PoisonError::into_inner).take();
         if let Some(directory) = directory {
             directory.stop().await;
         }
@@ -223,8 +223,8 @@ impl ShardRouter {
 
     /// Returns the id of a node's data directory, if the node was seen recently.
     pub(crate) fn data_dir_id_of(&self, node: u64) -> Option<u64> {
-        let local_id = self.links.peer_versions().identity().data_dir_id;
-        if node == self.node.0 { Some(local_id) } else { self.clocks.peer_data_dir_id(node) }
+        let local_id = self.peer_connections.peer_versions().identity().data_dir_id;
+        if node == self.node.0 { Some(local_id) } else { self.peer_clock_monitor.peer_data_dir_id(node) }
     }
 
     /// Returns all proposers on this node.
@@ -268,7 +268,9 @@ impl ShardRouter {
     ) -> Result<RoutedResponse, ServeError> {
         let mut disk_full_nodes = BTreeSet::new();
         let mut attempt = 0_usize;
-        if hint.is_none() && matches!(request, PeerRequest::Submit(_)) && self.check_writable(request).is_ok()
+        if hint.is_none()
+            && matches!(request, PeerRequest::SubmitCommand(_))
+            && self.check_writable(request).is_ok()
         {
             // Start with the leader. Otherwise the first attempt would go to the local follower, which would queue
             // and pack the command only to redirect it.
@@ -302,7 +304,7 @@ impl ShardRouter {
                 }
                 ServeError::Busy
                 | ServeError::DiskFull(_)
-                | ServeError::Rejected(_)
+                | ServeError::InvalidRequest(_)
                 | ServeError::Forbidden(_)
                 | ServeError::NeedsApproval(_)
                 | ServeError::AwaitingApproval { .. } => return Err(error),
@@ -325,7 +327,9 @@ impl ShardRouter {
             let may_be_applied =
                 matches!(error, ServeError::Unavailable(_) | ServeError::ShardUnavailable { .. })
                     || sent_at.elapsed() >= LEADER_POLL_INTERVAL;
-            if may_be_applied && matches!(request, PeerRequest::Submit(_) | PeerRequest::CrossShard(..)) {
+            if may_be_applied
+                && matches!(request, PeerRequest::SubmitCommand(_) | PeerRequest::SubmitCrossShardBatch(..))
+            {
                 Caller::record_retry();
             }
             if !delay.is_zero() {
@@ -345,14 +349,14 @@ impl ShardRouter {
         proposer: &Proposer,
         command: PackedCommand,
     ) -> Result<Bytes, ServeError> {
-        self.check_writable(&PeerRequest::Submit(command.clone()))?;
+        self.check_writable(&PeerRequest::SubmitCommand(command.clone()))?;
         self.submit_locally(proposer, command).await
     }
 
     /// Serves a request on this node. The response to a stale read is prefixed with its staleness.
     async fn serve_locally(&self, group: GroupId, request: PeerRequest) -> Result<Bytes, ServeError> {
         let proposer = self.proposer(group).ok_or(ServeError::NotLeader(None))?;
-        if let PeerRequest::Submit(command) = request {
+        if let PeerRequest::SubmitCommand(command) = request {
             return self.submit_if_writable(&proposer, command).await;
         }
         // Boxed so that the future of a plain command stays small.
@@ -367,11 +371,11 @@ impl ShardRouter {
     ) -> Result<Bytes, ServeError> {
         let group = proposer.group().id();
         self.check_writable(&request)?;
-        if let PeerRequest::CrossShard(batch, priority) = request {
+        if let PeerRequest::SubmitCrossShardBatch(batch, priority) = request {
             let batch = self.mark_closed_payees(&proposer, batch).await?;
-            return proposer.serve(PeerRequest::CrossShard(batch, priority)).await;
+            return proposer.serve(PeerRequest::SubmitCrossShardBatch(batch, priority)).await;
         }
-        if let PeerRequest::Customers(request) = request {
+        if let PeerRequest::CustomerRecords(request) = request {
             return self.serve_customers(group, request).await;
         }
         if let PeerRequest::Membership(peer_request::MembershipRequest::SetVoters(voters)) = &request {
@@ -398,7 +402,7 @@ impl ShardRouter {
         let directory = self.directory();
         let has_disk_space = |holder: &&u64| !disk_full_nodes.contains(holder);
         directory.shard_entry(group).is_some_and(|shard| {
-            shard.holders.iter().filter(has_disk_space).count() * 2 > shard.holders.len()
+            shard.replica_nodes.iter().filter(has_disk_space).count() * 2 > shard.replica_nodes.len()
         })
     }
 
@@ -413,9 +417,9 @@ impl ShardRouter {
     fn next_replica(&self, group: GroupId, attempt: &mut usize) -> NodeId {
         let directory = self.directory();
         let shard = directory.shard_entry(group);
-        let holders = shard.map_or(&[][..], |shard| &shard.holders);
+        let holders = shard.map_or(&[][..], |shard| &shard.replica_nodes);
         // Leaving nodes come last. They may be lost, and waiting for them would use up every request's time.
-        let is_last = |holder: &u64| directory.leaving.contains(holder) && *holder != self.node.0;
+        let is_last = |holder: &u64| directory.departing_nodes.contains(holder) && *holder != self.node.0;
         let staying = holders.iter().copied().filter(|holder| !is_last(holder));
         let start_index = staying.clone().position(|holder| holder == self.node.0).unwrap_or(0);
         // A replica with a full disk does not learn who the leader is. If it is still the leader itself, the
@@ -443,7 +447,7 @@ impl ShardRouter {
             return self.send_to_node(target, group, request).await;
         };
         let later_leader = async {
-            if matches!(request, PeerRequest::CrossShard(_, Priority::Bulk)) {
+            if matches!(request, PeerRequest::SubmitCrossShardBatch(_, Priority::Bulk)) {
                 tokio::time::sleep(BULK_LATENCY_EXPECTED).await;
             }
             loop {
@@ -471,7 +475,7 @@ impl ShardRouter {
             matches!(request, PeerRequest::Read(read) | PeerRequest::StaleRead(read) if read.is_slow_query());
         let timeout = if is_slow {
             SLOW_QUERY_TIMEOUT
-        } else if matches!(request, PeerRequest::CrossShard(_, Priority::Bulk)) {
+        } else if matches!(request, PeerRequest::SubmitCrossShardBatch(_, Priority::Bulk)) {
             BULK_PEER_TIMEOUT
         } else {
             PEER_TIMEOUT
@@ -497,7 +501,7 @@ impl ShardRouter {
         }
         let directory = self.directory();
         let entry = directory.node_entry(target).ok_or(ServeError::NotLeader(None))?;
-        let link = self.links.link_to(target, &entry.peer_address, StreamKind::Forward);
+        let link = self.peer_connections.link_to(target, &entry.peer_address, StreamKind::ForwardedRequests);
         let request = match read {
             Some(read) => {
                 self.encode_request_for_protocol(&read.attach_to_request(request), link.protocol_version())

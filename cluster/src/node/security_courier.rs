@@ -38,7 +38,7 @@ pub(crate) async fn run_outbox_delivery(router: ShardRouter) {
         tokio::time::sleep(OUTBOX_POLL_INTERVAL).await;
         let directory = router.directory();
         if directory.shards.len() > 1
-            && Behaviour::new(directory.behaviour).supports_microfinance()
+            && Behaviour::new(directory.behaviour_version).supports_microfinance()
             && router.read_only_reason().is_none()
         {
             let proposers = router.proposers();
@@ -127,7 +127,8 @@ async fn submit_messages_to_shard(
     messages: &[AgreementOrder],
     deadline: Instant,
 ) -> Result<(), ServeError> {
-    let request = PeerRequest::Submit(PackedCommand { kind: kind::AGREEMENTS, body: encode(messages) });
+    let request =
+        PeerRequest::SubmitCommand(PackedCommand { kind: kind::AGREEMENTS, body: encode(messages) });
     Arc::new(Caller::cluster_internal())
         .run_in_scope(router.request_from_leader(group, &request, deadline))
         .await

@@ -14,7 +14,7 @@ use crate::peer_request::PeerRequest;
 use fen_net::{
     DiskHistory, Incarnation, Link, LinkPool, NetError, NodeId, NodeStart, ObservedDiskState, StreamKind,
 };
-use fen_raft::{Executor, GroupId, LogWitness};
+use fen_raft::{Executor, GroupId, LocalLogsView};
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -36,30 +36,30 @@ const RETRY_DELAY: Duration = Duration::from_millis(20);
 /// A node's records about its own disk and those of its peers.
 pub(crate) struct DiskIdentityRecords {
     incarnation: Incarnation,
-    start_count: u64,
-    starts: Vec<u64>,
-    logs: LogWitness,
-    peers: Mutex<BTreeMap<u64, NodeStart>>,
-    changed: Notify,
-    identity: Mutex<DataDirectoryIdentity>,
+    process_start_count: u64,
+    process_start_ids: Vec<u64>,
+    observed_log_states: LocalLogsView,
+    latest_start_by_peer: Mutex<BTreeMap<u64, NodeStart>>,
+    change_notifier: Notify,
+    identity_file: Mutex<DataDirectoryIdentity>,
 }
 
 impl fmt::Debug for DiskIdentityRecords {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "DiskRecords(start {})", self.start_count)
+        write!(f, "DiskRecords(start {})", self.process_start_count)
     }
 }
 
 impl DiskIdentityRecords {
-    pub(crate) fn new(identity: DataDirectoryIdentity, logs: LogWitness) -> Self {
+    pub(crate) fn new(identity: DataDirectoryIdentity, observed_log_states: LocalLogsView) -> Self {
         Self {
-            incarnation: identity.instance,
-            start_count: identity.start_number,
-            starts: identity.starts.clone(),
-            logs,
-            peers: Mutex::new(identity.peers.clone()),
-            changed: Notify::new(),
-            identity: Mutex::new(identity),
+            incarnation: identity.incarnation,
+            process_start_count: identity.start_number,
+            process_start_ids: identity.process_start_ids.clone(),
+            observed_log_states,
+            latest_start_by_peer: Mutex::new(identity.latest_start_by_peer.clone()),
+            change_notifier: Notify::new(),
+            identity_file: Mutex::new(identity),
         }
     }
 
@@ -71,11 +71,12 @@ impl DiskIdentityRecords {
     /// on a full disk.
     pub(crate) async fn persist_peer_starts(self: Arc<Self>, executor: Executor) {
         loop {
-            self.changed.notified().await;
+            self.change_notifier.notified().await;
             let records = self.clone();
             let write = move || {
-                let peers = records.peers.lock().unwrap_or_else(PoisonError::into_inner).clone();
-                records.identity.lock().unwrap_or_else(PoisonError::into_inner).write_peer_starts(peers)
+                let peers =
+                    records.latest_start_by_peer.lock().unwrap_or_else(PoisonError::into_inner).clone();
+                records.identity_file.lock().unwrap_or_else(PoisonError::into_inner).write_peer_starts(peers)
             };
             if let Err(error) = executor.run_blocking(write).await.flatten() {
                 tracing::warn!(%error, "failed to persist the latest starts of peers");
@@ -86,42 +87,47 @@ impl DiskIdentityRecords {
 
 impl DiskHistory for DiskIdentityRecords {
     fn start_number(&self) -> u64 {
-        self.start_count
+        self.process_start_count
     }
 
     fn observed(&self, peer: NodeId) -> ObservedDiskState {
-        let start = self.peers.lock().unwrap_or_else(PoisonError::into_inner).get(&peer.0).copied();
-        ObservedDiskState { start: start.unwrap_or_default(), logs: self.logs.observed_logs(peer) }
+        let start =
+            self.latest_start_by_peer.lock().unwrap_or_else(PoisonError::into_inner).get(&peer.0).copied();
+        ObservedDiskState {
+            latest_node_start: start.unwrap_or_default(),
+            raft_log_states: self.observed_log_states.observed_logs(peer),
+        }
     }
 
     fn record_start(&self, peer: NodeId, start: NodeStart) {
-        let previous = self.peers.lock().unwrap_or_else(PoisonError::into_inner).insert(peer.0, start);
+        let previous =
+            self.latest_start_by_peer.lock().unwrap_or_else(PoisonError::into_inner).insert(peer.0, start);
         if previous != Some(start) {
-            self.changed.notify_one();
+            self.change_notifier.notify_one();
         }
     }
 
     fn describe_state_missing_from_disk(&self, seen: &ObservedDiskState) -> Option<String> {
-        if seen.start.data_dir_id != self.incarnation.data_dir_id {
+        if seen.latest_node_start.data_dir_id != self.incarnation.data_dir_id {
             return None;
         }
-        let starts_ago = self.start_count.checked_sub(seen.start.number);
+        let starts_ago = self.process_start_count.checked_sub(seen.latest_node_start.start_counter);
         let recorded = starts_ago.map(|starts_ago| {
-            usize::try_from(starts_ago).ok().and_then(|starts_ago| self.starts.get(starts_ago))
+            usize::try_from(starts_ago).ok().and_then(|starts_ago| self.process_start_ids.get(starts_ago))
         });
         let is_missing = match recorded {
-            _ if self.start_count == 0 => false,
+            _ if self.process_start_count == 0 => false,
             None => true,
             // A start that is older than all retained starts is assumed to have been on this disk.
-            Some(start) => start.is_some_and(|start| *start != seen.start.nonce),
+            Some(start) => start.is_some_and(|start| *start != seen.latest_node_start.nonce),
         };
         if is_missing {
             return Some(format!(
                 "a later start of it, number {}, that is not recorded on this disk",
-                seen.start.number
+                seen.latest_node_start.start_counter
             ));
         }
-        seen.logs.iter().find_map(|log| self.logs.describe_missing_log_state(log))
+        seen.raft_log_states.iter().find_map(|log| self.observed_log_states.describe_missing_log_state(log))
     }
 }
 
@@ -136,7 +142,7 @@ fn peer_addresses(router: &ShardRouter) -> Vec<(NodeId, String)> {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum HandshakeResult {
     /// Both nodes have exchanged their observations.
-    Exchanged,
+    Completed,
     /// The connection failed or was rejected.
     NoConnection,
     /// The peer did not respond.
@@ -148,13 +154,13 @@ async fn attempt_handshake(link: &Link) -> HandshakeResult {
     match fen_raft::forward_to_leader(
         link,
         GroupId::DIRECTORY,
-        PeerRequest::Release.encode(),
+        PeerRequest::GetSupportedVersions.encode(),
         ATTEMPT_TIMEOUT,
     )
     .await
     {
         // A request can be rejected only after the handshake has succeeded.
-        Ok(_) | Err(NetError::Rejected(_)) => HandshakeResult::Exchanged,
+        Ok(_) | Err(NetError::Rejected(_)) => HandshakeResult::Completed,
         Err(NetError::Timeout { .. }) => HandshakeResult::NoResponse,
         Err(_) => HandshakeResult::NoConnection,
     }
@@ -174,7 +180,7 @@ async fn handshake_with_retry(links: &LinkPool, node: NodeId, link: Link) {
             HANDSHAKE_TIMEOUT
         };
         let is_timed_out = started.elapsed() + RETRY_DELAY >= timeout;
-        if result == HandshakeResult::Exchanged || is_timed_out || stale.borrow().is_some() {
+        if result == HandshakeResult::Completed || is_timed_out || stale.borrow().is_some() {
             return;
         }
         tokio::time::sleep(RETRY_DELAY).await;
@@ -184,7 +190,7 @@ async fn handshake_with_retry(links: &LinkPool, node: NodeId, link: Link) {
 /// Completes a handshake with every reachable peer before this node joins any group.
 pub(crate) async fn handshake_with_peers(links: &LinkPool, router: &ShardRouter) -> Result<(), NodeError> {
     let handshakes = peer_addresses(router).into_iter().map(|(node, address)| {
-        handshake_with_retry(links, node, links.link_to(node, &address, StreamKind::Forward))
+        handshake_with_retry(links, node, links.link_to(node, &address, StreamKind::ForwardedRequests))
     });
     join_all(handshakes).await;
     let Err(reason) = links.peer_versions().start_raft_participation() else { return Ok(()) };
@@ -195,7 +201,7 @@ pub(crate) async fn handshake_with_peers(links: &LinkPool, router: &ShardRouter)
 /// Notifies all peers, so that this node is reported in the status of every node.
 async fn notify_peers(links: &LinkPool, router: &ShardRouter) {
     let notifications = peer_addresses(router).into_iter().map(|(node, address)| async move {
-        attempt_handshake(&links.link_to_address(node, &address, StreamKind::Forward)).await;
+        attempt_handshake(&links.link_to_address(node, &address, StreamKind::ForwardedRequests)).await;
     });
     join_all(notifications).await;
 }
@@ -245,8 +251,12 @@ mod tests {
     fn sample_observation(records: &DiskIdentityRecords) -> ObservedDiskState {
         let Incarnation { data_dir_id: folder, start_id: start } = records.incarnation();
         ObservedDiskState {
-            start: NodeStart { data_dir_id: folder, number: records.start_count, nonce: start },
-            logs: Vec::new(),
+            latest_node_start: NodeStart {
+                data_dir_id: folder,
+                start_counter: records.process_start_count,
+                nonce: start,
+            },
+            raft_log_states: Vec::new(),
         }
     }
 
@@ -259,7 +269,7 @@ mod tests {
         assert_eq!(second.describe_state_missing_from_disk(&sample_observation(&first)), None);
         for start in 2..9 {
             let copy = open_test_records(&image);
-            assert_eq!(copy.start_count, start);
+            assert_eq!(copy.process_start_count, start);
             assert!(
                 copy.describe_state_missing_from_disk(&sample_observation(&second))
                     .unwrap()

@@ -43,11 +43,11 @@ pub(crate) async fn start(
     environment: &NodeEnvironment,
     cluster: u128,
 ) -> impl Future<Output = ()> + Send + use<> {
-    let (executor, archive) = (environment.executor.clone(), environment.archive.clone());
+    let (executor, archive) = (environment.executor.clone(), environment.log_archive_disk.clone());
     let reports = progress::poll_standby_reports(router.clone(), executor.clone(), cluster, archive.clone());
     let fence = SiteFencePoller::new(router.clone(), executor.clone(), (cluster, archive));
     fence.check_at_startup().await;
-    let follower = StandbyReplicator::new(router, executor, environment.followed_archive.clone());
+    let follower = StandbyReplicator::new(router, executor, environment.primary_site_archive.clone());
     async move {
         tokio::join!(fence.run(), follower.run(), reports);
     }

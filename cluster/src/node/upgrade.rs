@@ -18,11 +18,11 @@ use tokio::time::Instant;
 
 /// Returns an error message if this binary does not support the cluster directory's behaviour version.
 pub(crate) fn release_too_old_reason(release: ReleaseVersions, directory: &Directory) -> Option<String> {
-    (directory.behaviour > release.behaviour).then(|| {
+    (directory.behaviour_version > release.behaviour_version_max).then(|| {
         format!(
             "the cluster is at behaviour version {}, but this release supports at most {}: install \
              the newer release",
-            directory.behaviour, release.behaviour
+            directory.behaviour_version, release.behaviour_version_max
         )
     })
 }
@@ -30,10 +30,10 @@ pub(crate) fn release_too_old_reason(release: ReleaseVersions, directory: &Direc
 impl NodeContext {
     /// Queries every node for its release and supported behaviour version.
     pub(crate) async fn fetch_node_releases(&self) -> Vec<wire::NodeRelease> {
-        let directory = self.router.directory();
-        let remaining = directory.nodes.iter().filter(|(id, _)| !directory.leaving.contains(id));
+        let directory = self.shard_router.directory();
+        let remaining = directory.nodes.iter().filter(|(id, _)| !directory.departing_nodes.contains(id));
         let requests = remaining.map(|(id, entry)| async move {
-            let result = self.router.fetch_node_release(NodeId(*id), &entry.peer_address).await;
+            let result = self.shard_router.fetch_node_release(NodeId(*id), &entry.peer_address).await;
             result.unwrap_or_else(|error| wire::NodeRelease {
                 node: *id,
                 fault: error.to_string(),
@@ -64,20 +64,24 @@ impl NodeContext {
         });
         let outdated: Vec<String> = outdated.collect();
         if !outdated.is_empty() {
-            return Err(ServeError::Rejected(format!(
+            return Err(ServeError::InvalidRequest(format!(
                 "version {target} is not supported by all nodes: {}. Install the newer release on \
                  them first",
                 outdated.join("; ")
             )));
         }
-        let active = u32::from(self.router.directory().behaviour);
+        let active = u32::from(self.shard_router.directory().behaviour_version);
         if target < active {
-            return Err(ServeError::Rejected(format!("version {active} is active and cannot be downgraded")));
+            return Err(ServeError::InvalidRequest(format!(
+                "version {active} is active and cannot be downgraded"
+            )));
         }
         if target == active {
             return Ok(());
         }
         let version = u16::try_from(target).unwrap_or(u16::MAX);
-        self.router.submit_directory_change(&DirectoryChange::RaiseBehaviour { version }, deadline).await
+        self.shard_router
+            .submit_directory_change(&DirectoryChange::RaiseBehaviour { version }, deadline)
+            .await
     }
 }

@@ -20,10 +20,11 @@ pub(crate) fn open(
 ) -> Result<LogWriter, WalError> {
     // Log files carry the node id and cluster id, so that another node's files are never mistaken for this
     // node's.
-    let identity = u64::try_from(cluster.0 & u128::from(u64::MAX)).unwrap_or(0) ^ config.node.rotate_left(32);
-    let segment_bytes = config.limits.segment_mb << 20;
+    let identity =
+        u64::try_from(cluster.0 & u128::from(u64::MAX)).unwrap_or(0) ^ config.node_id.rotate_left(32);
+    let segment_bytes = config.limits.log_segment_mb << 20;
     let staging_bytes = usize::try_from(segment_bytes / 2)
         .map_or(LOG_WRITE_BUFFER_BYTES_MAX, |half| half.min(LOG_WRITE_BUFFER_BYTES_MAX));
     let options = WalOptions { segment_bytes, staging_bytes, ..WalOptions::new(identity) };
-    LogWriter::open(executor, disk, Path::new("log"), &options, config.limits.cache_mb << 20)
+    LogWriter::open(executor, disk, Path::new("log"), &options, config.limits.log_cache_mb << 20)
 }

@@ -16,7 +16,7 @@ pub(crate) async fn report_node_zone(router: ShardRouter, zone: Option<String>) 
     let is_outdated = |directory: &Directory| {
         directory.has_balancer()
             && directory.nodes.contains_key(&node)
-            && !directory.leaving.contains(&node)
+            && !directory.departing_nodes.contains(&node)
             && directory.zone_of(node) != zone.as_deref()
     };
     let mut changes = router.subscribe_to_directory();

@@ -17,7 +17,7 @@ pub enum PeerRequestError {
     Truncated,
     /// A request on behalf of a caller wraps another such request.
     #[error("a request cannot have more than one caller")]
-    NestedCaller,
+    NestedOnBehalfOf,
     /// A request for file names is shorter than its digest.
     #[error("request is missing its digest")]
     MissingDigest,

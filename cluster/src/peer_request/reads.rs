@@ -21,9 +21,9 @@ pub(super) const NAMED_QUERY_TAG: u8 = 36;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum QueryCost {
     Quick,
-    Long,
+    Slow,
     /// Slow, and runs on the thread that applies commands, which it blocks; see `ShardRouter::read_from_follower`.
-    Blocking,
+    BlocksStateMachine,
 }
 
 /// Defines the queries. Each line gives a query, its message and, if it has one, its number in protocol 3.
@@ -52,7 +52,7 @@ macro_rules! queries {
                 let cost = match self {
                     $(Self::$name { .. } => QueryCost::$cost,)*
                 };
-                cost == QueryCost::Blocking
+                cost == QueryCost::BlocksStateMachine
             }
 
             fn name(&self) -> &'static str {
@@ -95,13 +95,13 @@ queries! {
     /// [`wire::Positions`] with only those amounts set.
     Quick ReservedFor(ids: wire::Ids);
     /// Returns [`wire::Accounts`].
-    Long QueryAccounts(filter: wire::QueryFilter) = 69;
+    Slow QueryAccounts(filter: wire::QueryFilter) = 69;
     /// Returns [`wire::Transfers`].
-    Long QueryTransfers(filter: wire::QueryFilter) = 70;
+    Slow QueryTransfers(filter: wire::QueryFilter) = 70;
     /// Returns [`wire::LoanDocuments`].
     Quick Loans(ids: wire::Ids) = 71;
     /// A `fen exec` line that requests a [`fen_json::report::Report`]. Returns [`wire::LoanDocuments`].
-    Long Report(line: wire::Command);
+    Slow Report(line: wire::Command);
     /// The cross-shard payments that receivables are waiting for. Returns [`wire::Transfers`].
     Quick ReceivablePayments;
     /// Previews the shard's replies to messages about loan security. Request and response are encoded agreement
@@ -121,19 +121,19 @@ queries! {
     /// One page of the objects that may predate forwarding records. Since behaviour version 6.
     Quick UnrecordedIds(page: u64);
     /// Returns [`wire::TrialBalance`].
-    Blocking Totals = 73;
+    BlocksStateMachine Totals = 73;
     /// Recomputes the ledger's totals. Returns [`wire::MemberAudit`].
-    Long Audit = 75;
+    Slow Audit = 75;
     /// Audits the state right after the given log entry, if that has not been applied yet, so that replicas
     /// can be compared under load. Earlier releases treat it as [`ShardQuery::Audit`].
-    Long AuditBehind(index: u64);
+    Slow AuditBehind(index: u64);
     /// Sums sealed history in preparation for later audits. This is slow but blocks no commands. The response
     /// is empty.
-    Long AuditHistory;
+    Slow AuditHistory;
     /// Replays the events of some loans, starting at a given position. Returns [`wire::VerifyLoansReply`].
-    Long AuditLives(request: wire::VerifyLoansRequest) = 92;
+    Slow AuditLives(request: wire::VerifyLoansRequest) = 92;
     /// The loans and credit lines of the given accounts. Returns [`wire::Ids`].
-    Long LoansOf(ids: wire::Ids);
+    Slow LoansOf(ids: wire::Ids);
     /// This shard's decisions on the legs of the given transfers. Returns
     /// `crate::shard::cross_shard_transfer::steps::LegDecision`s.
     Quick Verdicts(ids: wire::Ids) = 76;
@@ -145,13 +145,13 @@ queries! {
     /// version 6.
     Quick CopiedAt;
     /// One page of this shard's part of a statement, with a shard-local cursor. Returns [`wire::Statement`].
-    Long Statement(request: wire::StatementRequest) = 77;
+    Slow Statement(request: wire::StatementRequest) = 77;
     /// Returns [`wire::LoanStatement`].
-    Long LoanStatement(request: wire::LoanStatementRequest) = 78;
+    Slow LoanStatement(request: wire::LoanStatementRequest) = 78;
     /// The callers that submitted the given transfers. Returns JSON with an optional name for each.
-    Long AskedBy(ids: wire::Ids);
+    Slow AskedBy(ids: wire::Ids);
     /// The callers that opened the given accounts, in the same format.
-    Long OpenedBy(ids: wire::Ids);
+    Slow OpenedBy(ids: wire::Ids);
     /// The amounts that a user was allowed to move without approval today across all shards; sent to the
     /// first shard. Returns [`DailyTotal`](fen_access::day_sums::DailyTotal)s as JSON.
     Quick AllowedToday(person: wire::Command);
@@ -163,50 +163,50 @@ queries! {
     /// Whether the shard would authorise a command; see `shard/books/grants/preview.rs`.
     Quick Authorisation(preview: wire::LoanBatch);
     /// Returns [`wire::GeneralLedgerPart`].
-    Blocking GeneralLedger(request: wire::GeneralLedgerRequest) = 79;
+    BlocksStateMachine GeneralLedger(request: wire::GeneralLedgerRequest) = 79;
     /// Accounts at a consistent cut. Returns a [`ShardStateAtCut`](super::cut::ShardStateAtCut).
-    Long AccountsAtCut(request: CutRequest);
+    Slow AccountsAtCut(request: CutRequest);
     /// The same for the sums by ledger and code.
-    Blocking GeneralLedgerAtCut(request: CutRequest);
+    BlocksStateMachine GeneralLedgerAtCut(request: CutRequest);
     /// The same for the sums by ledger.
-    Blocking TotalsAtCut(request: CutRequest);
+    BlocksStateMachine TotalsAtCut(request: CutRequest);
     /// The payees' side of transfers that were in flight at a cut. Returns [`InFlightTransfers`].
-    Long PayeeSides(request: InFlightTransfers);
+    Slow PayeeSides(request: InFlightTransfers);
     /// Returns [`wire::Portfolio`].
-    Blocking Portfolio = 80;
+    BlocksStateMachine Portfolio = 80;
     /// Returns [`wire::DayEndStatus`].
     Quick DayEndStatus = 81;
     /// One page of this shard's change feed, with shard-local positions. With `follow`, it waits briefly if
     /// there are no new changes. Returns [`wire::FeedPage`].
-    Long Feed(request: wire::FeedRequest) = 82;
+    Slow Feed(request: wire::FeedRequest) = 82;
     /// Sums the transfers to and from other shards. Returns [`wire::ClearingPart`].
-    Long Clearing = 83;
+    Slow Clearing = 83;
     /// One page of this shard's matches. Returns [`wire::FoundTransfers`].
-    Long SearchTransfers(search: wire::TransferSearch) = 84;
+    Slow SearchTransfers(search: wire::TransferSearch) = 84;
     /// Returns [`wire::AccountsPart`].
-    Long SearchAccounts(search: wire::AccountSearch) = 85;
+    Slow SearchAccounts(search: wire::AccountSearch) = 85;
     /// This shard's turnover. A cross-shard transfer is counted by its source shard. Returns
     /// [`wire::Turnovers`].
-    Long Turnover(request: wire::TurnoverRequest) = 86;
+    Slow Turnover(request: wire::TurnoverRequest) = 86;
     /// Returns [`wire::ExportPart`].
-    Long Export(request: wire::ExportPartRequest) = 87;
+    Slow Export(request: wire::ExportPartRequest) = 87;
     /// Returns [`wire::Head`] without the cluster id, which the caller already knows.
-    Long Head(request: wire::HeadsRequest) = 88;
+    Slow Head(request: wire::HeadsRequest) = 88;
     /// Returns [`wire::InclusionReply`].
-    Long Inclusion(request: wire::InclusionRequest) = 89;
+    Slow Inclusion(request: wire::InclusionRequest) = 89;
     /// Returns [`wire::ConsistencyReply`].
-    Long Consistency(request: wire::ConsistencyRequest) = 90;
+    Slow Consistency(request: wire::ConsistencyRequest) = 90;
     /// Moves old segments of this replica's journal to its archive, which affects no query result. Returns
     /// [`wire::MemberArchived`] without the node id, which the caller already knows.
-    Long Archive(request: wire::ArchiveRequest) = 91;
+    Slow Archive(request: wire::ArchiveRequest) = 91;
     /// Archives in the same way, and switches the archive to another directory from now on.
-    Long ArchiveTo(request: wire::ArchiveToRequest);
+    Slow ArchiveTo(request: wire::ArchiveToRequest);
     /// A chunk of one replica's snapshot; see `node/repair.rs`.
-    Long StateSnapshotPiece(request: wire::ImagePieceRequest) = 112;
+    Slow StateSnapshotPiece(request: wire::ImagePieceRequest) = 112;
     /// A chunk of one replica's journal segment.
-    Long SegmentPiece(request: wire::SegmentPieceRequest) = 113;
+    Slow SegmentPiece(request: wire::SegmentPieceRequest) = 113;
     /// A chunk of a backup's snapshot. Returns [`wire::BackupPiece`].
-    Long BackupPiece(request: wire::BackupPieceRequest) = 114;
+    Slow BackupPiece(request: wire::BackupPieceRequest) = 114;
 }
 
 impl ShardQuery {

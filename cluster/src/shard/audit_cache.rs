@@ -12,18 +12,18 @@ pub(super) type SharedSealedHistoryAudit = Arc<Mutex<SealedAudit>>;
 
 /// The totals of sealed history.
 pub(super) struct SealedHistoryTotals {
-    pub(super) sealed: SharedSealedHistoryAudit,
+    pub(super) sealed_history_audit: SharedSealedHistoryAudit,
     pub(super) computed_at: Instant,
     pub(super) compute_time: Duration,
     /// Whether an audit has used the totals. If so, the next audit rereads every file.
-    pub(super) is_used: bool,
+    pub(super) was_used_by_audit: bool,
 }
 
 impl SealedHistoryTotals {
     /// Returns whether the totals can be reused while other replicas are still summing; a caller that waits
     /// for all replicas repeats its request.
     pub(super) fn is_reusable(&self) -> bool {
-        !self.is_used && self.is_fresh()
+        !self.was_used_by_audit && self.is_fresh()
     }
 
     /// Returns whether the totals are still cached. They are cached for at least as long as they took to

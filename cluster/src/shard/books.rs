@@ -62,7 +62,7 @@ use zerocopy::IntoBytes;
 /// The account code of clearing accounts.
 const CLEARING_ACCOUNT_CODE: Code = Code::new(1);
 const _: () = assert!(
-    ReleaseVersions::CURRENT.behaviour == Behaviour::NEWEST.get(),
+    ReleaseVersions::CURRENT.behaviour_version_max == Behaviour::NEWEST.get(),
     "the node and the book must support the same behaviour version"
 );
 const POST_OR_VOID_FLAGS: TransferFlags =
@@ -70,26 +70,26 @@ const POST_OR_VOID_FLAGS: TransferFlags =
 
 /// A shard's ledger. See the module documentation.
 pub struct ShardLedger {
-    number: u32,
-    shard: Shard,
+    shard_number: u32,
+    storage: Shard,
     cross_shard_transfers: CrossShardTable,
     customer_records: CustomerRecords,
     /// The slots that this shard serves, if its ledger also holds customers that it does not serve.
     slot_ownership: Option<SlotOwnership>,
-    id_records: ForwardingRecords,
+    id_forwarding_records: ForwardingRecords,
     lending_quotas: LendingQuotas,
     /// The newest behaviour version that this binary supports; see [`fen_net::ReleaseVersions`].
-    behaviour_max: u16,
-    pace: ClockSlew,
+    behaviour_version_max: u16,
+    clock_slew: ClockSlew,
     /// The caller of the command being applied; empty between log entries.
-    caller: grants::CallerEntry,
+    current_caller: grants::CallerEntry,
     /// The most recent caller name and its parsed form.
-    parsed_caller: (String, RequesterAndApprover),
+    cached_parsed_caller: (String, RequesterAndApprover),
     /// The grants in effect at this log position.
-    grants: ShardGrants,
+    access_grants: ShardGrants,
     /// The leader's clock for the command being applied.
-    proposed_time: u64,
-    settled: Vec<SettledTransfer>,
+    leader_timestamp: u64,
+    settled_transfers: Vec<SettledTransfer>,
 }
 
 /// A transfer to another shard that has settled, with its result.
@@ -114,28 +114,30 @@ fn serves_payer(
 impl ShardLedger {
     /// Creates the ledger of the shard with this number.
     pub fn new(
-        number: u32,
-        shard: Shard,
+        shard_number: u32,
+        storage: Shard,
         cross_shard_transfers: CrossShardTable,
         slot_ownership: Option<SlotOwnership>,
     ) -> Self {
-        let (behaviour_max, pace) = (ReleaseVersions::CURRENT.behaviour, ClockSlew::default());
-        let (caller, parsed_caller, grants, proposed_time, settled) = Default::default();
+        let (behaviour_version_max, clock_slew) =
+            (ReleaseVersions::CURRENT.behaviour_version_max, ClockSlew::default());
+        let (current_caller, cached_parsed_caller, access_grants, leader_timestamp, settled_transfers) =
+            Default::default();
         let mut ledger = Self {
-            number,
-            shard,
+            shard_number,
+            storage,
             cross_shard_transfers,
             customer_records: CustomerRecords::default(),
             slot_ownership,
-            id_records: ForwardingRecords::default(),
+            id_forwarding_records: ForwardingRecords::default(),
             lending_quotas: LendingQuotas::default(),
-            behaviour_max,
-            pace,
-            caller,
-            parsed_caller,
-            grants,
-            proposed_time,
-            settled,
+            behaviour_version_max,
+            clock_slew,
+            current_caller,
+            cached_parsed_caller,
+            access_grants,
+            leader_timestamp,
+            settled_transfers,
         };
         ledger.cross_shard_transfers.compact();
         ledger.apply_slot_ownership();
@@ -147,7 +149,7 @@ impl ShardLedger {
     /// # Errors
     /// Returns an error if the binary does not support the version.
     pub fn with_behaviour(mut self, behaviour: u16, behaviour_max: u16) -> io::Result<Self> {
-        self.behaviour_max = behaviour_max;
+        self.behaviour_version_max = behaviour_max;
         self.set_behaviour_version(behaviour)?;
         Ok(self)
     }
@@ -155,46 +157,46 @@ impl ShardLedger {
     /// Returns the active behaviour version. Version-dependent code must check this, never the binary's
     /// version.
     pub fn behaviour(&self) -> u16 {
-        self.shard.book().behaviour().get()
+        self.storage.book().behaviour().get()
     }
 
     fn set_behaviour_version(&mut self, version: u16) -> io::Result<()> {
-        if version > self.behaviour_max {
+        if version > self.behaviour_version_max {
             return Err(io::Error::other(format!(
                 "shard {} is at behaviour version {version}, but this release supports at most {}: \
                  install the newer release",
-                self.number, self.behaviour_max
+                self.shard_number, self.behaviour_version_max
             )));
         }
-        self.shard.set_behaviour_version(Behaviour::new(version));
+        self.storage.set_behaviour_version(Behaviour::new(version));
         Ok(())
     }
 
     /// Returns the transfers settled since the last call. Callers waiting on this node must be notified,
     /// whichever node performed the step.
     pub(crate) fn take_settled_transfers(&mut self) -> Vec<SettledTransfer> {
-        std::mem::take(&mut self.settled)
+        std::mem::take(&mut self.settled_transfers)
     }
 
     /// Returns the shard's number.
     pub(crate) fn number(&self) -> u32 {
-        self.number
+        self.shard_number
     }
 
     /// Returns the state that slows ledger time while it is ahead of the leader's clock (`books/time.rs`).
     pub(crate) fn clock_slew(&self) -> ClockSlew {
-        self.pace
+        self.clock_slew
     }
 
     /// Sets the clock slew state, which holds the most recently proposed time.
     #[must_use]
-    pub(crate) fn with_clock_slew(self, pace: ClockSlew) -> Self {
-        Self { pace, ..self }
+    pub(crate) fn with_clock_slew(self, clock_slew: ClockSlew) -> Self {
+        Self { clock_slew, ..self }
     }
 
     /// Returns the leader clock time at which the next pending transfer expires.
     pub(crate) fn next_expiry(&self) -> Option<u64> {
-        let book = self.shard.book();
+        let book = self.storage.book();
         // A reservation that expired during a split command is due at once: split commands also advance time, but
         // only the next command notifies the payee's shard of the expiry.
         if self.cross_shard_transfers.expired_reservations(book).next().is_some() {
@@ -202,7 +204,7 @@ impl ShardLedger {
         }
         let (clock, next) = (book.clock().get(), book.next_expiry()?.get());
         Some(if self.behaviour() >= time::CLOCK_SLEW_BEHAVIOUR_MIN {
-            self.pace.wall_time_at(clock, next)
+            self.clock_slew.wall_time_at(clock, next)
         } else {
             next
         })
@@ -210,17 +212,17 @@ impl ShardLedger {
 
     /// Returns the accounts, transfers and history.
     pub fn shard(&self) -> &Shard {
-        &self.shard
+        &self.storage
     }
 
     /// Mutable version of [`ShardLedger::shard`], for sealing and writing checkpoints.
     pub fn shard_mut(&mut self) -> &mut Shard {
-        &mut self.shard
+        &mut self.storage
     }
 
     /// Returns the in-flight transfers to other shards.
     pub fn cross_shard_transfers(&self) -> OpenTransfers<'_> {
-        OpenTransfers::new(&self.cross_shard_transfers, self.shard.book())
+        OpenTransfers::new(&self.cross_shard_transfers, self.storage.book())
     }
 
     /// Returns the slots that this shard serves, if its ledger also holds customers that it does not serve.
@@ -232,7 +234,7 @@ impl ShardLedger {
     /// the right shard or soon will.
     pub(crate) fn serves_queries(&self, accounts: &[AccountId]) -> bool {
         self.slot_ownership.as_ref().is_none_or(|slot_ownership| {
-            slot_ownership.shard == self.number
+            slot_ownership.shard == self.shard_number
                 && accounts.iter().all(|account| slot_ownership.serves_reads(*account))
         })
     }
@@ -247,7 +249,7 @@ impl ShardLedger {
 
     /// Returns all accounts that this shard reports.
     pub(crate) fn served_accounts(&self) -> impl Iterator<Item = Account> {
-        let book = self.shard.book();
+        let book = self.storage.book();
         let all = fen_ledger::reports::accounts(book);
         all.filter(move |account| book.accounts().serves(account.id))
             .map(move |account| self.account_view(account))
@@ -268,13 +270,13 @@ impl ShardLedger {
     /// Returns whether this shard serves a cross-shard transfer's payer and will continue to.
     #[inline]
     fn owns_payer(&self, payer: AccountId) -> bool {
-        serves_payer(self.slot_ownership.as_ref(), self.number, || home(payer).slot())
+        serves_payer(self.slot_ownership.as_ref(), self.shard_number, || home(payer).slot())
     }
 
     /// Returns a digest of the entire state. Replicas that have applied the same log have the same digest.
     pub fn state_digest(&self) -> [u8; 32] {
         let mut hasher = Sha256::new();
-        hasher.update(self.shard.digest());
+        hasher.update(self.storage.digest());
         for transfer in self.cross_shard_transfers().by_id() {
             hasher.update(transfer.as_bytes());
         }
@@ -282,19 +284,19 @@ impl ShardLedger {
         if let Some(slot_ownership) = &self.slot_ownership {
             hasher.update(slot_ownership.to_json_bytes());
         }
-        hasher.update(self.id_records.to_bytes());
+        hasher.update(self.id_forwarding_records.to_bytes());
         hasher.update(self.lending_quotas.to_json_bytes());
         if self.behaviour() > INITIAL_BEHAVIOUR {
             hasher.update(self.behaviour().to_le_bytes());
             // Time advances even when nothing changes, so a digest that includes it cannot be compared with
             // an earlier one.
             if self.behaviour() < time::TIME_NOT_IN_DIGEST_BEHAVIOUR_MIN {
-                hasher.update(self.pace.proposed.to_le_bytes());
+                hasher.update(self.clock_slew.last_proposed_time_ns.to_le_bytes());
             }
-            hasher.update(self.shard.book().recorded_callers().name.as_bytes());
+            hasher.update(self.storage.book().recorded_callers().name.as_bytes());
         }
-        if !self.grants.is_empty() {
-            hasher.update(serde_json::to_vec(&self.grants).unwrap_or_default());
+        if !self.access_grants.is_empty() {
+            hasher.update(serde_json::to_vec(&self.access_grants).unwrap_or_default());
         }
         hasher.finalize().into()
     }
@@ -329,7 +331,7 @@ impl ShardLedger {
         if number == lending_quotas::QUOTA_COMMAND_KIND {
             return self.apply_quota_command(body);
         }
-        self.proposed_time = proposed_time_ns;
+        self.leader_timestamp = proposed_time_ns;
         if let Some(rejection) = self.access_denial_response(number, body)? {
             return Ok(rejection);
         }
@@ -409,7 +411,7 @@ impl ShardLedger {
             )?),
         };
         self.record_usage(counts, number, &response);
-        self.cross_shard_transfers.void_expired(self.shard.book());
+        self.cross_shard_transfers.void_expired(self.storage.book());
         self.cross_shard_transfers.compact();
         Ok(response)
     }
@@ -417,18 +419,18 @@ impl ShardLedger {
     /// Assigns a timestamp to a command and applies it to the book.
     fn timestamp_and_apply(&mut self, proposed_time_ns: u64, command: &Command<'_>) -> io::Result<Reply> {
         let timestamps =
-            u64::try_from(self.shard.book().timestamp_count(command)).map_err(io::Error::other)?;
-        let clock = self.shard.book().clock().get();
+            u64::try_from(self.storage.book().timestamp_count(command)).map_err(io::Error::other)?;
+        let clock = self.storage.book().clock().get();
         let proposed_time_ns = proposed_time_ns.min(TIMESTAMP_MAX.get());
         let time = if self.behaviour() >= time::CLOCK_SLEW_BEHAVIOUR_MIN {
-            self.pace.next(clock, proposed_time_ns)
+            self.clock_slew.next(clock, proposed_time_ns)
         } else {
             proposed_time_ns
         };
         let timestamp = time.min(TIMESTAMP_MAX.get()).max(clock.saturating_add(timestamps));
         // The shard has its own index, which counts commands; one log entry may hold several.
-        let next = LogIndex::new(self.shard.applied().get() + 1);
-        self.shard.apply(next, command, Timestamp::new(timestamp)).map_err(io::Error::other)
+        let next = LogIndex::new(self.storage.applied().get() + 1);
+        self.storage.apply(next, command, Timestamp::new(timestamp)).map_err(io::Error::other)
     }
 
     fn post_transfers(
@@ -455,7 +457,7 @@ impl ShardLedger {
 
     /// Marks the transfers of the next command that are legs of reversals.
     fn mark_reversals<'a>(&mut self, parts: impl Iterator<Item = (TransferId, &'a Transfer)>) {
-        if !self.shard.book().behaviour().marks_cross_shard_reversals() {
+        if !self.storage.book().behaviour().marks_cross_shard_reversals() {
             return;
         }
         let is_immediate = |requested: &Transfer| !requested.flags.contains(TransferFlags::PENDING);
@@ -465,7 +467,7 @@ impl ShardLedger {
         });
         let steps: BTreeMap<TransferId, PaymentStep> = steps.collect();
         if !steps.is_empty() {
-            self.shard.set_cross_shard_payment_steps(steps);
+            self.storage.set_cross_shard_payment_steps(steps);
         }
     }
 
@@ -479,9 +481,9 @@ impl ShardLedger {
         if due.is_empty() {
             return self.post_transfers(proposed_time_ns, events);
         }
-        self.shard.set_cross_shard_claim_payments(due);
+        self.storage.set_cross_shard_claim_payments(due);
         let outcomes = self.post_transfers(proposed_time_ns, events);
-        self.shard.set_cross_shard_claim_payments(BTreeSet::new());
+        self.storage.set_cross_shard_claim_payments(BTreeSet::new());
         outcomes
     }
 
@@ -496,7 +498,7 @@ impl ShardLedger {
     ) -> io::Result<Vec<Outcome<Status>>> {
         let mut outcomes = self.post_transfers(proposed_time_ns, &ends)?;
         loop {
-            let pendings = self.shard.book().pendings();
+            let pendings = self.storage.book().pendings();
             let is_taken = |(end, outcome): (&Transfer, &Outcome<Status>)| {
                 outcome.status.means_id_is_used() && pendings.get(end.pending_id).is_some()
             };
@@ -529,25 +531,25 @@ impl ShardLedger {
     /// Returns an id that no pending transfer has. It replaces `hidden` in a post or void, so that the book reports
     /// that reservation as not found.
     fn unused_pending_id(&self, hidden: TransferId) -> TransferId {
-        let has_sentinel = self.shard.book().behaviour().hides_internal_reservations();
+        let has_sentinel = self.storage.book().behaviour().hides_internal_reservations();
         if has_sentinel { NO_TRANSFER } else { step_id(hidden, Step::Settle) }
     }
 
     fn find_transfer_record(&self, id: TransferId) -> io::Result<Option<Transfer>> {
-        self.shard.find_record(id).map_err(io::Error::other)
+        self.storage.find_record(id).map_err(io::Error::other)
     }
 
     /// Returns whether a pending transfer is the payee's leg of a cross-shard transfer. The payer's shard
     /// resolves it; clients may not.
     fn is_payee_leg(&self, reservation: TransferId) -> bool {
-        let open = self.shard.book().pendings().get(reservation);
-        self.shard.book().behaviour().hides_internal_reservations()
+        let open = self.storage.book().pendings().get(reservation);
+        self.storage.book().behaviour().hides_internal_reservations()
             && open.is_some_and(|open| is_clearing(open.transfer.debit_account_id))
     }
 
     /// Returns whether a client's command would post or void such a leg.
     fn resolves_payee_leg(&self, number: u16, body: &[u8]) -> io::Result<bool> {
-        if self.shard.book().pendings().is_empty() {
+        if self.storage.book().pendings().is_empty() {
             return Ok(false);
         }
         if number == kind::END_CHAINS {
@@ -574,7 +576,7 @@ impl ShardLedger {
         proposed_time_ns: u64,
         ids: &ClearingAccounts,
     ) -> io::Result<()> {
-        let accounts = self.shard.book().accounts();
+        let accounts = self.storage.book().accounts();
         let missing = ids.0.iter().filter(|(id, _)| accounts.slot_of(*id).is_none());
         let account = |(id, ledger): &(AccountId, LedgerCode)| Account {
             id: *id,

@@ -30,15 +30,15 @@ tokio::task_local! {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct DailyAllowance {
     /// The user whose limit applies.
-    pub(crate) person: Principal,
+    pub(crate) user: Principal,
     /// The command's identifier.
-    pub(crate) command: String,
+    pub(crate) command_id: String,
     /// The amounts that each event adds to the daily totals.
-    pub(crate) events: Vec<Vec<DailyTotal>>,
+    pub(crate) amounts_by_event: Vec<Vec<DailyTotal>>,
     /// Whether the same command was allowed before, in which case its completed events are already counted.
     pub(crate) is_retry: bool,
     /// Whether a shard has executed a part of the command, or may have.
-    pub(crate) is_executed: bool,
+    pub(crate) may_have_executed: bool,
 }
 
 /// The caller of a request.
@@ -48,22 +48,22 @@ pub(crate) struct Caller {
     pub(crate) principal: Option<Principal>,
     /// The authentication method.
     pub(crate) auth_method: &'static str,
-    pub(crate) from: Option<IpAddr>,
+    pub(crate) remote_ip: Option<IpAddr>,
     /// Whether a second user has approved the request, which means that it is already authorised.
-    pub(crate) is_approved: bool,
+    pub(crate) has_second_user_approval: bool,
     /// The caller's certificate. A login that the caller creates ends together with it.
     pub(crate) certificate: Option<CertificateId>,
     /// The caller's stated reason, which is shown to a potential approver.
-    pub(crate) reason: String,
+    pub(crate) reason_for_approver: String,
     /// Whether the request is a batch that the client merged from independent calls.
-    pub(crate) is_merged: bool,
+    pub(crate) is_merged_batch: bool,
     /// Whether a command of this request was sent to its shard more than once.
     was_retried: AtomicBool,
     /// The part of a daily limit that was allotted to the caller's command.
-    allowance: Mutex<Option<DailyAllowance>>,
+    daily_allowance: Mutex<Option<DailyAllowance>>,
     /// The caller's identity in the ledger's log, or `None` if the log does not record callers yet.
     logged_identity: Mutex<Option<LoggedIdentity>>,
-    details: Mutex<AuditDetails>,
+    audit_details: Mutex<AuditDetails>,
 }
 
 /// A caller's identity as recorded in the ledger's log.
@@ -73,13 +73,13 @@ pub(crate) struct LoggedIdentity {
     name: Arc<str>,
     has_approver: bool,
     /// The version of the directory's grants against which the caller was authorised.
-    grants: u32,
+    grants_version: u32,
 }
 
 impl LoggedIdentity {
     /// Creates an identity from a name given by a peer or by history.
-    pub(crate) fn new(name: Arc<str>, grants: u32) -> Self {
-        Self { name, has_approver: false, grants }
+    pub(crate) fn new(name: Arc<str>, grants_version: u32) -> Self {
+        Self { name, has_approver: false, grants_version }
     }
 
     /// Returns the name as recorded in history.
@@ -89,12 +89,12 @@ impl LoggedIdentity {
 
     /// Returns the version of the directory's grants against which the caller was authorised.
     pub(crate) fn grants_version(&self) -> u32 {
-        self.grants
+        self.grants_version
     }
 
     /// Encodes the identity for a log entry.
     pub(crate) fn encode(&self) -> Bytes {
-        CallerEntry::encode(self.grants, &self.name)
+        CallerEntry::encode(self.grants_version, &self.name)
     }
 }
 
@@ -102,25 +102,36 @@ impl LoggedIdentity {
 #[derive(Default, Debug)]
 pub(crate) struct AuditDetails {
     pub(crate) operation: Option<Operation>,
-    pub(crate) subject: String,
+    pub(crate) target_description: String,
     pub(crate) rejection_reason: String,
 }
 
 impl Caller {
-    pub(crate) fn new(principal: Option<Principal>, auth_method: &'static str, from: Option<IpAddr>) -> Self {
-        let (reason, is_merged, was_retried, allowance, logged_identity, details) = Default::default();
+    pub(crate) fn new(
+        principal: Option<Principal>,
+        auth_method: &'static str,
+        remote_ip: Option<IpAddr>,
+    ) -> Self {
+        let (
+            reason_for_approver,
+            is_merged_batch,
+            was_retried,
+            daily_allowance,
+            logged_identity,
+            audit_details,
+        ) = Default::default();
         Self {
             principal,
             auth_method,
-            from,
-            is_approved: false,
+            remote_ip,
+            has_second_user_approval: false,
             certificate: None,
-            reason,
-            is_merged,
+            reason_for_approver,
+            is_merged_batch,
             was_retried,
-            allowance,
+            daily_allowance,
             logged_identity,
-            details,
+            audit_details,
         }
     }
 
@@ -141,13 +152,13 @@ impl Caller {
     }
 
     /// Sets the caller's stated reason.
-    pub(crate) fn with_reason(self, reason: String) -> Self {
-        Self { reason, ..self }
+    pub(crate) fn with_reason(self, reason_for_approver: String) -> Self {
+        Self { reason_for_approver, ..self }
     }
 
     /// Sets whether the request is a merged batch.
-    pub(crate) fn with_merged_batch(self, is_merged: bool) -> Self {
-        Self { is_merged, ..self }
+    pub(crate) fn with_merged_batch(self, is_merged_batch: bool) -> Self {
+        Self { is_merged_batch, ..self }
     }
 
     /// Records that the current request's command is sent again after an attempt that may have applied it.
@@ -169,25 +180,25 @@ impl Caller {
 
     /// Records the part of a daily limit that was allotted to the caller's next command.
     pub(crate) fn set_allowance(&self, allowance: Option<DailyAllowance>) {
-        *self.allowance.lock().unwrap_or_else(PoisonError::into_inner) = allowance;
+        *self.daily_allowance.lock().unwrap_or_else(PoisonError::into_inner) = allowance;
     }
 
     /// Records that a shard has executed a part of the caller's command, or may have.
     pub(crate) fn record_execution(&self) {
-        if let Some(allowance) = &mut *self.allowance.lock().unwrap_or_else(PoisonError::into_inner) {
-            allowance.is_executed = true;
+        if let Some(allowance) = &mut *self.daily_allowance.lock().unwrap_or_else(PoisonError::into_inner) {
+            allowance.may_have_executed = true;
         }
     }
 
     /// Takes the recorded allotment, leaving none.
     pub(crate) fn take_allowance(&self) -> Option<DailyAllowance> {
-        self.allowance.lock().unwrap_or_else(PoisonError::into_inner).take()
+        self.daily_allowance.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
     /// Returns the cluster itself as a caller, for follow-up work that the original caller needs no
     /// permission for.
     pub(crate) fn cluster_internal() -> Self {
-        Self { is_approved: true, ..Self::new(None, "", None) }
+        Self { has_second_user_approval: true, ..Self::new(None, "", None) }
     }
 
     /// Creates the caller for an approved proposal, acting as its proposer.
@@ -196,8 +207,9 @@ impl Caller {
         approved_by: &Principal,
         grants: Option<u32>,
     ) -> Self {
-        let caller = Self { is_approved: true, ..Self::new(Some(principal.clone()), "proposal", None) }
-            .with_logged_identity(grants);
+        let caller =
+            Self { has_second_user_approval: true, ..Self::new(Some(principal.clone()), "proposal", None) }
+                .with_logged_identity(grants);
         caller.record_authorisation(grants.unwrap_or_default(), Some(approved_by));
         caller
     }
@@ -205,7 +217,7 @@ impl Caller {
     /// Creates a caller forwarded by a peer, which has already authorised the request.
     pub(crate) fn from_peer(logged_identity: LoggedIdentity) -> Self {
         Self {
-            is_approved: true,
+            has_second_user_approval: true,
             logged_identity: Mutex::new(Some(logged_identity)),
             ..Self::new(None, "peer", None)
         }
@@ -216,10 +228,10 @@ impl Caller {
     pub(crate) fn record_authorisation(&self, grants: u32, approved_by: Option<&Principal>) {
         let mut logged_identity = self.logged_identity.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(logged_identity) = &mut *logged_identity else { return };
-        logged_identity.grants = grants;
+        logged_identity.grants_version = grants;
         if approved_by.is_some() || logged_identity.has_approver {
             let requesters =
-                RequesterAndApprover { requester: self.principal.clone(), released_by: approved_by.cloned() };
+                RequesterAndApprover { requester: self.principal.clone(), approver: approved_by.cloned() };
             (logged_identity.name, logged_identity.has_approver) =
                 (Arc::from(requesters.to_string()), approved_by.is_some());
         }
@@ -248,7 +260,7 @@ impl Caller {
 
     /// Returns the details collected about the call so far.
     pub(crate) fn lock_audit_details(&self) -> MutexGuard<'_, AuditDetails> {
-        self.details.lock().unwrap_or_else(PoisonError::into_inner)
+        self.audit_details.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Records the call's operation and subject.
@@ -258,27 +270,27 @@ impl Caller {
             details.operation = Some(operation);
             let subject = subject();
             if !subject.is_empty() {
-                details.subject = subject;
+                details.target_description = subject;
             }
         }
     }
 
     /// Returns whether the subject of a query has been recorded.
     pub(crate) fn has_subject(&self) -> bool {
-        !self.lock_audit_details().subject.is_empty()
+        !self.lock_audit_details().target_description.is_empty()
     }
 
     /// Records the subject of a query, unless one is already recorded.
     pub(crate) fn record_subject(&self, subject: impl FnOnce() -> String) {
         let mut details = self.lock_audit_details();
-        if details.subject.is_empty() {
-            details.subject = subject();
+        if details.target_description.is_empty() {
+            details.target_description = subject();
         }
     }
 
     /// Sets the subject of the call.
     pub(crate) fn set_subject(&self, subject: String) {
-        self.lock_audit_details().subject = subject;
+        self.lock_audit_details().target_description = subject;
     }
 
     /// Records why the call was rejected, or would be.

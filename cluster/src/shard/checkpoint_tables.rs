@@ -30,7 +30,7 @@ const INITIATORS_TABLE: u16 = 260;
 /// Encodes a [`CHECKPOINT_TIME_PAGE`], leaving a standby's position in the primary's log unset.
 pub(super) fn encode_time_page(books: &ShardLedger, latest_log_time: u64) -> Vec<u8> {
     let mut page = vec![0; PAGE_BYTES];
-    page[..8].copy_from_slice(&books.clock_slew().proposed.to_le_bytes());
+    page[..8].copy_from_slice(&books.clock_slew().last_proposed_time_ns.to_le_bytes());
     page[8..16].copy_from_slice(&latest_log_time.to_le_bytes());
     page
 }
@@ -89,7 +89,7 @@ pub(crate) fn restore_ledger(
         GRANTS_TABLE => grants.push_page(bytes),
         INITIATORS_TABLE => initiators.push_page(bytes),
         CHECKPOINT_TIME_TABLE_ID => {
-            pace.proposed = bytes.first_chunk().map_or(0, |word| u64::from_le_bytes(*word));
+            pace.last_proposed_time_ns = bytes.first_chunk().map_or(0, |word| u64::from_le_bytes(*word));
             Ok(())
         }
         unknown => Err(CheckpointTableError::UnknownTable(unknown)),
@@ -109,7 +109,7 @@ pub(crate) fn restore_ledger(
     let initiators = initiators.decode("the payment initiator table").map_err(io::Error::other)?;
     cross_shard_table.restore_initiators(initiators.unwrap_or_default());
     if !table::OpenTransfers::new(&cross_shard_table, shard.book()).has_all_reservations() {
-        return Err(io::Error::other(CheckpointTableError::CrossShardTransfers));
+        return Err(io::Error::other(CheckpointTableError::CorruptCrossShardTransfers));
     }
     let behaviour = shard.book().behaviour().get();
     Ok(ShardLedger::new(number, shard, cross_shard_table, slot_ownership)

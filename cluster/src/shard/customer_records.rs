@@ -22,7 +22,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, LazyLock};
 
-/// The command kind of a [`RecordsCommand`].
+/// The command kind of a [`CustomerRecordsCommand`].
 pub(crate) const RECORDS_COMMAND_KIND: u16 = 360;
 /// The checkpoint table of the records. Present from behaviour version 6, once the shard has any.
 pub(crate) const CUSTOMER_RECORDS_TABLE_ID: u16 = 285;
@@ -56,42 +56,44 @@ pub(crate) fn all_slots() -> &'static [Slot] {
 /// Identifies a customer's details or the text of one of their payments.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub(crate) struct CustomerRecordId {
-    pub(crate) customer: u64,
+    #[serde(rename = "customer")]
+    pub(crate) customer_id: u64,
     /// The lower half of the payment's id, or `None` for the customer's details.
-    pub(crate) payment: Option<u64>,
+    #[serde(rename = "payment")]
+    pub(crate) payment_id_low_bits: Option<u64>,
 }
 
 impl CustomerRecordId {
-    pub(crate) fn for_customer_details(customer: u64) -> Self {
-        Self { customer, payment: None }
+    pub(crate) fn for_customer_details(customer_id: u64) -> Self {
+        Self { customer_id, payment_id_low_bits: None }
     }
 
     pub(crate) fn slot(self) -> Slot {
-        slot_of_customer(self.customer)
+        slot_of_customer(self.customer_id)
     }
 }
 
 /// An encrypted record, or the tombstone of an erased one.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub(crate) struct StoredRecord {
+pub(crate) struct EncryptedCustomerRecord {
     pub(crate) version: u64,
     /// The first version that was encrypted under the current key.
-    pub(crate) key_version: u64,
+    pub(crate) key_first_used_version: u64,
     /// The version of the latest erasure, or 0 if there was none.
-    pub(crate) erased_version: u64,
+    pub(crate) last_erasure_version: u64,
     /// The fingerprint of the key.
     pub(crate) key_id: u64,
     /// The ciphertext; empty in a tombstone.
-    pub(crate) content: Bytes,
+    pub(crate) ciphertext: Bytes,
 }
 
-impl StoredRecord {
+impl EncryptedCustomerRecord {
     pub(crate) fn tombstone(version: u64) -> Self {
-        Self { version, erased_version: version, ..Self::default() }
+        Self { version, last_erasure_version: version, ..Self::default() }
     }
 
     pub(crate) fn is_erased(&self) -> bool {
-        self.content.is_empty()
+        self.ciphertext.is_empty()
     }
 }
 
@@ -100,31 +102,31 @@ impl StoredRecord {
 pub(crate) struct RecordWrite {
     pub(crate) id: CustomerRecordId,
     pub(crate) expected_version: u64,
-    pub(crate) record: StoredRecord,
+    pub(crate) record: EncryptedCustomerRecord,
 }
 
 /// A log command that changes customer records.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub(crate) struct RecordsCommand {
+pub(crate) struct CustomerRecordsCommand {
     /// The idempotency key.
-    pub(crate) id: u128,
+    pub(crate) idempotency_key: u128,
     /// Whether the records from the nodes' local files are now all in the log.
     pub(crate) completes_migration: bool,
     pub(crate) writes: Vec<RecordWrite>,
 }
 
 /// A persistent map in chunks of 16. Some clone is always in use, so every write copies, but only one chunk.
-type SlotCustomerRecords = immutable_chunkmap::map::Map<CustomerRecordId, StoredRecord, 16>;
+type SlotCustomerRecords = immutable_chunkmap::map::Map<CustomerRecordId, EncryptedCustomerRecord, 16>;
 /// Pairs of a payment and its payer.
 type PaymentPayerPairs = BTreeSet<(u64, u64)>;
 
 #[derive(Clone, Default)]
 struct CustomerRecordsState {
-    slots: BTreeMap<Slot, Arc<SlotCustomerRecords>>,
+    records_by_slot: BTreeMap<Slot, Arc<SlotCustomerRecords>>,
     /// The payers of all payment texts, partitioned by a hash of the payment to keep each copy on write small.
-    payers: BTreeMap<Slot, Arc<PaymentPayerPairs>>,
-    recent_commands: VecDeque<u128>,
-    is_migrated: bool,
+    payers_by_payment: BTreeMap<Slot, Arc<PaymentPayerPairs>>,
+    recent_command_ids: VecDeque<u128>,
+    has_migrated_local_files: bool,
 }
 
 /// The records of a shard; see the module documentation. Cheap to clone.
@@ -134,25 +136,25 @@ pub(crate) struct CustomerRecords(Arc<CustomerRecordsState>);
 impl CustomerRecords {
     /// Returns whether no command has been applied yet.
     pub(crate) fn has_no_applied_commands(&self) -> bool {
-        self.0.recent_commands.is_empty()
+        self.0.recent_command_ids.is_empty()
     }
 
     /// Returns whether these records replace the nodes' local files.
     pub(crate) fn is_migrated(&self) -> bool {
-        self.0.is_migrated
+        self.0.has_migrated_local_files
     }
 
     pub(crate) fn has_applied_command(&self, command: u128) -> bool {
-        self.0.recent_commands.contains(&command)
+        self.0.recent_command_ids.contains(&command)
     }
 
     /// Returns a record or its tombstone.
-    pub(crate) fn get(&self, id: CustomerRecordId) -> Option<&StoredRecord> {
-        self.0.slots.get(&id.slot())?.get(&id)
+    pub(crate) fn get(&self, id: CustomerRecordId) -> Option<&EncryptedCustomerRecord> {
+        self.0.records_by_slot.get(&id.slot())?.get(&id)
     }
 
     /// Returns a record that has not been erased.
-    pub(crate) fn live_record(&self, id: CustomerRecordId) -> Option<&StoredRecord> {
+    pub(crate) fn live_record(&self, id: CustomerRecordId) -> Option<&EncryptedCustomerRecord> {
         self.get(id).filter(|record| !record.is_erased())
     }
 
@@ -163,34 +165,44 @@ impl CustomerRecords {
 
     /// Returns the slots that have records.
     pub(crate) fn occupied_slots(&self) -> impl Iterator<Item = Slot> {
-        self.0.slots.keys().copied()
+        self.0.records_by_slot.keys().copied()
     }
 
     /// Returns the records and tombstones of a slot.
     pub(crate) fn records_in_slot(
         &self,
         slot: Slot,
-    ) -> impl Iterator<Item = (CustomerRecordId, &StoredRecord)> {
-        self.0.slots.get(&slot).into_iter().flat_map(|records| &**records).map(|(id, record)| (*id, record))
+    ) -> impl Iterator<Item = (CustomerRecordId, &EncryptedCustomerRecord)> {
+        self.0
+            .records_by_slot
+            .get(&slot)
+            .into_iter()
+            .flat_map(|records| &**records)
+            .map(|(id, record)| (*id, record))
     }
 
     /// Returns a customer's details and payment texts, including tombstones.
     pub(crate) fn records_of_customer(
         &self,
-        customer: u64,
-    ) -> impl Iterator<Item = (CustomerRecordId, &StoredRecord)> {
-        let range = CustomerRecordId::for_customer_details(customer)..=CustomerRecordId {
-            customer,
-            payment: Some(u64::MAX),
+        customer_id: u64,
+    ) -> impl Iterator<Item = (CustomerRecordId, &EncryptedCustomerRecord)> {
+        let range = CustomerRecordId::for_customer_details(customer_id)..=CustomerRecordId {
+            customer_id,
+            payment_id_low_bits: Some(u64::MAX),
         };
-        let records = self.0.slots.get(&slot_of_customer(customer)).into_iter();
+        let records = self.0.records_by_slot.get(&slot_of_customer(customer_id)).into_iter();
         records.flat_map(move |records| records.range(range.clone())).map(|(id, record)| (*id, record))
     }
 
     /// Returns the latest live text of a payment.
     pub(crate) fn payment_text_record_id(&self, payment: u64) -> Option<CustomerRecordId> {
-        let payers = self.0.payers.get(&slot_of_customer(payment))?.range((payment, 0)..=(payment, u64::MAX));
-        let texts = payers.map(|(_, payer)| CustomerRecordId { customer: *payer, payment: Some(payment) });
+        let payers = self
+            .0
+            .payers_by_payment
+            .get(&slot_of_customer(payment))?
+            .range((payment, 0)..=(payment, u64::MAX));
+        let texts = payers
+            .map(|(_, payer)| CustomerRecordId { customer_id: *payer, payment_id_low_bits: Some(payment) });
         texts.filter(|id| self.live_record(*id).is_some()).max_by_key(|id| self.record_version(*id))
     }
 
@@ -200,7 +212,11 @@ impl CustomerRecords {
             return BTreeSet::new();
         }
         let is_shared = |slot: &Slot| {
-            self.0.slots.get(slot).zip(other.0.slots.get(slot)).is_some_and(|(a, b)| Arc::ptr_eq(a, b))
+            self.0
+                .records_by_slot
+                .get(slot)
+                .zip(other.0.records_by_slot.get(slot))
+                .is_some_and(|(a, b)| Arc::ptr_eq(a, b))
         };
         self.occupied_slots().chain(other.occupied_slots()).filter(|slot| !is_shared(slot)).collect()
     }
@@ -222,8 +238,8 @@ impl CustomerRecords {
     }
 
     /// Applies a command, unless it was applied before. Returns `false` on a version conflict.
-    pub(crate) fn apply(&mut self, command: RecordsCommand) -> bool {
-        if self.has_applied_command(command.id) {
+    pub(crate) fn apply(&mut self, command: CustomerRecordsCommand) -> bool {
+        if self.has_applied_command(command.idempotency_key) {
             return true;
         }
         let is_current = |write: &RecordWrite| {
@@ -234,36 +250,37 @@ impl CustomerRecords {
             return false;
         }
         for RecordWrite { id, record, .. } in command.writes {
-            if record.is_erased() && id.payment.is_none() {
-                self.erase_payment_texts(id.customer, record.version);
+            if record.is_erased() && id.payment_id_low_bits.is_none() {
+                self.erase_payment_texts(id.customer_id, record.version);
             }
             self.insert(id, record);
         }
         let state = Arc::make_mut(&mut self.0);
-        state.is_migrated |= command.completes_migration;
-        if state.recent_commands.len() == RECENT_COMMANDS_MAX {
-            state.recent_commands.pop_front();
+        state.has_migrated_local_files |= command.completes_migration;
+        if state.recent_command_ids.len() == RECENT_COMMANDS_MAX {
+            state.recent_command_ids.pop_front();
         }
-        state.recent_commands.push_back(command.id);
+        state.recent_command_ids.push_back(command.idempotency_key);
         true
     }
 
     fn erase_payment_texts(&mut self, customer: u64, version: u64) {
-        let texts =
-            self.records_of_customer(customer).filter(|(id, text)| id.payment.is_some() && !text.is_erased());
+        let texts = self
+            .records_of_customer(customer)
+            .filter(|(id, text)| id.payment_id_low_bits.is_some() && !text.is_erased());
         let versions: Vec<_> = texts.map(|(id, text)| (id, text.version.saturating_add(1))).collect();
         for (id, next_version) in versions {
-            self.insert(id, StoredRecord::tombstone(version.max(next_version)));
+            self.insert(id, EncryptedCustomerRecord::tombstone(version.max(next_version)));
         }
     }
 
-    fn insert(&mut self, id: CustomerRecordId, record: StoredRecord) {
+    fn insert(&mut self, id: CustomerRecordId, record: EncryptedCustomerRecord) {
         let state = Arc::make_mut(&mut self.0);
-        if let Some(payment) = id.payment {
-            Arc::make_mut(state.payers.entry(slot_of_customer(payment)).or_default())
-                .insert((payment, id.customer));
+        if let Some(payment) = id.payment_id_low_bits {
+            Arc::make_mut(state.payers_by_payment.entry(slot_of_customer(payment)).or_default())
+                .insert((payment, id.customer_id));
         }
-        Arc::make_mut(state.slots.entry(id.slot()).or_default()).insert_cow(id, record);
+        Arc::make_mut(state.records_by_slot.entry(id.slot()).or_default()).insert_cow(id, record);
     }
 
     /// Drops the records of the slots that another shard has taken over.
@@ -272,8 +289,8 @@ impl CustomerRecords {
             return;
         }
         let state = Arc::make_mut(&mut self.0);
-        state.slots.retain(|slot, _| is_served(*slot));
-        for payers in state.payers.values_mut() {
+        state.records_by_slot.retain(|slot, _| is_served(*slot));
+        for payers in state.payers_by_payment.values_mut() {
             Arc::make_mut(payers).retain(|(_, payer)| is_served(slot_of_customer(*payer)));
         }
     }

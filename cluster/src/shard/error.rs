@@ -19,7 +19,7 @@ pub enum CommandRecordsError {
     Malformed,
     /// The command has too many steps.
     #[error("{steps} steps exceed the maximum of {max} per command")]
-    TooMany {
+    TooManySteps {
         /// The number of steps.
         steps: usize,
         /// The maximum for this kind of command.
@@ -35,16 +35,16 @@ pub enum CheckpointTableError {
     UnknownTable(u16),
     /// A page of open cross-shard transfers is invalid.
     #[error("a checkpoint page of open cross-shard transfers is corrupt")]
-    CrossShardTransfers,
+    CorruptCrossShardTransfers,
     /// A page of forwarding records is invalid.
     #[error("a page of forwarding records is malformed")]
-    ForwardingRecords,
+    MalformedForwardingRecords,
     /// A page of customer records is shorter than its length prefix.
     #[error("a page of customer records is truncated")]
     TruncatedCustomerPage,
     /// The joined pages of customer records cannot be decoded.
     #[error("the customer records are malformed")]
-    CustomerRecords,
+    MalformedCustomerRecords,
     /// A page of a JSON table has no length prefix.
     #[error("page has no length prefix")]
     MissingLength,

@@ -37,7 +37,7 @@ impl SingleByteEncoding for () {
 }
 
 impl SingleByteEncoding for IdKind {
-    const ALL: &'static [Self] = &[Self::Loan, Self::Receivable, Self::Decision];
+    const ALL: &'static [Self] = &[Self::Loan, Self::Receivable, Self::CreditDecision];
 }
 
 /// A change to a forwarding record.
@@ -48,11 +48,11 @@ pub(crate) enum ForwardingRecordChange {
     /// Removes the record if it has the entry's generation.
     Release,
     /// Writes the record of an object that is known to exist.
-    Register,
+    RegisterExistingObject,
 }
 
 impl SingleByteEncoding for ForwardingRecordChange {
-    const ALL: &'static [Self] = &[Self::Claim, Self::Release, Self::Register];
+    const ALL: &'static [Self] = &[Self::Claim, Self::Release, Self::RegisterExistingObject];
 }
 
 /// The purpose of a query about an id.
@@ -61,11 +61,11 @@ pub(crate) enum IdQueryPurpose {
     /// Finds the object or its forwarding record. The entry's owner is ignored.
     Locate,
     /// Also checks whether the leader is about to create the object for the entry's owner.
-    Probe,
+    LocateIncludingPending,
 }
 
 impl SingleByteEncoding for IdQueryPurpose {
-    const ALL: &'static [Self] = &[Self::Locate, Self::Probe];
+    const ALL: &'static [Self] = &[Self::Locate, Self::LocateIncludingPending];
 }
 
 /// Whether a shard has an id's object or a forwarding record for it.
@@ -74,15 +74,16 @@ pub(crate) enum IdPresence {
     /// The shard has neither the object nor a forwarding record.
     Absent,
     /// The shard has a forwarding record, with the entry's owner and generation.
-    Forwarded,
+    HasForwardingRecord,
     /// The shard serves the object, which belongs to the entry's owner.
-    Here,
+    HasObject,
     /// The leader is about to create the object.
-    Announced,
+    PendingCreation,
 }
 
 impl SingleByteEncoding for IdPresence {
-    const ALL: &'static [Self] = &[Self::Absent, Self::Forwarded, Self::Here, Self::Announced];
+    const ALL: &'static [Self] =
+        &[Self::Absent, Self::HasForwardingRecord, Self::HasObject, Self::PendingCreation];
 }
 
 /// A shard's progress in recording the ids that predate forwarding records.
@@ -92,50 +93,55 @@ pub(crate) enum BackfillStage {
     #[default]
     Pending,
     /// This shard's objects have their records.
-    Exported,
+    ThisShardComplete,
     /// The objects of all shards have their records, so an id without one is unused.
-    Complete,
+    AllShardsComplete,
 }
 
 impl SingleByteEncoding for BackfillStage {
-    const ALL: &'static [Self] = &[Self::Pending, Self::Exported, Self::Complete];
+    const ALL: &'static [Self] = &[Self::Pending, Self::ThisShardComplete, Self::AllShardsComplete];
 }
 
 /// One entry of a list. See the module documentation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct IdEntry<C> {
-    pub(crate) object: IdWithOwner,
+    pub(crate) id_with_owner: IdWithOwner,
     /// The generation of a forwarding record, or zero.
-    pub(crate) generation: u64,
-    pub(crate) code: C,
+    pub(crate) forwarding_generation: u64,
+    pub(crate) action_or_status: C,
 }
 
 impl<C: SingleByteEncoding> IdEntry<C> {
     /// Creates an entry without a generation.
-    pub(crate) fn new(object: IdWithOwner, code: C) -> Self {
-        Self { object, generation: 0, code }
+    pub(crate) fn new(id_with_owner: IdWithOwner, action_or_status: C) -> Self {
+        Self { id_with_owner, forwarding_generation: 0, action_or_status }
     }
 
     /// Returns the same entry with another code.
-    pub(crate) fn with_code<D>(self, code: D) -> IdEntry<D> {
-        IdEntry { object: self.object, generation: self.generation, code }
+    pub(crate) fn with_code<D>(self, action_or_status: D) -> IdEntry<D> {
+        IdEntry {
+            id_with_owner: self.id_with_owner,
+            forwarding_generation: self.forwarding_generation,
+            action_or_status,
+        }
     }
 
     pub(crate) fn encode_into(&self, bytes: &mut Vec<u8>) {
-        bytes.put_u128_le(self.object.id);
-        bytes.put_u64_le(self.object.owner.0);
-        bytes.put_u64_le(self.generation);
-        bytes.put_slice(&[self.object.kind.number(), self.code.number()]);
+        bytes.put_u128_le(self.id_with_owner.id);
+        bytes.put_u64_le(self.id_with_owner.owner.0);
+        bytes.put_u64_le(self.forwarding_generation);
+        bytes.put_slice(&[self.id_with_owner.kind.number(), self.action_or_status.number()]);
     }
 
     fn read(mut bytes: &[u8]) -> Option<Self> {
         if bytes.len() != ID_ENTRY_BYTES {
             return None;
         }
-        let (id, owner, generation) =
+        let (id, owner, forwarding_generation) =
             (bytes.get_u128_le(), OwningCustomer(bytes.get_u64_le()), bytes.get_u64_le());
-        let (kind, code) = (IdKind::from_number(bytes.get_u8())?, C::from_number(bytes.get_u8())?);
-        Some(Self { object: IdWithOwner { kind, id, owner }, generation, code })
+        let (kind, action_or_status) =
+            (IdKind::from_number(bytes.get_u8())?, C::from_number(bytes.get_u8())?);
+        Some(Self { id_with_owner: IdWithOwner { kind, id, owner }, forwarding_generation, action_or_status })
     }
 }
 
@@ -171,18 +177,18 @@ pub(crate) fn is_valid_command(number: u16, body: &[u8]) -> bool {
 /// A shard's response to a query about ids.
 #[derive(Debug)]
 pub(crate) struct IdQueryResponse {
-    pub(crate) stage: BackfillStage,
+    pub(crate) backfill_stage: BackfillStage,
     /// Whether a listing of all objects has another page.
     pub(crate) has_more: bool,
     /// The number of slots that the shard serves, or zero if it was never split.
-    pub(crate) slots: u32,
+    pub(crate) served_slot_count: u32,
     pub(crate) entries: Vec<IdEntry<IdPresence>>,
 }
 
 impl IdQueryResponse {
     pub(crate) fn encode(&self) -> Bytes {
-        let mut bytes = vec![self.stage.number(), u8::from(self.has_more)];
-        bytes.put_u32_le(self.slots);
+        let mut bytes = vec![self.backfill_stage.number(), u8::from(self.has_more)];
+        bytes.put_u32_le(self.served_slot_count);
         bytes.put_slice(&encode(&self.entries));
         Bytes::from(bytes)
     }
@@ -191,9 +197,9 @@ impl IdQueryResponse {
         let ([stage, has_more], rest) = bytes.split_first_chunk::<2>()?;
         let (slots, entries) = rest.split_first_chunk::<4>()?;
         Some(Self {
-            stage: BackfillStage::from_number(*stage)?,
+            backfill_stage: BackfillStage::from_number(*stage)?,
             has_more: *has_more != 0,
-            slots: u32::from_le_bytes(*slots),
+            served_slot_count: u32::from_le_bytes(*slots),
             entries: decode(entries)?,
         })
     }

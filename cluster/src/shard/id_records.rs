@@ -48,12 +48,12 @@ fn encode_page(generation: u64, stage: BackfillStage, records: &[u8]) -> Vec<u8>
 pub(crate) struct ForwardingRecords {
     /// The owner and generation of each id.
     records: BTreeMap<(IdKind, u128), (OwningCustomer, u64)>,
-    generation: u64,
-    stage: BackfillStage,
+    latest_generation: u64,
+    backfill_stage: BackfillStage,
     /// The keys on each page, in order of generation. Ids are stored as bytes, which need no padding.
-    pages: BTreeMap<u32, Vec<(IdKind, [u8; 16])>>,
+    ids_by_checkpoint_page: BTreeMap<u32, Vec<(IdKind, [u8; 16])>>,
     /// The pages that have changed since the last checkpoint. After a restart, those are all.
-    dirty: BTreeSet<u32>,
+    dirty_pages: BTreeSet<u32>,
 }
 
 impl ForwardingRecords {
@@ -62,31 +62,38 @@ impl ForwardingRecords {
     }
 
     pub(crate) fn stage(&self) -> BackfillStage {
-        self.stage
+        self.backfill_stage
     }
 
     pub(crate) fn advance_backfill_stage(&mut self, stage: BackfillStage) {
-        self.stage = self.stage.max(stage);
+        self.backfill_stage = self.backfill_stage.max(stage);
     }
 
     pub(crate) fn get(&self, kind: IdKind, id: u128) -> Option<IdEntry<()>> {
-        let (owner, generation) = *self.records.get(&(kind, id))?;
-        Some(IdEntry { object: IdWithOwner { kind, id, owner }, generation, code: () })
+        let (owner, forwarding_generation) = *self.records.get(&(kind, id))?;
+        Some(IdEntry {
+            id_with_owner: IdWithOwner { kind, id, owner },
+            forwarding_generation,
+            action_or_status: (),
+        })
     }
 
     /// Returns whether the id's record names a slot other than this owner's.
     pub(crate) fn conflicts_with(&self, object: &IdWithOwner) -> bool {
-        self.get(object.kind, object.id).is_some_and(|record| !record.object.owner.shares_slot(object.owner))
+        self.get(object.kind, object.id)
+            .is_some_and(|record| !record.id_with_owner.owner.shares_slot(object.owner))
     }
 
     pub(crate) fn apply(&mut self, change: &IdEntry<ForwardingRecordChange>) {
-        let IdWithOwner { kind, id, .. } = change.object;
-        let is_expected = self.get(kind, id).is_some_and(|record| record.generation == change.generation);
-        match change.code {
-            ForwardingRecordChange::Claim if !is_expected && self.conflicts_with(&change.object) => {}
-            ForwardingRecordChange::Claim | ForwardingRecordChange::Register => {
-                self.generation += 1;
-                self.insert(change.object, self.generation);
+        let IdWithOwner { kind, id, .. } = change.id_with_owner;
+        let is_expected = self
+            .get(kind, id)
+            .is_some_and(|record| record.forwarding_generation == change.forwarding_generation);
+        match change.action_or_status {
+            ForwardingRecordChange::Claim if !is_expected && self.conflicts_with(&change.id_with_owner) => {}
+            ForwardingRecordChange::Claim | ForwardingRecordChange::RegisterExistingObject => {
+                self.latest_generation += 1;
+                self.insert(change.id_with_owner, self.latest_generation);
             }
             ForwardingRecordChange::Release => {
                 if is_expected {
@@ -99,32 +106,40 @@ impl ForwardingRecords {
     fn insert(&mut self, IdWithOwner { kind, id, owner }: IdWithOwner, generation: u64) {
         self.remove(kind, id);
         self.records.insert((kind, id), (owner, generation));
-        self.pages.entry(page_of_generation(generation)).or_default().push((kind, id.to_le_bytes()));
-        self.dirty.insert(page_of_generation(generation));
+        self.ids_by_checkpoint_page
+            .entry(page_of_generation(generation))
+            .or_default()
+            .push((kind, id.to_le_bytes()));
+        self.dirty_pages.insert(page_of_generation(generation));
     }
 
     fn remove(&mut self, kind: IdKind, id: u128) {
         let Some((_, generation)) = self.records.remove(&(kind, id)) else { return };
         let page = page_of_generation(generation);
-        self.pages.entry(page).or_default().retain(|key| *key != (kind, id.to_le_bytes()));
-        self.dirty.insert(page);
+        self.ids_by_checkpoint_page.entry(page).or_default().retain(|key| *key != (kind, id.to_le_bytes()));
+        self.dirty_pages.insert(page);
     }
 
     /// Drops the records whose home slot is not one of these.
     pub(crate) fn retain_served_slots(&mut self, served: &Slots) {
         self.records.retain(|(_, id), _| served.has(home_slot_of_id(*id)));
-        for (page, keys) in &mut self.pages {
+        for (page, keys) in &mut self.ids_by_checkpoint_page {
             keys.retain(|(_, id)| served.has(home_slot_of_id(u128::from_le_bytes(*id))));
             keys.shrink_to_fit();
-            self.dirty.insert(*page);
+            self.dirty_pages.insert(*page);
         }
     }
 
     /// Encodes all records, in order.
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(self.records.len() * ID_ENTRY_BYTES);
-        for (&(kind, id), &(owner, generation)) in &self.records {
-            IdEntry { object: IdWithOwner { kind, id, owner }, generation, code: () }.encode_into(&mut bytes);
+        for (&(kind, id), &(owner, forwarding_generation)) in &self.records {
+            IdEntry {
+                id_with_owner: IdWithOwner { kind, id, owner },
+                forwarding_generation,
+                action_or_status: (),
+            }
+            .encode_into(&mut bytes);
         }
         bytes
     }
@@ -132,40 +147,42 @@ impl ForwardingRecords {
     /// Returns the changes since the previous call, in which each page is a group of its own. An unused table has
     /// no pages, so that earlier releases can read the checkpoint.
     pub(crate) fn take_page_changes(&mut self) -> PageChanges {
-        let (mut changes, dirty) = (PageChanges::default(), std::mem::take(&mut self.dirty));
+        let (mut changes, dirty) = (PageChanges::default(), std::mem::take(&mut self.dirty_pages));
         let id = |page| PageId { table: FORWARDING_RECORDS_TABLE_ID, page };
-        if self.generation > 0 || self.stage != BackfillStage::Pending {
-            changes.written.push((id(0), encode_page(self.generation, self.stage, &[])));
+        if self.latest_generation > 0 || self.backfill_stage != BackfillStage::Pending {
+            changes
+                .pages_to_write
+                .push((id(0), encode_page(self.latest_generation, self.backfill_stage, &[])));
         }
-        self.pages.retain(|_, keys| !keys.is_empty());
-        for (page, keys) in &self.pages {
+        self.ids_by_checkpoint_page.retain(|_, keys| !keys.is_empty());
+        for (page, keys) in &self.ids_by_checkpoint_page {
             if !dirty.contains(page) {
-                changes.kept.insert(*page);
+                changes.unchanged_page_groups.insert(*page);
                 continue;
             }
             let mut records = Vec::with_capacity(keys.len() * ID_ENTRY_BYTES);
             for record in keys.iter().filter_map(|(kind, id)| self.get(*kind, u128::from_le_bytes(*id))) {
                 record.encode_into(&mut records);
             }
-            changes.written.push((id(*page), encode_page(0, BackfillStage::Pending, &records)));
+            changes.pages_to_write.push((id(*page), encode_page(0, BackfillStage::Pending, &records)));
         }
         changes
     }
 
     /// Restores one checkpoint page, or returns why it is invalid.
     pub(crate) fn restore(&mut self, page: &[u8]) -> Result<(), CheckpointTableError> {
-        self.restore_page(page).ok_or(CheckpointTableError::ForwardingRecords)
+        self.restore_page(page).ok_or(CheckpointTableError::MalformedForwardingRecords)
     }
 
     fn restore_page(&mut self, page: &[u8]) -> Option<()> {
-        let (generation, rest) = page.split_first_chunk::<8>()?;
+        let (forwarding_generation, rest) = page.split_first_chunk::<8>()?;
         let (count, rest) = rest.split_first_chunk::<2>()?;
         let (stage, rest) = rest.split_first()?;
-        self.generation = self.generation.max(u64::from_le_bytes(*generation));
+        self.latest_generation = self.latest_generation.max(u64::from_le_bytes(*forwarding_generation));
         self.advance_backfill_stage(BackfillStage::from_number(*stage)?);
         let records = rest.get(..usize::from(u16::from_le_bytes(*count)) * ID_ENTRY_BYTES)?;
-        for IdEntry { object, generation, .. } in id_entries::decode::<()>(records)? {
-            self.insert(object, generation);
+        for IdEntry { id_with_owner, forwarding_generation, .. } in id_entries::decode::<()>(records)? {
+            self.insert(id_with_owner, forwarding_generation);
         }
         Some(())
     }
@@ -181,23 +198,26 @@ mod tests {
         disk: &mut BTreeMap<u32, Vec<u8>>,
     ) -> usize {
         let changes = records.take_page_changes();
-        let written = changes.written.len();
-        disk.retain(|page, _| changes.kept.contains(page));
-        disk.extend(changes.written.into_iter().map(|(id, bytes)| (id.page, bytes)));
+        let written = changes.pages_to_write.len();
+        disk.retain(|page, _| changes.unchanged_page_groups.contains(page));
+        disk.extend(changes.pages_to_write.into_iter().map(|(id, bytes)| (id.page, bytes)));
         let mut restored = ForwardingRecords::default();
         for page in disk.values() {
             restored.restore(page).unwrap();
         }
-        assert_eq!((restored.generation, restored.to_bytes()), (records.generation, records.to_bytes()));
+        assert_eq!(
+            (restored.latest_generation, restored.to_bytes()),
+            (records.latest_generation, records.to_bytes())
+        );
         written
     }
 
     #[test]
     fn checkpoint_writes_only_changed_pages() {
-        let change = |id, generation, code| IdEntry {
-            object: IdWithOwner { kind: IdKind::Loan, id, owner: OwningCustomer(7) },
-            generation,
-            code,
+        let change = |id, generation, action_or_status| IdEntry {
+            id_with_owner: IdWithOwner { kind: IdKind::Loan, id, owner: OwningCustomer(7) },
+            forwarding_generation: generation,
+            action_or_status,
         };
         let (mut records, mut disk) = (ForwardingRecords::default(), BTreeMap::new());
         assert_eq!(write_and_verify_checkpoint(&mut records, &mut disk), 0);
@@ -208,7 +228,7 @@ mod tests {
         assert_eq!(write_and_verify_checkpoint(&mut records, &mut disk), 1);
         records.apply(&change(5, 5, ForwardingRecordChange::Release));
         assert_eq!(write_and_verify_checkpoint(&mut records, &mut disk), 1 + 1);
-        records.apply(&change(2_000, 0, ForwardingRecordChange::Register));
+        records.apply(&change(2_000, 0, ForwardingRecordChange::RegisterExistingObject));
         assert_eq!(write_and_verify_checkpoint(&mut records, &mut disk), 1 + 2);
         records.retain_served_slots(&Slots::NONE);
         assert_eq!((write_and_verify_checkpoint(&mut records, &mut disk), disk.len()), (1, 1));

@@ -11,9 +11,9 @@ pub enum BodyLayout {
     /// Fixed-size records.
     Fixed {
         /// The size of one record.
-        bytes: usize,
+        record_bytes: usize,
         /// The maximum number of records.
-        count_max: usize,
+        record_count_max: usize,
     },
     /// An opaque body that only the loan or agreement code parses.
     Opaque,
@@ -22,7 +22,9 @@ pub enum BodyLayout {
 /// Returns the record size and maximum record count of a command kind, or `None` if this release does not
 /// know the kind.
 pub fn body_layout(kind: u16) -> Option<BodyLayout> {
-    let fixed = |bytes: usize, count_max: usize| Some(BodyLayout::Fixed { bytes, count_max });
+    let fixed = |bytes: usize, count_max: usize| {
+        Some(BodyLayout::Fixed { record_bytes: bytes, record_count_max: count_max })
+    };
     match kind {
         PULSE => fixed(0, 0),
         CREATE_ACCOUNTS | CREATE_TRANSFERS | CREATE_TRANSFERS_WITH_BALANCES => fixed(128, EVENTS_MAX),

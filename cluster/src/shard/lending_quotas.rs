@@ -39,7 +39,8 @@ pub(crate) type UsageLimits = [Option<i128>; 2];
 pub(crate) struct QuotaDemand {
     pub(crate) product: ProductId,
     pub(crate) limits: UsageLimits,
-    pub(crate) amount: ProductUsage,
+    #[serde(rename = "amount")]
+    pub(crate) added_usage_max: ProductUsage,
 }
 
 /// A shard's share of the unused part of a product's limits. `headroom` is negative if the limits are already exceeded.
@@ -48,14 +49,16 @@ pub(crate) struct QuotaGrant {
     pub(crate) limits: UsageLimits,
     pub(crate) headroom: ProductUsage,
     /// Whether the shard receives the entire unused part.
-    pub(crate) is_exclusive: bool,
+    #[serde(rename = "is_exclusive")]
+    pub(crate) gets_all_headroom: bool,
 }
 
 /// A step of a round. Without a grant it is a freeze; a freeze under ballot zero only reads.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct QuotaCommand {
     pub(crate) product: ProductId,
-    pub(crate) ballot: u64,
+    #[serde(rename = "ballot")]
+    pub(crate) round_number: u64,
     pub(crate) grant: Option<QuotaGrant>,
 }
 
@@ -63,19 +66,24 @@ pub(crate) struct QuotaCommand {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct QuotaResponse {
     pub(crate) is_accepted: bool,
-    pub(crate) ballot: u64,
+    #[serde(rename = "ballot")]
+    pub(crate) highest_round_number: u64,
     pub(crate) usage: ProductUsage,
     /// The number of slots that the shard serves, or zero if it was never split.
-    pub(crate) slots: u32,
+    #[serde(rename = "slots")]
+    pub(crate) served_slot_count: u32,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 struct LendingQuota {
-    ballot: u64,
+    #[serde(rename = "ballot")]
+    round_number: u64,
     is_frozen: bool,
-    is_exclusive: bool,
+    #[serde(rename = "is_exclusive")]
+    has_all_headroom: bool,
     /// The product limits that the quota is a share of. The quota is valid only while they are unchanged.
-    limits: UsageLimits,
+    #[serde(rename = "limits")]
+    product_limits: UsageLimits,
     usage_max: ProductUsage,
 }
 
@@ -97,46 +105,61 @@ impl LendingQuotas {
     pub(crate) fn apply(&mut self, command: &QuotaCommand, usage: ProductUsage) -> (bool, u64) {
         let mut quota = self.0.get(&command.product).copied().unwrap_or_default();
         match command.grant {
-            None if command.ballot > quota.ballot => {
-                let ballot = command.ballot;
-                quota = LendingQuota { ballot, is_frozen: true, usage_max: usage, ..LendingQuota::default() };
+            None if command.round_number > quota.round_number => {
+                let round_number = command.round_number;
+                quota = LendingQuota {
+                    round_number,
+                    is_frozen: true,
+                    usage_max: usage,
+                    ..LendingQuota::default()
+                };
             }
-            Some(QuotaGrant { limits, headroom, is_exclusive })
-                if quota.is_frozen && command.ballot == quota.ballot =>
+            Some(QuotaGrant { limits, headroom, gets_all_headroom: is_exclusive })
+                if quota.is_frozen && command.round_number == quota.round_number =>
             {
                 let usage_max = [0, 1].map(|index| quota.usage_max[index].saturating_add(headroom[index]));
-                quota = LendingQuota { is_frozen: false, is_exclusive, limits, usage_max, ..quota };
+                quota = LendingQuota {
+                    is_frozen: false,
+                    has_all_headroom: is_exclusive,
+                    product_limits: limits,
+                    usage_max,
+                    ..quota
+                };
             }
-            None | Some(_) => return (false, quota.ballot),
+            None | Some(_) => return (false, quota.round_number),
         }
         self.0.insert(command.product, quota);
-        (true, quota.ballot)
+        (true, quota.round_number)
     }
 
     /// Returns whether a command can be applied under the current quota.
     pub(crate) fn covers_demand(&self, demand: &QuotaDemand, usage: ProductUsage) -> bool {
-        self.0.get(&demand.product).filter(|quota| quota.limits == demand.limits).is_some_and(|quota| {
-            let fits = |index: usize| {
-                quota.limits[index].is_none()
-                    || usage[index].saturating_add(demand.amount[index]) <= quota.usage_max[index]
-            };
-            quota.is_exclusive || (fits(0) && fits(1))
-        })
+        self.0.get(&demand.product).filter(|quota| quota.product_limits == demand.limits).is_some_and(
+            |quota| {
+                let fits = |index: usize| {
+                    quota.product_limits[index].is_none()
+                        || usage[index].saturating_add(demand.added_usage_max[index])
+                            <= quota.usage_max[index]
+                };
+                quota.has_all_headroom || (fits(0) && fits(1))
+            },
+        )
     }
 
     /// Returns the part of the limits that is not this shard's, for a command that the quota covers. An exclusive
     /// grant ends with that command, because repayments on other shards make it outdated.
     pub(crate) fn begin_command_under_quota(&mut self, product: ProductId) -> ProductUsage {
         let Some(quota) = self.0.get_mut(&product) else { return [0; 2] };
-        quota.is_exclusive = false;
-        [0, 1]
-            .map(|index| quota.limits[index].map_or(0, |limit| limit.saturating_sub(quota.usage_max[index])))
+        quota.has_all_headroom = false;
+        [0, 1].map(|index| {
+            quota.product_limits[index].map_or(0, |limit| limit.saturating_sub(quota.usage_max[index]))
+        })
     }
 
     /// Revokes all quotas, and the grants that are in flight.
     pub(crate) fn revoke_all(&mut self) {
         for quota in self.0.values_mut() {
-            *quota = LendingQuota { ballot: quota.ballot, ..LendingQuota::default() };
+            *quota = LendingQuota { round_number: quota.round_number, ..LendingQuota::default() };
         }
     }
 }
@@ -151,19 +174,19 @@ pub(crate) fn divide_remaining_limits(
     let left = [0, 1].map(|index| {
         limits[index].map(|limit| usages.iter().fold(limit, |left, usage| left.saturating_sub(usage[index])))
     });
-    let is_exclusive =
-        left.iter().zip(demand.amount).any(|(left, amount)| left.is_some_and(|left| left < amount));
+    let gets_all_headroom =
+        left.iter().zip(demand.added_usage_max).any(|(left, amount)| left.is_some_and(|left| left < amount));
     let shards = i128::try_from(usages.len()).unwrap_or(i128::MAX).max(1);
     let shares = [0, 1].map(|index| match left[index] {
         None => (0, 0),
-        Some(left) if is_exclusive => (left, left.min(0)),
+        Some(left) if gets_all_headroom => (left, left.min(0)),
         Some(left) => {
-            let share = (left - demand.amount[index]) / shards;
-            (share + demand.amount[index], share)
+            let share = (left - demand.added_usage_max[index]) / shards;
+            (share + demand.added_usage_max[index], share)
         }
     });
     (
-        QuotaGrant { limits, headroom: shares.map(|(own, _)| own), is_exclusive },
-        QuotaGrant { limits, headroom: shares.map(|(_, other)| other), is_exclusive: false },
+        QuotaGrant { limits, headroom: shares.map(|(own, _)| own), gets_all_headroom },
+        QuotaGrant { limits, headroom: shares.map(|(_, other)| other), gets_all_headroom: false },
     )
 }

@@ -46,7 +46,7 @@ use fen_store::checkpoint::Generation;
 use fen_store::disk_space::DiskSpace;
 use fen_store::journal::Journal;
 use fen_store::wal::SegmentNumber;
-use sealer::ChunkSealer;
+use sealer::JournalChunkSealer;
 use std::any::Any;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -66,47 +66,47 @@ type StateMachineReadFn = Box<dyn FnOnce(&ShardMachine) + Send>;
 /// The replicated state machine of one shard.
 pub struct ShardMachine {
     executor: Executor,
-    number: u32,
+    shard_number: u32,
     /// The newest behaviour version that this binary supports.
-    behaviour_max: u16,
+    behaviour_version_max: u16,
     shard_directory: ShardDir,
-    books: ShardLedger,
-    tracker: Arc<CrossShardTracker>,
-    sealer: ChunkSealer,
+    shard_ledger: ShardLedger,
+    cross_shard_tracker: Arc<CrossShardTracker>,
+    journal_sealer: JournalChunkSealer,
     checkpoint_writer: CheckpointWriter,
     /// The disk space handle that its workers wait on. Closed when the state machine is dropped.
     disk_space: DiskSpace,
     /// The current durable checkpoint and its log position.
     current_checkpoint: Arc<Generation>,
-    meta: SnapshotMetadata,
+    snapshot_metadata: SnapshotMetadata,
     /// The cross-shard balances in the current checkpoint and in the one being written.
-    cuts: [Arc<PictureCut>; 2],
-    clearing: ClearingAccountIndex,
+    checkpoint_clearing_balances: [Arc<PictureCut>; 2],
+    clearing_account_index: ClearingAccountIndex,
     /// The checkpoint that a backup is waiting for.
-    backup_request: Option<CheckpointRequest>,
+    backup_checkpoint_request: Option<CheckpointRequest>,
     /// The last applied entry, and the reads scheduled to run after given entries.
     last_applied: u64,
     scheduled_reads: Vec<(u64, StateMachineReadFn)>,
     /// The reads scheduled to run after the last entry up to a log time.
-    cut_reads: Vec<(u64, StateMachineReadFn)>,
-    aligned: AlignedBuffer,
+    reads_awaiting_log_time: Vec<(u64, StateMachineReadFn)>,
+    aligned_command_buffer: AlignedBuffer,
     /// The log bytes that compression has saved. They count towards the next checkpoint, because a restart replays
     /// the uncompressed commands.
     bytes_saved_by_compression: u64,
     proposer_hints: Arc<ProposerHints>,
-    observer: Option<Arc<dyn ApplyObserver>>,
+    apply_observer: Option<Arc<dyn ApplyObserver>>,
     repairer: Option<Repairer>,
     /// Commands that failed on this or another replica.
-    failures: ShardFailures,
+    failed_commands: ShardFailures,
     /// Whether a command has failed here, so that the ledger no longer matches any log.
     is_poisoned: bool,
     /// The latest log time of any applied entry, and the latest known to the node.
     latest_log_time: u64,
     log_time: LogTime,
     /// On a standby, the index of the last applied entry of the primary's log. `None` if the shard is not a standby.
-    followed: Option<u64>,
+    primary_site_applied_index: Option<u64>,
     /// The entry of its parent's log at which a split copied this shard, or 0.
-    copied_at: u64,
+    copied_parent_log_index: u64,
 }
 
 impl ShardMachine {
@@ -127,23 +127,23 @@ impl ShardMachine {
     /// If the shard was split, returns free memory to the operating system. A split frees memory by compressing the
     /// records of the other shard's customers.
     fn release_memory_after_split(&self) {
-        if self.books.slot_ownership().is_some() {
+        if self.shard_ledger.slot_ownership().is_some() {
             free_memory::release_free_memory(&self.executor);
         }
     }
 
     fn open_with_journal(
-        number: u32,
-        behaviour_max: u16,
+        shard_number: u32,
+        behaviour_version_max: u16,
         executor: Executor,
         (shard_directory, journal): (ShardDir, Arc<Journal>),
         disk_space: &DiskSpace,
     ) -> io::Result<Self> {
         let mut store = shard_directory.open_checkpoint_store()?;
-        let books = restore_ledger(number, behaviour_max, &store, &journal)?;
-        let meta = read_snapshot_mark(store.header())?;
+        let shard_ledger = restore_ledger(shard_number, behaviour_version_max, &store, &journal)?;
+        let snapshot_metadata = read_snapshot_mark(store.header())?;
         let current_checkpoint = store.current();
-        let (latest_log_time, followed, copied_at) =
+        let (latest_log_time, primary_site_applied_index, copied_parent_log_index) =
             followed::read_checkpoint_time_page(&current_checkpoint)?;
         let settled =
             CheckpointHeader::read_from_prefix(store.header()).map_or(0, |(header, _)| header.book.chunk);
@@ -151,42 +151,43 @@ impl ShardMachine {
         if !executor.may_block_on_workers() {
             disk_space.close();
         }
-        let (sealer, sealed) = ChunkSealer::start(&executor, journal.clone(), settled, disk_space.clone())?;
+        let (journal_sealer, sealed) =
+            JournalChunkSealer::start(&executor, journal.clone(), settled, disk_space.clone())?;
         let checkpoint_writer =
             CheckpointWriter::start(&executor, store, journal, sealed, disk_space.clone())?;
-        let (tracker, proposer_hints, aligned) = Default::default();
-        let mut clearing = ClearingAccountIndex::default();
-        clearing.update(&books);
-        let cut = Arc::new(clearing.build_snapshot_cut(&books));
+        let (cross_shard_tracker, proposer_hints, aligned_command_buffer) = Default::default();
+        let mut clearing_account_index = ClearingAccountIndex::default();
+        clearing_account_index.update(&shard_ledger);
+        let cut = Arc::new(clearing_account_index.build_snapshot_cut(&shard_ledger));
         let machine = Self {
             executor,
-            number,
-            behaviour_max,
+            shard_number,
+            behaviour_version_max,
             shard_directory,
-            books,
-            tracker,
-            sealer,
+            shard_ledger,
+            cross_shard_tracker,
+            journal_sealer,
             checkpoint_writer,
             disk_space,
             current_checkpoint,
-            last_applied: meta.position.map_or(0, |position| position.index),
+            last_applied: snapshot_metadata.position.map_or(0, |position| position.index),
             scheduled_reads: Vec::new(),
-            cut_reads: Vec::new(),
-            meta,
-            cuts: [cut.clone(), cut],
-            clearing,
-            backup_request: None,
-            aligned,
+            reads_awaiting_log_time: Vec::new(),
+            snapshot_metadata,
+            checkpoint_clearing_balances: [cut.clone(), cut],
+            clearing_account_index,
+            backup_checkpoint_request: None,
+            aligned_command_buffer,
             bytes_saved_by_compression: 0,
             proposer_hints,
-            observer: None,
+            apply_observer: None,
             repairer: None,
-            failures: ShardFailures::default(),
+            failed_commands: ShardFailures::default(),
             is_poisoned: false,
             latest_log_time,
             log_time: LogTime::default(),
-            followed,
-            copied_at,
+            primary_site_applied_index,
+            copied_parent_log_index,
         };
         machine.publish_proposer_hints();
         Ok(machine)
@@ -195,12 +196,21 @@ impl ShardMachine {
     /// Sets the observer of the log entries that this shard applies.
     #[must_use]
     pub fn with_apply_observer(mut self, observer: Option<Arc<dyn ApplyObserver>>) -> Self {
-        let copied = self.books.slot_ownership().filter(|slot_ownership| slot_ownership.shard != self.number);
+        let copied = self
+            .shard_ledger
+            .slot_ownership()
+            .filter(|slot_ownership| slot_ownership.shard != self.shard_number);
         // An early copy has no log position and will be replaced by another one.
-        if let (Some(observer), Some(slot_ownership), Some(_)) = (&observer, copied, self.meta.position) {
-            observer.on_shard_copy(self.number, slot_ownership.shard, self.books.shard().applied().get());
+        if let (Some(observer), Some(slot_ownership), Some(_)) =
+            (&observer, copied, self.snapshot_metadata.position)
+        {
+            observer.on_shard_copy(
+                self.shard_number,
+                slot_ownership.shard,
+                self.shard_ledger.shard().applied().get(),
+            );
         }
-        self.observer = observer;
+        self.apply_observer = observer;
         self
     }
 
@@ -216,14 +226,14 @@ impl ShardMachine {
     #[must_use]
     pub(crate) fn with_failures(mut self, failures: ShardFailures) -> Self {
         failures.clear_failure();
-        self.failures = failures;
+        self.failed_commands = failures;
         self
     }
 
     /// Sets the repairer for corrupt history that a command needs.
     #[must_use]
     pub fn with_repairer(mut self, repairer: Option<Repairer>) -> Self {
-        self.books.shard_mut().set_repairer(repairer.clone());
+        self.shard_ledger.shard_mut().set_repairer(repairer.clone());
         self.repairer = repairer;
         self
     }
@@ -235,43 +245,43 @@ impl ShardMachine {
 
     /// Returns the tracker of pending cross-shard steps and their outcomes.
     pub fn shared_cross_shard_outcomes(&self) -> Arc<CrossShardTracker> {
-        self.tracker.clone()
+        self.cross_shard_tracker.clone()
     }
 
     /// Returns the shard for reading.
     pub fn shard(&self) -> &Shard {
-        self.books.shard()
+        self.shard_ledger.shard()
     }
 
     /// Returns the shard together with its in-flight cross-shard transfers, for reading.
     pub fn books(&self) -> &ShardLedger {
-        &self.books
+        &self.shard_ledger
     }
 
     /// Runs a read, then frees the records that it decompressed for customers that the shard no longer serves.
     pub(crate) fn read<T>(&mut self, read: impl FnOnce(&Self) -> T) -> T {
         let result = read(self);
-        self.books.shard_mut().free_unpacked_records();
+        self.shard_ledger.shard_mut().free_unpacked_records();
         result
     }
 
     fn publish_proposer_hints(&self) {
         // On a standby, the followed log's entries drive expiry.
-        let next = self.books.next_expiry().filter(|_| self.followed.is_none());
+        let next = self.shard_ledger.next_expiry().filter(|_| self.primary_site_applied_index.is_none());
         self.proposer_hints.publish(next, self.shard().book().behaviour().compresses_log_entries());
-        self.tracker.publish_table_state(&self.books.cross_shard_transfers());
+        self.cross_shard_tracker.publish_table_state(&self.shard_ledger.cross_shard_transfers());
     }
 
     fn apply_command(&mut self, timestamp: u64, command: &PackedCommand) -> io::Result<Bytes> {
-        let body = self.aligned.align(&command.body);
-        let response = self.books.apply(timestamp, command.kind, body)?;
+        let body = self.aligned_command_buffer.align(&command.body);
+        let response = self.shard_ledger.apply(timestamp, command.kind, body)?;
         if [split_command::kind::SPLIT_TAKE_OVER_KIND, split_command::kind::SPLIT_RESUME_KIND]
             .contains(&command.kind)
         {
             self.release_memory_after_split();
         }
-        for chunk in self.books.shard_mut().take_full_chunks() {
-            self.sealer.seal(chunk)?;
+        for chunk in self.shard_ledger.shard_mut().take_full_chunks() {
+            self.journal_sealer.seal(chunk)?;
         }
         self.release_sealed_chunks()?;
         Ok(response)
@@ -292,11 +302,11 @@ impl ShardMachine {
             if recipient != ResponseRecipient::Client && injected_bug_skips_command(command, self.shard()) {
                 continue;
             }
-            let failures = self.failures.skip_list_entries_for(entry, number);
+            let failures = self.failed_commands.skip_list_entries_for(entry, number);
             for item in failures.iter().filter_map(quarantined_item) {
-                self.books.shard_mut().quarantine_day_end_task(item);
+                self.shard_ledger.shard_mut().quarantine_day_end_task(item);
             }
-            let is_skipped = failures.iter().any(|failures| failures.set_aside.is_none());
+            let is_skipped = failures.iter().any(|failures| failures.quarantined_item.is_none());
             let response = if is_skipped { Bytes::new() } else { self.apply_command(timestamp, command)? };
             if recipient == ResponseRecipient::Client {
                 entry_batch::add_response(&mut packed, &response);
@@ -320,15 +330,24 @@ impl ShardMachine {
         if let Some(command) =
             usize::try_from(command_index).ok().and_then(|command_index| commands.get(command_index))
         {
-            let book = self.books.shard().book();
-            self.failures.record_failure(FailedCommand::new(entry, command_index, command, book, reason));
+            let book = self.shard_ledger.shard().book();
+            self.failed_commands.record_failure(FailedCommand::new(
+                entry,
+                command_index,
+                command,
+                book,
+                reason,
+            ));
         }
-        io::Error::other(format!("shard {}: log entry {entry} failed an assertion: {reason}", self.number))
+        io::Error::other(format!(
+            "shard {}: log entry {entry} failed an assertion: {reason}",
+            self.shard_number
+        ))
     }
 
     fn release_sealed_chunks(&mut self) -> io::Result<()> {
-        while let Some(number) = self.sealer.poll_sealed_chunk()? {
-            self.books.shard_mut().chunk_is_sealed(number);
+        while let Some(number) = self.journal_sealer.poll_sealed_chunk()? {
+            self.shard_ledger.shard_mut().chunk_is_sealed(number);
         }
         Ok(())
     }
@@ -347,14 +366,14 @@ impl ShardMachine {
     /// is dropped if that entry has been applied.
     pub(crate) fn read_at_log_time(&mut self, log_time: u64, read: StateMachineReadFn) {
         if self.latest_log_time <= log_time {
-            self.cut_reads.push((log_time, read));
+            self.reads_awaiting_log_time.push((log_time, read));
         }
     }
 
     /// Runs the reads whose cut excludes the next entry, which has this log time.
     fn run_cut_reads(&mut self, next_log_time: u64) {
         for (log_time, read) in
-            self.cut_reads.extract_if(.., |(time, _)| *time < next_log_time).collect::<Vec<_>>()
+            self.reads_awaiting_log_time.extract_if(.., |(time, _)| *time < next_log_time).collect::<Vec<_>>()
         {
             if self.latest_log_time <= log_time {
                 read(self);
@@ -364,8 +383,8 @@ impl ShardMachine {
 
     /// Returns the ledger's cross-shard balances.
     pub(crate) fn cross_shard_cut(&mut self) -> PictureCut {
-        self.clearing.update(&self.books);
-        self.clearing.build_snapshot_cut(&self.books)
+        self.clearing_account_index.update(&self.shard_ledger);
+        self.clearing_account_index.build_snapshot_cut(&self.shard_ledger)
     }
 
     /// Requests a checkpoint for a backup that covers the log up to `from`: the current one if it does,
@@ -373,19 +392,19 @@ impl ShardMachine {
     pub(crate) fn request_checkpoint(&mut self, from: u64) -> io::Result<watch::Receiver<CheckpointStage>> {
         let (mut backup_request, stage) = CheckpointRequest::new(from);
         if self.current_checkpoint.number() > 0 {
-            backup_request.on_checkpoint_started(self.meta.position);
+            backup_request.on_checkpoint_started(self.snapshot_metadata.position);
         }
-        if backup_request.matches_position(self.meta.position) {
-            backup_request.finish(self.current_snapshot()?, self.cuts[0].clone());
+        if backup_request.matches_position(self.snapshot_metadata.position) {
+            backup_request.finish(self.current_snapshot()?, self.checkpoint_clearing_balances[0].clone());
         } else {
-            self.backup_request = Some(backup_request);
+            self.backup_checkpoint_request = Some(backup_request);
         }
         Ok(stage)
     }
 
     /// Returns the current checkpoint together with the segments that it depends on.
     fn current_snapshot(&self) -> io::Result<ShardSnapshot> {
-        let journal = self.books.shard().journal().clone();
+        let journal = self.shard_ledger.shard().journal().clone();
         let header = CheckpointHeader::read_from_prefix(self.current_checkpoint.header());
         let (header, _meta) = header.map_err(|_| io::Error::other("the checkpoint header is truncated"))?;
         let disk = self.shard_directory.disk().clone();
@@ -393,7 +412,10 @@ impl ShardMachine {
     }
 
     fn state_snapshot_of_checkpoint(&self) -> io::Result<StateSnapshot> {
-        Ok(StateSnapshot { meta: self.meta.clone(), content: Arc::new(self.current_snapshot()?) })
+        Ok(StateSnapshot {
+            meta: self.snapshot_metadata.clone(),
+            content: Arc::new(self.current_snapshot()?),
+        })
     }
 }
 
@@ -424,7 +446,7 @@ fn injected_bug_skips_command(command: &PackedCommand, shard: &Shard) -> bool {
 
 impl StateMachine for ShardMachine {
     fn meta(&self) -> SnapshotMetadata {
-        self.meta.clone()
+        self.snapshot_metadata.clone()
     }
 
     fn apply(
@@ -433,8 +455,8 @@ impl StateMachine for ShardMachine {
         entry_batch: &EntryBatch,
         recipient: ResponseRecipient,
     ) -> io::Result<MachineResponse> {
-        if let Some(observer) = &self.observer {
-            observer.on_apply(self.number, position, entry_batch);
+        if let Some(observer) = &self.apply_observer {
+            observer.on_apply(self.shard_number, position, entry_batch);
         }
         for (_, read) in
             self.scheduled_reads.extract_if(.., |(index, _)| *index < position.index).collect::<Vec<_>>()
@@ -464,7 +486,7 @@ impl StateMachine for ShardMachine {
         // the command must not be reported as failed.
         if let Some(reason) = self.shard().book().storage_failure().filter(|_| !matches!(applied, Ok(Ok(_))))
         {
-            let error = io::Error::other(format!("shard {}: {reason}", self.number));
+            let error = io::Error::other(format!("shard {}: {reason}", self.shard_number));
             self.is_poisoned = true;
             return Err(error);
         }
@@ -475,12 +497,12 @@ impl StateMachine for ShardMachine {
             }
         };
         self.publish_proposer_hints();
-        self.tracker.deliver_results(self.books.take_settled_transfers());
+        self.cross_shard_tracker.deliver_results(self.shard_ledger.take_settled_transfers());
         Ok(MachineResponse(packed.freeze()))
     }
 
     fn take_replay_cost_bytes(&mut self) -> u64 {
-        self.books.shard_mut().take_day_end_replay_cost_bytes()
+        self.shard_ledger.shard_mut().take_day_end_replay_cost_bytes()
             + std::mem::take(&mut self.bytes_saved_by_compression)
     }
 
@@ -498,22 +520,22 @@ impl StateMachine for ShardMachine {
     }
 
     fn checkpoint(&mut self, meta: SnapshotMetadata) -> io::Result<CheckpointProgress> {
-        self.sealer.hurry();
-        let (frozen, pages) = self.books.shard_mut().freeze(SegmentNumber::FIRST);
-        let mut time_page = encode_time_page(&self.books, self.latest_log_time);
-        followed::set_replicated_primary_index(&mut time_page, self.followed);
-        followed::write_split_copy_index(&mut time_page, self.copied_at);
-        let extra_pages = encode_cluster_table_pages(&self.books, time_page)?;
-        self.cuts[1] = Arc::new(self.cross_shard_cut());
+        self.journal_sealer.hurry();
+        let (frozen, pages) = self.shard_ledger.shard_mut().freeze(SegmentNumber::FIRST);
+        let mut time_page = encode_time_page(&self.shard_ledger, self.latest_log_time);
+        followed::set_replicated_primary_index(&mut time_page, self.primary_site_applied_index);
+        followed::write_split_copy_index(&mut time_page, self.copied_parent_log_index);
+        let extra_pages = encode_cluster_table_pages(&self.shard_ledger, time_page)?;
+        self.checkpoint_clearing_balances[1] = Arc::new(self.cross_shard_cut());
         let mut header = frozen.as_bytes().to_vec();
         append_snapshot_mark(&mut header, &meta);
-        if let Some(backup_request) = &mut self.backup_request {
+        if let Some(backup_request) = &mut self.backup_checkpoint_request {
             backup_request.on_checkpoint_started(meta.position);
         }
-        let customers = self.books.customer_records_view().records;
-        let beside = (extra_pages, self.books.id_records_mut().take_page_changes(), customers);
+        let customers = self.shard_ledger.customer_records_view().records;
+        let beside = (extra_pages, self.shard_ledger.id_records_mut().take_page_changes(), customers);
         self.checkpoint_writer.begin_checkpoint((&frozen, pages), header, beside, meta)?;
-        Ok(CheckpointProgress::InProgress)
+        Ok(CheckpointProgress::NextStepReady)
     }
 
     fn step_checkpoint(&mut self) -> io::Result<CheckpointProgress> {
@@ -522,18 +544,19 @@ impl StateMachine for ShardMachine {
         }
         // A checkpoint waits for chunks to be sealed, so a sealing error would otherwise go unnoticed.
         self.release_sealed_chunks()?;
-        Ok(match self.checkpoint_writer.advance_checkpoint(self.books.shard_mut())? {
-            CheckpointWriteProgress::More => CheckpointProgress::InProgress,
-            CheckpointWriteProgress::Waiting => CheckpointProgress::Waiting,
+        Ok(match self.checkpoint_writer.advance_checkpoint(self.shard_ledger.shard_mut())? {
+            CheckpointWriteProgress::MorePagesToSend => CheckpointProgress::NextStepReady,
+            CheckpointWriteProgress::WriterBusy => CheckpointProgress::AwaitingBackgroundWork,
             CheckpointWriteProgress::Durable(durable) => {
-                self.sealer.set_checkpoint_chunk(durable.chunk);
-                (self.meta, self.current_checkpoint) = (durable.meta, durable.generation);
-                self.cuts[0] = self.cuts[1].clone();
-                if let Some(backup_request) = self
-                    .backup_request
-                    .take_if(|backup_request| backup_request.matches_position(self.meta.position))
-                {
-                    backup_request.finish(self.current_snapshot()?, self.cuts[0].clone());
+                self.journal_sealer.set_checkpoint_chunk(durable.journal_chunk_number);
+                (self.snapshot_metadata, self.current_checkpoint) =
+                    (durable.snapshot_metadata, durable.generation);
+                self.checkpoint_clearing_balances[0] = self.checkpoint_clearing_balances[1].clone();
+                if let Some(backup_request) = self.backup_checkpoint_request.take_if(|backup_request| {
+                    backup_request.matches_position(self.snapshot_metadata.position)
+                }) {
+                    backup_request
+                        .finish(self.current_snapshot()?, self.checkpoint_clearing_balances[0].clone());
                 }
                 CheckpointProgress::Complete(self.state_snapshot_of_checkpoint()?)
             }
@@ -549,20 +572,20 @@ impl StateMachine for ShardMachine {
 
     fn install(&mut self, state_snapshot: StateSnapshot) -> io::Result<()> {
         let is_full = |error: &io::Error| install::is_disk_full(error.kind());
-        let journal = self.books.shard().journal().clone();
+        let journal = self.shard_ledger.shard().journal().clone();
         let unpacked = self.disk_space.retry_while_full(is_full, || {
             let next = self.shard_directory.next_checkpoint_dir()?;
             install::unpack_snapshot(&*state_snapshot.content, &next, &journal, None).map(|()| next)
         });
         let next = unpacked.unwrap_or_else(|| Err(io::ErrorKind::StorageFull.into()))?;
         next.activate(&self.shard_directory)?;
-        let shared = (self.proposer_hints.clone(), self.tracker.clone());
+        let shared = (self.proposer_hints.clone(), self.cross_shard_tracker.clone());
         let (observer, repairer, failures) =
-            (self.observer.take(), self.repairer.take(), self.failures.clone());
+            (self.apply_observer.take(), self.repairer.take(), self.failed_commands.clone());
         let books = (next, journal);
         let opened = Self::open_with_journal(
-            self.number,
-            self.behaviour_max,
+            self.shard_number,
+            self.behaviour_version_max,
             self.executor.clone(),
             books,
             &self.disk_space,
@@ -570,10 +593,10 @@ impl StateMachine for ShardMachine {
         let opened =
             opened.with_apply_observer(observer).with_repairer(repairer).with_log_time(self.log_time.clone());
         *self = opened.with_failures(failures);
-        (self.proposer_hints, self.tracker) = shared;
+        (self.proposer_hints, self.cross_shard_tracker) = shared;
         self.release_memory_after_split();
         self.publish_proposer_hints();
-        if self.meta != state_snapshot.meta {
+        if self.snapshot_metadata != state_snapshot.meta {
             return Err(io::Error::other(
                 "the installed snapshot's log position differs from the announced one",
             ));

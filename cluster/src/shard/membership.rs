@@ -42,7 +42,7 @@ pub(crate) async fn serve_membership_request<M: StateMachine>(
         MembershipRequest::TransferLeadership(to) => {
             let to = to.ids.first().copied().map(NodeId);
             let to = to.filter(|to| status.voters.contains(to)).ok_or_else(|| {
-                ServeError::Rejected(format!(
+                ServeError::InvalidRequest(format!(
                     "cannot transfer leadership: the target is not a voter of {}",
                     group.id()
                 ))
@@ -60,18 +60,18 @@ pub(crate) fn group_status_to_wire(id: GroupId, status: &GroupStatus) -> wire::G
         group: id.0,
         leader: status.leader.map_or(0, |leader| leader.0),
         term: status.term,
-        last_index: status.last_index.unwrap_or(0),
-        applied_index: status.applied.map_or(0, |position| position.index),
-        purged_index: status.purged.map_or(0, |position| position.index),
+        last_index: status.last_log_index.unwrap_or(0),
+        applied_index: status.last_applied.map_or(0, |position| position.index),
+        purged_index: status.last_purged.map_or(0, |position| position.index),
         voters: numbers(&status.voters),
         learners: numbers(&status.learners),
         lags: status
-            .lag
+            .lag_entries_by_replica
             .iter()
             .map(|(node, entries)| wire::Lag {
                 node: node.0,
                 entries: *entries,
-                is_unheard: status.unacknowledged.contains(node),
+                is_unheard: status.replicas_without_ack.contains(node),
                 is_silent: false,
             })
             .collect(),
@@ -88,11 +88,11 @@ pub(crate) enum MembershipStep {
     /// A node must first be added as a learner.
     AddLearner(u64),
     /// A new replica is still catching up.
-    Wait {
+    WaitForCatchUp {
         /// The replica's node.
         node: u64,
         /// Its lag in entries, or `None` before it has responded.
-        entries: Option<u64>,
+        lag_entries: Option<u64>,
     },
     /// These nodes become the voters.
     SetVoters(Vec<u64>),
@@ -121,7 +121,7 @@ pub(crate) fn next_membership_step(
         // With a short log, even a replica that never responded has a small lag.
         let lag = current.lags.iter().find(|lag| lag.node == *node && !lag.is_unheard).map(|lag| lag.entries);
         if lag.is_none_or(|entries| entries > CAUGHT_UP_LAG_MAX) {
-            return MembershipStep::Wait { node: *node, entries: lag };
+            return MembershipStep::WaitForCatchUp { node: *node, lag_entries: lag };
         }
     }
     if !desired.is_subset(&voters) {
@@ -152,10 +152,12 @@ impl MembershipStep {
         Some(match self {
             Self::Done => return None,
             Self::AddLearner(node) => format!("{name}: node {node} is invited"),
-            Self::Wait { node, entries: Some(entries) } => {
+            Self::WaitForCatchUp { node, lag_entries: Some(entries) } => {
                 format!("{name}: node {node} is {entries} entries behind")
             }
-            Self::Wait { node, entries: None } => format!("{name}: node {node} has not responded yet"),
+            Self::WaitForCatchUp { node, lag_entries: None } => {
+                format!("{name}: node {node} has not responded yet")
+            }
             Self::SetVoters(nodes) => format!("{name}: setting the voters to nodes {nodes:?}"),
             Self::RemoveLearners(nodes) => format!("{name}: removing learners {nodes:?}"),
             Self::TransferLeadership(node) => format!("{name}: transferring leadership to node {node}"),
@@ -191,7 +193,7 @@ mod tests {
                     current.learners.push(node);
                     current.lags.push(wire::Lag { node, entries: 1, is_unheard: true, is_silent: false });
                 }
-                MembershipStep::Wait { node, .. } => {
+                MembershipStep::WaitForCatchUp { node, .. } => {
                     let lag = current.lags.iter_mut().find(|lag| lag.node == node).unwrap();
                     lag.is_unheard = false;
                 }

@@ -25,7 +25,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 pub(crate) enum IdKind {
     Loan,
     Receivable,
-    Decision,
+    CreditDecision,
 }
 
 /// The number of the customer that an object belongs to: the borrower, the debtor or the applicant.
@@ -76,7 +76,7 @@ impl IdKind {
         match self {
             Self::Loan => book.borrower_of(id),
             Self::Receivable => book.receivables().debtor_of(id),
-            Self::Decision => book.decisions().get(id).map(|decision| decision.account_id),
+            Self::CreditDecision => book.decisions().get(id).map(|decision| decision.account_id),
         }
     }
 
@@ -91,7 +91,7 @@ impl IdKind {
         match self {
             Self::Loan => book.loans().id_at(position),
             Self::Receivable => book.receivables().claim_id_at(position),
-            Self::Decision => book.decisions().id_at(position),
+            Self::CreditDecision => book.decisions().id_at(position),
         }
     }
 }
@@ -102,13 +102,13 @@ impl IdKind {
 pub(crate) enum IdAvailability {
     Free = 0,
     /// The shard's leader is about to use the id, but may still release it.
-    Announced = 1,
+    PendingCreation = 1,
     Taken = 2,
 }
 
 impl IdAvailability {
     pub(crate) fn decode(response: &[u8]) -> Option<Self> {
-        [Self::Free, Self::Announced, Self::Taken].into_iter().find(|state| response == [*state as u8])
+        [Self::Free, Self::PendingCreation, Self::Taken].into_iter().find(|state| response == [*state as u8])
     }
 }
 
@@ -140,14 +140,15 @@ pub(crate) fn id_created_by_agreement(order: &AgreementOrder) -> Option<IdWithOw
     let receivable = confirmed_receivable_id(order).map(|id| (IdKind::Receivable, id));
     let loan =
         order.act.as_microfinance().and_then(MicrofinanceAction::new_loan_id).map(|id| (IdKind::Loan, id));
-    let (kind, id) = receivable.or(loan).or(recorded_decision_id(order).map(|id| (IdKind::Decision, id)))?;
+    let (kind, id) =
+        receivable.or(loan).or(recorded_decision_id(order).map(|id| (IdKind::CreditDecision, id)))?;
     Some(IdWithOwner { kind, id, owner: OwningCustomer::from_account(order.account_id) })
 }
 
 /// Returns the decision and the loan that a decided loan may create.
 pub(crate) fn ids_created_by_decided_loan(loan: &DecidedLoan) -> Vec<IdWithOwner> {
     let decision = IdWithOwner {
-        kind: IdKind::Decision,
+        kind: IdKind::CreditDecision,
         id: loan.decision.id,
         owner: OwningCustomer::from_account(loan.account_id()),
     };
@@ -174,10 +175,10 @@ pub(crate) fn ids_created_by_command(command_kind: u16, body: &[u8]) -> Vec<IdWi
 
 /// The reference-counted ids announced on one shard. Cheap to clone.
 #[derive(Clone, Default)]
-pub(crate) struct AnnouncedIds {
-    ids: Arc<Mutex<BTreeMap<IdWithOwner, usize>>>,
+pub(crate) struct PendingCreationIds {
+    reference_counts_by_id: Arc<Mutex<BTreeMap<IdWithOwner, usize>>>,
     /// The number of [`PreUpgradeCommandGuard`]s.
-    unrecorded: Arc<AtomicUsize>,
+    pre_upgrade_command_count: Arc<AtomicUsize>,
 }
 
 /// A guard for a command that may create objects without forwarding records, because it predates the upgrade.
@@ -191,14 +192,14 @@ impl Drop for PreUpgradeCommandGuard {
 
 /// A guard that keeps ids announced until it is dropped.
 pub(crate) struct IdAnnouncementGuard {
-    announced: AnnouncedIds,
+    announced_id_registry: PendingCreationIds,
     ids: Vec<IdWithOwner>,
-    _unrecorded: Option<PreUpgradeCommandGuard>,
+    _pre_upgrade_guard: Option<PreUpgradeCommandGuard>,
 }
 
-impl AnnouncedIds {
+impl PendingCreationIds {
     fn lock_ids(&self) -> MutexGuard<'_, BTreeMap<IdWithOwner, usize>> {
-        self.ids.lock().unwrap_or_else(PoisonError::into_inner)
+        self.reference_counts_by_id.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn announce(
@@ -210,7 +211,11 @@ impl AnnouncedIds {
         for id in ids {
             *announced.entry(*id).or_default() += 1;
         }
-        IdAnnouncementGuard { announced: self.clone(), ids: ids.to_vec(), _unrecorded: unrecorded }
+        IdAnnouncementGuard {
+            announced_id_registry: self.clone(),
+            ids: ids.to_vec(),
+            _pre_upgrade_guard: unrecorded,
+        }
     }
 
     /// Returns whether any of the ids is announced, for any owner.
@@ -228,12 +233,12 @@ impl AnnouncedIds {
     }
 
     pub(crate) fn track_pre_upgrade_command(&self) -> PreUpgradeCommandGuard {
-        self.unrecorded.fetch_add(1, Ordering::SeqCst);
-        PreUpgradeCommandGuard(self.unrecorded.clone())
+        self.pre_upgrade_command_count.fetch_add(1, Ordering::SeqCst);
+        PreUpgradeCommandGuard(self.pre_upgrade_command_count.clone())
     }
 
     pub(crate) fn has_pre_upgrade_commands(&self) -> bool {
-        self.unrecorded.load(Ordering::SeqCst) > 0
+        self.pre_upgrade_command_count.load(Ordering::SeqCst) > 0
     }
 }
 
@@ -247,7 +252,7 @@ fn all_owners_range(kind: IdKind, id: u128) -> RangeInclusive<IdWithOwner> {
 
 impl Drop for IdAnnouncementGuard {
     fn drop(&mut self) {
-        let mut announced = self.announced.lock_ids();
+        let mut announced = self.announced_id_registry.lock_ids();
         for id in &self.ids {
             if let Entry::Occupied(mut count) = announced.entry(*id) {
                 *count.get_mut() -= 1;

@@ -20,10 +20,10 @@ use crate::shard::cross_shard_transfer::steps;
 use crate::shard::cross_shard_transfer::tracker::CrossShardTracker;
 use crate::shard::id_entries;
 use crate::shard::kind;
-use crate::shard::new_ids::{AnnouncedIds, IdAnnouncementGuard};
+use crate::shard::new_ids::{IdAnnouncementGuard, PendingCreationIds};
 use crate::shard::proposer_hints::ProposerHints;
 use crate::shard::skipped::ShardFailures;
-use crate::shard::snapshot::SnapshotLeader;
+use crate::shard::snapshot::ShardSnapshotCoordinator;
 use crate::shard::tally::ClearingTally;
 use crate::shard::{ShardMachine, shard_dir};
 use batcher::run_batcher;
@@ -78,9 +78,9 @@ struct ResponseWaiter {
     reply: oneshot::Sender<Result<Bytes, ServeError>>,
     _memory_permit: Option<OwnedSemaphorePermit>,
     /// Ensures that no cross-shard step is applied while a backup's snapshot is being taken.
-    _step_guard: Option<OwnedRwLockReadGuard<()>>,
+    _snapshot_exclusion_guard: Option<OwnedRwLockReadGuard<()>>,
     /// Keeps these ids reserved against other shards, even if the caller has gone.
-    _new_ids: Option<IdAnnouncementGuard>,
+    _id_reservation_guard: Option<IdAnnouncementGuard>,
 }
 
 /// Batches and proposes a shard's commands; see the module documentation. Cheap to clone.
@@ -98,78 +98,88 @@ impl std::ops::Deref for Proposer {
 /// The state that the clones of a [`Proposer`] share. Every request clones the proposer, so it has one reference
 /// count.
 pub struct ProposerState {
-    group: ReplicationGroup<ShardMachine>,
-    queue: mpsc::Sender<QueuedCommand>,
+    raft_group: ReplicationGroup<ShardMachine>,
+    client_command_queue: mpsc::Sender<QueuedCommand>,
     memory_budget: Arc<Semaphore>,
     /// The separate queue and memory budget for the steps that result from another shard's log.
-    step_queue: mpsc::Sender<QueuedCommand>,
-    step_memory_budget: Arc<Semaphore>,
-    hints: Arc<ProposerHints>,
-    outcomes: Arc<CrossShardTracker>,
+    cross_shard_step_queue: mpsc::Sender<QueuedCommand>,
+    cross_shard_memory_budget: Arc<Semaphore>,
+    state_machine_hints: Arc<ProposerHints>,
+    cross_shard_tracker: Arc<CrossShardTracker>,
     clock: Arc<dyn ProposalClock>,
     executor: Executor,
-    lookup: Option<Arc<Lookup>>,
-    disk: DiskSpace,
+    secondary_indexes: Option<Arc<Lookup>>,
+    disk_space: DiskSpace,
     node: NodeId,
     /// The node's data directory, if it is on a real local disk.
     data_dir: Option<PathBuf>,
     /// The snapshot from which another replica is repairing its ledger state.
     retained_snapshot: RetainedSnapshot,
     audit_cache: AuditCache,
-    snapshot_leader: SnapshotLeader,
-    tally: ClearingTally,
-    announced: AnnouncedIds,
+    snapshot_coordinator: ShardSnapshotCoordinator,
+    clearing_totals: ClearingTally,
+    ids_pending_creation: PendingCreationIds,
     repair_signal: Arc<Notify>,
     /// Used to avoid proposing commands that are known to fail.
-    failures: ShardFailures,
+    failed_commands: ShardFailures,
 }
 
 impl Proposer {
     /// Starts the proposer, which stops when the last clone is dropped. It rejects the commands that are known to
     /// fail on this shard's replicas.
     pub fn start(
-        group: ReplicationGroup<ShardMachine>,
-        hints: Arc<ProposerHints>,
-        outcomes: Arc<CrossShardTracker>,
-        (node, NodeEnvironment { clock, executor, indexes: data_dir, .. }): (NodeId, NodeEnvironment),
-        (disk, lookup): (DiskSpace, Option<Arc<Lookup>>),
-        failures: ShardFailures,
+        raft_group: ReplicationGroup<ShardMachine>,
+        state_machine_hints: Arc<ProposerHints>,
+        cross_shard_tracker: Arc<CrossShardTracker>,
+        (node, NodeEnvironment { clock, executor, secondary_index_dir: data_dir, .. }): (
+            NodeId,
+            NodeEnvironment,
+        ),
+        (disk_space, secondary_indexes): (DiskSpace, Option<Arc<Lookup>>),
+        failed_commands: ShardFailures,
     ) -> Self {
-        let (queue, commands) = mpsc::channel(QUEUE_COMMANDS_MAX);
-        let (step_queue, steps) = mpsc::channel(QUEUE_COMMANDS_MAX);
+        let (client_command_queue, commands) = mpsc::channel(QUEUE_COMMANDS_MAX);
+        let (cross_shard_step_queue, steps) = mpsc::channel(QUEUE_COMMANDS_MAX);
         let queued = CommandQueues::new(commands, steps, |queued: &QueuedCommand| queued.command.body.len());
-        tokio::spawn(run_batcher(group.clone(), clock.clone(), queued, (disk.clone(), node), hints.clone()));
+        tokio::spawn(run_batcher(
+            raft_group.clone(),
+            clock.clone(),
+            queued,
+            (disk_space.clone(), node),
+            state_machine_hints.clone(),
+        ));
         let memory_budget = Arc::new(Semaphore::new(PENDING_KIB_MAX));
-        let (retained_snapshot, snapshot_leader) = (RetainedSnapshot::default(), SnapshotLeader::default());
+        let (retained_snapshot, snapshot_coordinator) =
+            (RetainedSnapshot::default(), ShardSnapshotCoordinator::default());
         let audit_cache = AuditCache::default();
         let proposer = Self(Arc::new(ProposerState {
-            group,
-            queue,
+            raft_group,
+            client_command_queue,
             memory_budget,
-            step_queue,
-            step_memory_budget: Arc::new(Semaphore::new(PENDING_STEP_KIB_MAX)),
-            hints,
-            outcomes,
+            cross_shard_step_queue,
+            cross_shard_memory_budget: Arc::new(Semaphore::new(PENDING_STEP_KIB_MAX)),
+            state_machine_hints,
+            cross_shard_tracker,
             clock,
             executor,
-            lookup,
-            disk,
+            secondary_indexes,
+            disk_space,
             node,
             data_dir,
             retained_snapshot,
             audit_cache,
-            snapshot_leader,
-            tally: ClearingTally::default(),
-            announced: AnnouncedIds::default(),
+            snapshot_coordinator,
+            clearing_totals: ClearingTally::default(),
+            ids_pending_creation: PendingCreationIds::default(),
             repair_signal: Arc::default(),
-            failures,
+            failed_commands,
         }));
         tokio::spawn(advance_clock_when_idle(
-            proposer.queue.downgrade(),
-            proposer.group.clone(),
-            proposer.hints.clone(),
+            proposer.client_command_queue.downgrade(),
+            proposer.raft_group.clone(),
+            proposer.state_machine_hints.clone(),
             proposer.clock.clone(),
-            proposer.disk.clone(),
+            proposer.disk_space.clone(),
             (proposer.retained_snapshot.clone(), proposer.audit_cache.clone()),
         ));
         proposer
@@ -178,7 +188,7 @@ impl Proposer {
     /// Returns the current path of this shard's history archive, and its path under another directory or URL. The
     /// replicas share a path in a bucket.
     pub(crate) fn archive_paths(&self, dir: &Path) -> Option<(PathBuf, PathBuf)> {
-        let group = self.group.id().0;
+        let group = self.raft_group.id().0;
         let current = self.data_dir.as_ref()?.join(shard_dir(group)).join("journal").join("archive");
         let base =
             if fen_objects::is_url(dir) { dir.to_owned() } else { dir.join(format!("node-{}", self.node.0)) };
@@ -192,33 +202,36 @@ impl Proposer {
 
     /// Returns the shard's replication group.
     pub fn group(&self) -> &ReplicationGroup<ShardMachine> {
-        &self.group
+        &self.raft_group
     }
 
     /// Returns the outcomes of cross-shard transfers that the state machine reports.
     pub(crate) fn outcomes(&self) -> &CrossShardTracker {
-        &self.outcomes
+        &self.cross_shard_tracker
     }
 
     /// Returns the number of cross-shard transfers that started here and have not finished.
     pub fn open_cross_shard_transfers(&self) -> usize {
-        self.outcomes.open_transfer_count()
+        self.cross_shard_tracker.open_transfer_count()
     }
 
     /// Returns the memory used by pending commands, in KiB.
     pub(crate) fn pending_command_memory_kib(&self) -> u64 {
-        let available = self.memory_budget.available_permits() + self.step_memory_budget.available_permits();
+        let available =
+            self.memory_budget.available_permits() + self.cross_shard_memory_budget.available_permits();
         (PENDING_KIB_MAX + PENDING_STEP_KIB_MAX).saturating_sub(available) as u64
     }
 
     /// Returns the number of commands queued for an entry batch.
     pub(crate) fn queued_command_count(&self) -> u64 {
-        (2 * QUEUE_COMMANDS_MAX).saturating_sub(self.queue.capacity() + self.step_queue.capacity()) as u64
+        (2 * QUEUE_COMMANDS_MAX)
+            .saturating_sub(self.client_command_queue.capacity() + self.cross_shard_step_queue.capacity())
+            as u64
     }
 
     /// Releases expired reservations before a read.
     pub(crate) async fn release_expired_reservations(&self) -> Result<(), ServeError> {
-        if self.hints.next_expiry() <= self.clock.now() {
+        if self.state_machine_hints.next_expiry() <= self.clock.now() {
             match self.submit(PackedCommand { kind: kind::PULSE, body: Bytes::new() }).await {
                 // A full disk accepts no writes, not even a clock pulse, but the existing state can still be
                 // read.
@@ -231,7 +244,7 @@ impl Proposer {
 
     /// Returns whether the disk is full, in which case nothing is written, not even a vote.
     pub(crate) fn is_disk_full(&self) -> bool {
-        self.disk.has_waiters()
+        self.disk_space.has_waiters()
     }
 
     /// Returns an error if the disk is full.
@@ -251,8 +264,8 @@ impl Proposer {
         new_ids: Option<IdAnnouncementGuard>,
     ) -> Result<Bytes, ServeError> {
         check_command_decodes(&command)?;
-        if let Some(reason) = self.failures.rejection_reason(&command) {
-            return Err(ServeError::Rejected(reason));
+        if let Some(reason) = self.failed_commands.rejection_reason(&command) {
+            return Err(ServeError::InvalidRequest(reason));
         }
         // A clock pulse has no caller.
         let principal = Caller::current()
@@ -260,7 +273,7 @@ impl Proposer {
             .and_then(|caller| caller.logged_identity());
         if principal.is_some() && command.body.len() > BODY_BYTES_MAX - CALLER_BYTES_MAX {
             let max_bytes = BODY_BYTES_MAX - CALLER_BYTES_MAX;
-            return Err(ServeError::Rejected(format!(
+            return Err(ServeError::InvalidRequest(format!(
                 "{} bytes exceed the maximum of {max_bytes} per command",
                 command.body.len()
             )));
@@ -268,9 +281,9 @@ impl Proposer {
         self.check_disk_space()?;
         let kib = u32::try_from(command.body.len() >> 10).unwrap_or(u32::MAX).saturating_add(1);
         let (queue, memory_budget) = if steps::kind::is_from_another_shard(command.kind) {
-            (&self.step_queue, &self.step_memory_budget)
+            (&self.cross_shard_step_queue, &self.cross_shard_memory_budget)
         } else {
-            (&self.queue, &self.memory_budget)
+            (&self.client_command_queue, &self.memory_budget)
         };
         let memory_budget =
             memory_budget.clone().try_acquire_many_owned(kib).map_err(|_| ServeError::Busy)?;
@@ -280,14 +293,17 @@ impl Proposer {
         let is_cross_shard_step = steps::kind::is_from_another_shard(command.kind)
             || id_entries::is_record_command(command.kind)
             || command.kind == crate::shard::lending_quotas::QUOTA_COMMAND_KIND;
-        let step =
-            if is_cross_shard_step { Some(self.snapshot_leader.admit_cross_shard_step()?) } else { None };
+        let step = if is_cross_shard_step {
+            Some(self.snapshot_coordinator.admit_cross_shard_step()?)
+        } else {
+            None
+        };
         let (response, receiver) = oneshot::channel();
         let waiter = ResponseWaiter {
             reply: response,
             _memory_permit: Some(memory_budget),
-            _step_guard: step,
-            _new_ids: new_ids,
+            _snapshot_exclusion_guard: step,
+            _id_reservation_guard: new_ids,
         };
         match queue.try_send(QueuedCommand { command, principal, waiter, queued_at: Instant::now() }) {
             Ok(()) => {
@@ -311,22 +327,22 @@ impl Proposer {
 
     /// Returns the shard's secondary indexes, if it has any.
     pub(crate) fn lookup(&self) -> Option<Arc<Lookup>> {
-        self.lookup.clone()
+        self.secondary_indexes.clone()
     }
 
     /// Returns the coordinator of this shard's backup snapshots.
-    pub(crate) fn snapshot_leader(&self) -> &SnapshotLeader {
-        &self.snapshot_leader
+    pub(crate) fn snapshot_leader(&self) -> &ShardSnapshotCoordinator {
+        &self.snapshot_coordinator
     }
 
     /// Returns the running totals of cross-shard transfers on this replica.
     pub(crate) fn clearing_tally(&self) -> &ClearingTally {
-        &self.tally
+        &self.clearing_totals
     }
 
     /// Returns the ids that this node is about to use on the shard.
-    pub(crate) fn announced_ids(&self) -> &AnnouncedIds {
-        &self.announced
+    pub(crate) fn announced_ids(&self) -> &PendingCreationIds {
+        &self.ids_pending_creation
     }
 
     /// Returns the signal that wakes the repair task when corruption is found.
@@ -370,7 +386,7 @@ impl Proposer {
     ) -> Result<T, ServeError> {
         let result = self.executor.run_blocking(read).await;
         let result = result.map_err(|error| ServeError::Unavailable(error.to_string()))?;
-        result.map_err(|error| ServeError::Rejected(error.to_string()))
+        result.map_err(|error| ServeError::InvalidRequest(error.to_string()))
     }
 }
 
@@ -413,8 +429,8 @@ async fn advance_clock_when_idle(
                     waiter: ResponseWaiter {
                         reply: response,
                         _memory_permit: None,
-                        _step_guard: None,
-                        _new_ids: None,
+                        _snapshot_exclusion_guard: None,
+                        _id_reservation_guard: None,
                     },
                 })
                 .is_ok()

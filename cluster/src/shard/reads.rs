@@ -21,7 +21,7 @@ pub(crate) use chunks::{SEGMENT_HEAD_BYTES, STATE_SNAPSHOT_HEAD_BYTES};
 use crate::error::ServeError;
 use crate::peer_request::{PeerRequest, ShardQuery};
 use crate::shard::books::ShardLedger;
-use crate::shard::books::cut::{CutContent, sum_by_ledger};
+use crate::shard::books::cut::{ConsistentReadContent, sum_by_ledger};
 use crate::shard::cross_shard_transfer::steps::LegDecision;
 use crate::shard::cross_shard_transfer::submit;
 use crate::shard::new_ids::{IdAvailability, IdKind};
@@ -55,13 +55,13 @@ enum ReadReplicaChoice {
     /// The leader, after a quorum confirms its leadership. The read is linearizable.
     Leader,
     /// This replica, from its possibly stale state.
-    Replica,
+    LocalReplica,
 }
 
 /// Serves the reads of one shard.
 struct ShardReader<'a> {
     proposer: &'a Proposer,
-    from: ReadReplicaChoice,
+    replica_choice: ReadReplicaChoice,
 }
 
 impl Proposer {
@@ -72,42 +72,48 @@ impl Proposer {
 
     async fn handle_request(&self, request: PeerRequest) -> Result<Bytes, ServeError> {
         match request {
-            PeerRequest::Submit(command) => self.submit(command).await,
-            PeerRequest::CrossShard(batch, priority) => {
+            PeerRequest::SubmitCommand(command) => self.submit(command).await,
+            PeerRequest::SubmitCrossShardBatch(batch, priority) => {
                 submit::submit_cross_shard(self, batch, priority).await
             }
-            PeerRequest::Follow(entries) => self.propose_primary_site_entries(entries).await,
+            PeerRequest::ApplyPrimarySiteEntries(entries) => self.propose_primary_site_entries(entries).await,
             PeerRequest::ReadIndex => {
                 let index = self.group().read_index().await?;
                 Ok(Bytes::copy_from_slice(&index.to_le_bytes()))
             }
-            PeerRequest::Change(_)
-            | PeerRequest::Plan
+            PeerRequest::ChangeClusterDirectory(_)
+            | PeerRequest::GetReconcilerPlan
             | PeerRequest::RebalancePlan
-            | PeerRequest::Release
-            | PeerRequest::Report
-            | PeerRequest::Texts(_)
+            | PeerRequest::GetSupportedVersions
+            | PeerRequest::GetNodeReport
+            | PeerRequest::RemittanceTexts(_)
             | PeerRequest::Console(_)
-            | PeerRequest::Customers(_)
-            | PeerRequest::Batch(_)
-            | PeerRequest::Batches(_)
-            | PeerRequest::StandingInstructions(_) => {
-                Err(ServeError::Rejected("a cluster directory request was sent to a shard".to_owned()))
+            | PeerRequest::CustomerRecords(_)
+            | PeerRequest::PaymentFileCommand(_)
+            | PeerRequest::ListPaymentFiles(_)
+            | PeerRequest::ListStandingInstructions(_) => {
+                Err(ServeError::InvalidRequest("a cluster directory request was sent to a shard".to_owned()))
             }
-            PeerRequest::OnBehalfOf(..) => Err(ServeError::Rejected(
+            PeerRequest::OnBehalfOf(..) => Err(ServeError::InvalidRequest(
                 "a caller-wrapped request cannot be served by the shard directly".to_owned(),
             )),
             PeerRequest::HostsShard => Ok(Bytes::new()),
             PeerRequest::Membership(membership_request) => {
                 membership::serve_membership_request(self.group(), membership_request).await
             }
-            PeerRequest::Snapshot(request) => self.snapshot_leader().serve(self.group(), request).await,
+            PeerRequest::BackupSnapshotStep(request) => {
+                self.snapshot_leader().serve(self.group(), request).await
+            }
             PeerRequest::Read(read) => {
-                ShardReader { proposer: self, from: ReadReplicaChoice::Leader }.dispatch_query(read).await
+                ShardReader { proposer: self, replica_choice: ReadReplicaChoice::Leader }
+                    .dispatch_query(read)
+                    .await
             }
             // The router has already made sure that the replica is caught up.
             PeerRequest::StaleRead(read) | PeerRequest::FollowerRead(read) => {
-                ShardReader { proposer: self, from: ReadReplicaChoice::Replica }.dispatch_query(read).await
+                ShardReader { proposer: self, replica_choice: ReadReplicaChoice::LocalReplica }
+                    .dispatch_query(read)
+                    .await
             }
         }
     }
@@ -133,7 +139,9 @@ impl ShardReader<'_> {
             ShardQuery::LoansHere(ids) => self.read_local_loan_and_event_ids(ids).boxed(),
             ShardQuery::LoanIdState(ids) => self.read_id_availability(IdKind::Loan, ids).boxed(),
             ShardQuery::ReceivableIdState(ids) => self.read_id_availability(IdKind::Receivable, ids).boxed(),
-            ShardQuery::DecisionIdState(ids) => self.read_id_availability(IdKind::Decision, ids).boxed(),
+            ShardQuery::DecisionIdState(ids) => {
+                self.read_id_availability(IdKind::CreditDecision, ids).boxed()
+            }
             ShardQuery::LocateIds(query) => self.locate_ids(query).boxed(),
             ShardQuery::UnrecordedIds(page) => self.read_id_backfill_page(page).boxed(),
             ShardQuery::LoansOf(ids) => self.read_loans_of_accounts(ids).boxed(),
@@ -158,13 +166,13 @@ impl ShardReader<'_> {
             ShardQuery::Authorisation(preview) => self.preview_authorisation(preview).boxed(),
             ShardQuery::GeneralLedger(request) => self.read_general_ledger(request).boxed(),
             ShardQuery::AccountsAtCut(request) => {
-                self.read_at_consistent_cut(request, CutContent::Accounts).boxed()
+                self.read_at_consistent_cut(request, ConsistentReadContent::RequestedAccounts).boxed()
             }
             ShardQuery::GeneralLedgerAtCut(request) => {
-                self.read_at_consistent_cut(request, CutContent::Lines).boxed()
+                self.read_at_consistent_cut(request, ConsistentReadContent::GeneralLedgerLines).boxed()
             }
             ShardQuery::TotalsAtCut(request) => {
-                self.read_at_consistent_cut(request, CutContent::Totals).boxed()
+                self.read_at_consistent_cut(request, ConsistentReadContent::LedgerTotals).boxed()
             }
             ShardQuery::PayeeSides(request) => self.read_payee_sides_at_cut(request).boxed(),
             ShardQuery::Portfolio => self.read_loan_portfolio().boxed(),
@@ -219,7 +227,7 @@ impl ShardReader<'_> {
 
     async fn loan_event_details(&self, orders: wire::LoanBatch) -> Result<Bytes, ServeError> {
         let Ok(LoanCommand::Orders(orders)) = LoanCommand::decode(&orders.command) else {
-            return Err(ServeError::Rejected("the command does not contain loan events".to_owned()));
+            return Err(ServeError::InvalidRequest("the command does not contain loan events".to_owned()));
         };
         encode_json(&self.read_state(move |shard| shard.books().loan_event_details(&orders)).await?)
     }
@@ -231,7 +239,7 @@ impl ShardReader<'_> {
 
     async fn preview_authorisation(&self, preview: wire::LoanBatch) -> Result<Bytes, ServeError> {
         let response = self.read_state(move |shard| shard.books().preview_access(&preview.command)).await?;
-        response.map_err(|error| ServeError::Rejected(error.to_string()))
+        response.map_err(|error| ServeError::InvalidRequest(error.to_string()))
     }
 
     async fn read_split_copy_index(&self) -> Result<Bytes, ServeError> {
@@ -254,7 +262,7 @@ impl ShardReader<'_> {
         result.map(|chunk| encode_protobuf(&chunk)).map_err(|error| {
             // A missing file is permanent, so retrying does not help.
             if error.kind() == std::io::ErrorKind::NotFound {
-                ServeError::Rejected(error.to_string())
+                ServeError::InvalidRequest(error.to_string())
             } else {
                 ServeError::Unavailable(error.to_string())
             }
@@ -272,7 +280,7 @@ impl ShardReader<'_> {
             };
             ids.iter().map(verdict).collect::<std::io::Result<Vec<LegDecision>>>()
         });
-        let verdicts = verdicts.await?.map_err(|error| ServeError::Rejected(error.to_string()))?;
+        let verdicts = verdicts.await?.map_err(|error| ServeError::InvalidRequest(error.to_string()))?;
         Ok(Bytes::copy_from_slice(verdicts.as_bytes()))
     }
 
@@ -281,12 +289,12 @@ impl ShardReader<'_> {
         read: impl FnOnce(&ShardMachine) -> T + Send + 'static,
     ) -> Result<T, ServeError> {
         let group = self.proposer.group();
-        Ok(match self.from {
+        Ok(match self.replica_choice {
             ReadReplicaChoice::Leader => {
                 self.proposer.release_expired_reservations().await?;
                 group.read(|machine| machine.read(read)).await?
             }
-            ReadReplicaChoice::Replica => group.read_local(|machine| machine.read(read)).await?,
+            ReadReplicaChoice::LocalReplica => group.read_local(|machine| machine.read(read)).await?,
         })
     }
 
@@ -491,7 +499,7 @@ impl ShardReader<'_> {
         });
         let state = match (is_taken.await?, is_announced) {
             (true, _) => IdAvailability::Taken,
-            (false, true) => IdAvailability::Announced,
+            (false, true) => IdAvailability::PendingCreation,
             (false, false) => IdAvailability::Free,
         };
         Ok(Bytes::copy_from_slice(&[state as u8]))
@@ -547,7 +555,7 @@ fn ledger_totals_to_wire(ledger: u32, totals: &LedgerTotals, own_accounts: u64) 
 
 fn decode_ids(ids: &wire::Ids) -> Result<Vec<u128>, ServeError> {
     if ids.ids.len() > IDS_PER_LOOKUP_MAX {
-        return Err(ServeError::Rejected(format!(
+        return Err(ServeError::InvalidRequest(format!(
             "{} ids exceed the maximum of {IDS_PER_LOOKUP_MAX} per call",
             ids.ids.len()
         )));

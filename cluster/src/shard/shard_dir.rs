@@ -39,20 +39,20 @@ impl CorruptionError {
 #[derive(Clone)]
 pub struct ShardDir {
     disk: Arc<dyn Disk>,
-    base: PathBuf,
-    number: u64,
+    base_path: PathBuf,
+    generation_number: u64,
 }
 
 impl ShardDir {
     /// Opens or creates the directory of one shard.
-    pub fn open(disk: Arc<dyn Disk>, base: PathBuf) -> io::Result<Self> {
-        disk.create_dir(&base)?;
-        let mut shard_dir = Self { disk, base, number: 0 };
-        match shard_dir.disk.open(&shard_dir.base.join("CURRENT")) {
+    pub fn open(disk: Arc<dyn Disk>, base_path: PathBuf) -> io::Result<Self> {
+        disk.create_dir(&base_path)?;
+        let mut shard_dir = Self { disk, base_path, generation_number: 0 };
+        match shard_dir.disk.open(&shard_dir.base_path.join("CURRENT")) {
             Ok(file) => {
                 let mut bytes = [0; 8];
                 file.read_at(&mut bytes, 0)?;
-                shard_dir.number = u64::from_le_bytes(bytes);
+                shard_dir.generation_number = u64::from_le_bytes(bytes);
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) => return Err(error),
@@ -67,7 +67,7 @@ impl ShardDir {
 
     /// Returns an empty checkpoint directory next to the active one. The journal is shared.
     pub fn next_checkpoint_dir(&self) -> io::Result<Self> {
-        let next = Self { number: self.number + 1, ..self.clone() };
+        let next = Self { generation_number: self.generation_number + 1, ..self.clone() };
         // An earlier attempt may have been interrupted.
         next.clear()?;
         Ok(next)
@@ -75,21 +75,21 @@ impl ShardDir {
 
     /// Makes this directory the active one and clears the previous one.
     pub fn activate(&self, previous: &Self) -> io::Result<()> {
-        let draft = self.base.join("CURRENT.draft");
+        let draft = self.base_path.join("CURRENT.draft");
         match self.disk.remove(&draft) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             Ok(()) | Err(_) => {}
         }
         let file = self.disk.create(&draft)?;
-        file.write_at(&self.number.to_le_bytes(), 0)?;
+        file.write_at(&self.generation_number.to_le_bytes(), 0)?;
         file.sync()?;
-        self.disk.rename(&draft, &self.base.join("CURRENT"))?;
-        self.disk.sync_dir(&self.base)?;
+        self.disk.rename(&draft, &self.base_path.join("CURRENT"))?;
+        self.disk.sync_dir(&self.base_path)?;
         previous.clear()
     }
 
     fn checkpoint_dir(&self) -> PathBuf {
-        self.base.join(self.number.to_string()).join("checkpoint")
+        self.base_path.join(self.generation_number.to_string()).join("checkpoint")
     }
 
     /// Opens the checkpoint store.
@@ -103,7 +103,7 @@ impl ShardDir {
 
     /// Opens the sealed journal.
     pub fn open_journal(&self) -> io::Result<Journal> {
-        Journal::open(self.disk.clone(), &self.base.join("journal")).map_err(|error| {
+        Journal::open(self.disk.clone(), &self.base_path.join("journal")).map_err(|error| {
             if error.is_corruption() { CorruptionError::new_io_error(error) } else { io::Error::other(error) }
         })
     }

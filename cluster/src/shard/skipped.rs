@@ -34,16 +34,20 @@ const REASON_BYTES_MAX: usize = 400;
 #[serde(deny_unknown_fields)]
 pub struct FailedCommand {
     /// The index of the entry in the shard's log.
-    pub entry: u64,
+    #[serde(rename = "entry")]
+    pub log_index: u64,
     /// The zero-based index of the command within the entry.
-    pub command: u32,
+    #[serde(rename = "command")]
+    pub index_in_entry: u32,
     /// The operation, under its JSON name.
-    pub op: String,
+    #[serde(rename = "op")]
+    pub operation_name: String,
     /// The assertion that failed.
     pub reason: String,
     /// For an end-of-day command, the item that failed. Only that item is quarantined.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub set_aside: Option<QuarantinedItem>,
+    #[serde(rename = "set_aside")]
+    pub quarantined_item: Option<QuarantinedItem>,
     /// The SHA-256 of the command's kind and bytes.
     pub digest: String,
 }
@@ -55,30 +59,37 @@ pub struct QuarantinedItem {
     /// `loan`, `deposit`, `receivable` or `rule`.
     pub kind: String,
     /// The item's index in the shard's ledger.
-    pub place: u32,
+    #[serde(rename = "place")]
+    pub index_in_ledger: u32,
     /// The id of the loan, receivable or account.
     pub id: String,
 }
 
 impl FailedCommand {
-    pub(crate) fn new(entry: u64, command: u32, packed: &PackedCommand, book: &Book, reason: &str) -> Self {
-        let op = op_name(packed).to_owned();
+    pub(crate) fn new(
+        log_index: u64,
+        index_in_entry: u32,
+        packed: &PackedCommand,
+        book: &Book,
+        reason: &str,
+    ) -> Self {
+        let operation_name = op_name(packed).to_owned();
         let reason: String = reason.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
         let end = reason.floor_char_boundary(REASON_BYTES_MAX.min(reason.len()));
-        let item = book.day_end_task().filter(|_| op == "day_end").map(|item| {
+        let item = book.day_end_task().filter(|_| operation_name == "day_end").map(|item| {
             let (kind, index) = item.parts();
             QuarantinedItem {
                 kind: kind.to_owned(),
-                place: index,
+                index_in_ledger: index,
                 id: book.day_end_task_id(item).to_string(),
             }
         });
         Self {
-            entry,
-            command,
-            op,
+            log_index,
+            index_in_entry,
+            operation_name,
             reason: reason[..end].trim().to_owned(),
-            set_aside: item,
+            quarantined_item: item,
             digest: packed_command_digest(packed),
         }
     }
@@ -86,18 +97,19 @@ impl FailedCommand {
     /// Returns whether the shard can continue without the command. It cannot if the command changes the
     /// rules, the grants or the shard's set of customers.
     pub fn can_be_skipped(&self) -> bool {
-        let is_essential = ["cluster", "pulse"].contains(&self.op.as_str());
-        !is_essential && (self.op != "day_end" || self.set_aside.is_some())
+        let is_essential = ["cluster", "pulse"].contains(&self.operation_name.as_str());
+        !is_essential && (self.operation_name != "day_end" || self.quarantined_item.is_some())
     }
 
     /// Returns whether this is a fully skipped command with the given [`digest`], at any log position.
     pub(crate) fn matches_digest(&self, command_digest: &str) -> bool {
-        self.set_aside.is_none() && self.digest == command_digest
+        self.quarantined_item.is_none() && self.digest == command_digest
     }
 
     /// Returns whether both describe the same failure, whichever replicas reported them.
     pub(crate) fn is_same_failure(&self, other: &Self) -> bool {
-        (self.entry, self.command, &self.set_aside) == (other.entry, other.command, &other.set_aside)
+        (self.log_index, self.index_in_entry, &self.quarantined_item)
+            == (other.log_index, other.index_in_entry, &other.quarantined_item)
     }
 }
 
@@ -129,14 +141,14 @@ pub(crate) fn packed_command_digest(packed: &PackedCommand) -> String {
 pub struct ShardFailures {
     state: Arc<Mutex<ShardFailureState>>,
     /// Whether the skip list is non-empty.
-    has_any: Arc<AtomicBool>,
-    changed: Arc<watch::Sender<u64>>,
+    has_skipped_commands: Arc<AtomicBool>,
+    change_counter: Arc<watch::Sender<u64>>,
 }
 
 #[derive(Default)]
 struct ShardFailureState {
     /// The command at which this node's replica has stopped.
-    failed: Option<FailedCommand>,
+    blocking_command: Option<FailedCommand>,
     skip_list: Vec<FailedCommand>,
 }
 
@@ -147,32 +159,32 @@ impl ShardFailures {
 
     /// Replaces the skip list with that of the cluster directory.
     pub(crate) fn set_skip_list(&self, listed: Vec<FailedCommand>) {
-        self.has_any.store(!listed.is_empty(), Ordering::Release);
+        self.has_skipped_commands.store(!listed.is_empty(), Ordering::Release);
         self.lock_state().skip_list = listed;
     }
 
     /// Records that the replica has stopped at a command.
     pub(crate) fn record_failure(&self, failed: FailedCommand) {
         tracing::error!(
-            entry = failed.entry,
-            op = failed.op,
+            entry = failed.log_index,
+            op = failed.operation_name,
             reason = failed.reason,
             "a command failed an assertion"
         );
-        self.lock_state().failed = Some(failed);
-        self.changed.send_modify(|count| *count += 1);
+        self.lock_state().blocking_command = Some(failed);
+        self.change_counter.send_modify(|count| *count += 1);
     }
 
     /// Returns the command at which the replica has stopped.
     pub fn failed_command(&self) -> Option<FailedCommand> {
-        self.lock_state().failed.clone()
+        self.lock_state().blocking_command.clone()
     }
 
     /// Returns whether the replica stopped at a command that is now skipped, so that it can restart.
     pub(crate) fn can_restart(&self) -> bool {
         let state = self.lock_state();
         state
-            .failed
+            .blocking_command
             .as_ref()
             .is_some_and(|failed| state.skip_list.iter().any(|listed| listed.is_same_failure(failed)))
     }
@@ -184,23 +196,24 @@ impl ShardFailures {
 
     /// Clears the failure when the replica restarts.
     pub(crate) fn clear_failure(&self) {
-        self.lock_state().failed = None;
+        self.lock_state().blocking_command = None;
     }
 
     /// Returns the skip list entries for a command: none, one for the entire command, or the items omitted
     /// from an end-of-day run.
     pub(crate) fn skip_list_entries_for(&self, entry: u64, command: u32) -> Vec<FailedCommand> {
-        if !self.has_any.load(Ordering::Acquire) {
+        if !self.has_skipped_commands.load(Ordering::Acquire) {
             return Vec::new();
         }
         let state = self.lock_state();
-        let is_match = |listed: &&FailedCommand| (listed.entry, listed.command) == (entry, command);
+        let is_match =
+            |listed: &&FailedCommand| (listed.log_index, listed.index_in_entry) == (entry, command);
         state.skip_list.iter().filter(is_match).cloned().collect()
     }
 
     /// Returns the rejection reason for a command that is known to fail.
     pub(crate) fn rejection_reason(&self, packed: &PackedCommand) -> Option<String> {
-        if !self.has_any.load(Ordering::Acquire) {
+        if !self.has_skipped_commands.load(Ordering::Acquire) {
             return None;
         }
         let command_digest = packed_command_digest(packed);
@@ -208,36 +221,37 @@ impl ShardFailures {
         let skipped = state.skip_list.iter().find(|listed| listed.matches_digest(&command_digest))?;
         Some(format!(
             "{} fails an assertion of this release ({}); nothing was applied, and log entry {} is skipped",
-            skipped.op, skipped.reason, skipped.entry
+            skipped.operation_name, skipped.reason, skipped.log_index
         ))
     }
 }
 
 /// Returns the end-of-day item that a listed command omits.
 pub(crate) fn quarantined_item(listed: &FailedCommand) -> Option<DayEndTask> {
-    let set_aside = listed.set_aside.as_ref()?;
-    DayEndTask::from_parts(&set_aside.kind, set_aside.place)
+    let set_aside = listed.quarantined_item.as_ref()?;
+    DayEndTask::from_parts(&set_aside.kind, set_aside.index_in_ledger)
 }
 
 /// The failed commands of all shards on a node. Clones share state.
 #[derive(Clone, Default)]
 pub struct FailureRegistry {
-    shards: Arc<Mutex<HashMap<u32, ShardFailures>>>,
+    failures_by_shard: Arc<Mutex<HashMap<u32, ShardFailures>>>,
     /// The number of failures so far.
-    changed: Arc<watch::Sender<u64>>,
+    change_counter: Arc<watch::Sender<u64>>,
 }
 
 impl FailureRegistry {
     /// Returns the failures of one shard.
     pub fn for_shard(&self, shard: u32) -> ShardFailures {
-        let mut shards = self.shards.lock().unwrap_or_else(PoisonError::into_inner);
-        let new = || ShardFailures { changed: self.changed.clone(), ..ShardFailures::default() };
+        let mut shards = self.failures_by_shard.lock().unwrap_or_else(PoisonError::into_inner);
+        let new =
+            || ShardFailures { change_counter: self.change_counter.clone(), ..ShardFailures::default() };
         shards.entry(shard).or_insert_with(new).clone()
     }
 
     /// Returns the shards whose local replicas have stopped, with the failing commands.
     pub(crate) fn failed_shards(&self) -> Vec<(u32, FailedCommand)> {
-        let shards = self.shards.lock().unwrap_or_else(PoisonError::into_inner);
+        let shards = self.failures_by_shard.lock().unwrap_or_else(PoisonError::into_inner);
         let mut failed: Vec<_> = shards
             .iter()
             .filter_map(|(shard, failures)| Some((*shard, failures.failed_command()?)))
@@ -248,6 +262,6 @@ impl FailureRegistry {
 
     /// Returns a receiver that is notified whenever a replica stops.
     pub(crate) fn subscribe_to_failures(&self) -> watch::Receiver<u64> {
-        self.changed.subscribe()
+        self.change_counter.subscribe()
     }
 }

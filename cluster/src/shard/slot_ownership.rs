@@ -28,30 +28,40 @@ pub const SLOT_OWNERSHIP_TABLE_ID: u16 = 257;
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct DepartingCustomers {
     /// The destination shard.
-    pub(crate) to: u32,
+    #[serde(rename = "to")]
+    pub(crate) destination_shard: u32,
     #[serde(with = "hex_slots")]
     pub(crate) slots: Slots,
     /// Whether this shard has stopped serving them, even for reads.
-    pub(crate) is_closed: bool,
+    #[serde(rename = "is_closed")]
+    pub(crate) has_stopped_serving: bool,
 }
 
 /// The point at which a shard's own history begins.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct ShardHistoryStart {
     /// The number of the shard's first own record.
-    pub(crate) records: u64,
+    #[serde(rename = "records")]
+    pub(crate) first_own_record_number: u64,
     /// The number of accounts opened before the split.
-    pub(crate) accounts: u64,
+    #[serde(rename = "accounts")]
+    pub(crate) accounts_before_split: u64,
     /// The timestamp of the last record before the split.
-    pub(crate) last_stamp: u64,
+    #[serde(rename = "last_stamp")]
+    pub(crate) last_inherited_timestamp: u64,
     /// An unused timestamp that precedes all timestamps assigned by this shard.
-    pub(crate) since: u64,
+    #[serde(rename = "since")]
+    pub(crate) start_timestamp: u64,
 }
 
 impl ShardHistoryStart {
     /// Returns the position at which the shard's change feed starts.
     pub(crate) fn feed_start_position(&self) -> FeedPosition {
-        FeedPosition::after(self.records, self.accounts, Timestamp::new(self.last_stamp))
+        FeedPosition::after(
+            self.first_own_record_number,
+            self.accounts_before_split,
+            Timestamp::new(self.last_inherited_timestamp),
+        )
     }
 }
 
@@ -62,11 +72,14 @@ pub(crate) type BalancesOfOtherShards = (u128, [u128; 4]);
 /// The scope of the shard's reports from the timestamp `since` onwards: the slots served and the balances excluded.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct ReportingEpoch {
-    pub(crate) since: u64,
+    #[serde(rename = "since")]
+    pub(crate) start_timestamp: u64,
     #[serde(with = "hex_slots")]
-    pub(crate) served: Slots,
+    #[serde(rename = "served")]
+    pub(crate) served_slots: Slots,
     /// The balances that other shards report, sorted by account.
-    pub(crate) apart: Vec<BalancesOfOtherShards>,
+    #[serde(rename = "apart")]
+    pub(crate) excluded_balances: Vec<BalancesOfOtherShards>,
 }
 
 /// The slots that a shard owns. See the module documentation.
@@ -76,17 +89,20 @@ pub struct SlotOwnership {
     pub(crate) shard: u32,
     /// The slots of its customers, including departing ones until another shard serves them.
     #[serde(with = "hex_slots")]
-    pub(crate) served: Slots,
-    pub(crate) leaving: Option<DepartingCustomers>,
+    #[serde(rename = "served")]
+    pub(crate) served_slots: Slots,
+    #[serde(rename = "leaving")]
+    pub(crate) departing_customers: Option<DepartingCustomers>,
     /// The start of its own history, if another shard reports the earlier history.
     #[serde(rename = "birth")]
-    pub(crate) shard_split: Option<ShardHistoryStart>,
+    pub(crate) own_history_start: Option<ShardHistoryStart>,
     /// The epochs, ordered by timestamp.
-    pub(crate) epochs: Vec<ReportingEpoch>,
+    #[serde(rename = "epochs")]
+    pub(crate) reporting_epochs: Vec<ReportingEpoch>,
     /// The highest number of a shard involved in a completed split with this one. Late commands from that
     /// split have no effect.
     #[serde(rename = "parted_from")]
-    pub(crate) highest_split_peer: u32,
+    pub(crate) highest_split_partner_shard: u32,
 }
 
 mod hex_slots {
@@ -112,11 +128,11 @@ impl SlotOwnership {
     pub(crate) fn unsplit(shard: u32, staying: &Slots, moving: &Slots) -> Self {
         Self {
             shard,
-            served: staying.with(moving),
-            leaving: None,
-            shard_split: None,
-            epochs: Vec::new(),
-            highest_split_peer: 0,
+            served_slots: staying.with(moving),
+            departing_customers: None,
+            own_history_start: None,
+            reporting_epochs: Vec::new(),
+            highest_split_partner_shard: 0,
         }
     }
 
@@ -129,13 +145,14 @@ impl SlotOwnership {
     }
 
     pub(crate) fn accepts_writes_in_slot(&self, slot: Slot) -> bool {
-        self.served.has(slot) && !self.leaving.as_ref().is_some_and(|leaving| leaving.slots.has(slot))
+        self.served_slots.has(slot)
+            && !self.departing_customers.as_ref().is_some_and(|leaving| leaving.slots.has(slot))
     }
 
     /// Returns whether this shard serves reads for an account.
     pub(crate) fn serves_reads(&self, account: AccountId) -> bool {
         match home(account) {
-            Home::Slot(slot) => self.served.has(slot),
+            Home::Slot(slot) => self.served_slots.has(slot),
             Home::Everywhere | Home::Inherited => true,
         }
     }
@@ -143,22 +160,24 @@ impl SlotOwnership {
     /// Returns the slots whose reservations this shard may post, void or expire: those that it serves, except the
     /// departing ones.
     pub(crate) fn slots_owning_reservations(&self) -> Slots {
-        self.leaving.as_ref().map_or(self.served, |leaving| self.served.without(&leaving.slots))
+        self.departing_customers
+            .as_ref()
+            .map_or(self.served_slots, |leaving| self.served_slots.without(&leaving.slots))
     }
 
     /// Returns whether this shard reports an account as of a timestamp.
     pub(crate) fn reports_account_at(&self, account: AccountId, at: Timestamp) -> bool {
-        if self.shard_split.is_some_and(|shard_split| at.get() < shard_split.since) {
+        if self.own_history_start.is_some_and(|shard_split| at.get() < shard_split.start_timestamp) {
             return false;
         }
         match (home(account), self.epoch_at(at)) {
-            (Home::Slot(slot), Some(epoch)) => epoch.served.has(slot),
+            (Home::Slot(slot), Some(epoch)) => epoch.served_slots.has(slot),
             (Home::Slot(_), None) | (Home::Everywhere | Home::Inherited, _) => true,
         }
     }
 
     fn epoch_at(&self, at: Timestamp) -> Option<&ReportingEpoch> {
-        self.epochs.iter().rev().find(|epoch| epoch.since <= at.get())
+        self.reporting_epochs.iter().rev().find(|epoch| epoch.start_timestamp <= at.get())
     }
 
     /// Returns the share of an account's balances that this shard reports.
@@ -168,7 +187,7 @@ impl SlotOwnership {
         at: Timestamp,
         balances: Balances,
     ) -> Balances {
-        let excluded = self.epoch_at(at).map_or(&[][..], |epoch| &epoch.apart);
+        let excluded = self.epoch_at(at).map_or(&[][..], |epoch| &epoch.excluded_balances);
         let Ok(index) = excluded.binary_search_by_key(&account.get(), |(id, _)| *id) else { return balances };
         let [debits_pending, debits_posted, credits_pending, credits_posted] =
             excluded[index].1.map(Amount::new);

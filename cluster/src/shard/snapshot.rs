@@ -36,7 +36,7 @@ pub(crate) use contents::{
     parse_contents_length,
 };
 pub(crate) use cut::ClearingAccountIndex;
-pub(crate) use leader::SnapshotLeader;
+pub(crate) use leader::ShardSnapshotCoordinator;
 
 use bytes::Bytes;
 use fen_api::wire::{self, backup_piece_request::What};
@@ -63,32 +63,34 @@ pub(crate) enum CheckpointStage {
 
 /// A checkpoint request to the state machine. See [`crate::shard::ShardMachine`].
 pub(crate) struct CheckpointRequest {
-    from: u64,
-    position: Option<LogPosition>,
-    stage: watch::Sender<CheckpointStage>,
+    log_index_min: u64,
+    checkpoint_log_position: Option<LogPosition>,
+    stage_sender: watch::Sender<CheckpointStage>,
 }
 
 impl CheckpointRequest {
-    pub(crate) fn new(from: u64) -> (Self, watch::Receiver<CheckpointStage>) {
-        let (stage, receiver) = watch::channel(CheckpointStage::Requested);
-        (Self { from, position: None, stage }, receiver)
+    pub(crate) fn new(log_index_min: u64) -> (Self, watch::Receiver<CheckpointStage>) {
+        let (stage_sender, receiver) = watch::channel(CheckpointStage::Requested);
+        (Self { log_index_min, checkpoint_log_position: None, stage_sender }, receiver)
     }
 
     /// Records that a checkpoint starts at this log position.
     pub(crate) fn on_checkpoint_started(&mut self, position: Option<LogPosition>) {
-        if self.position.is_none() && position.is_some_and(|position| position.index >= self.from) {
-            self.position = position;
-            self.stage.send_replace(CheckpointStage::Started);
+        if self.checkpoint_log_position.is_none()
+            && position.is_some_and(|position| position.index >= self.log_index_min)
+        {
+            self.checkpoint_log_position = position;
+            self.stage_sender.send_replace(CheckpointStage::Started);
         }
     }
 
     /// Returns whether the checkpoint at this position is the one started for this request.
     pub(crate) fn matches_position(&self, position: Option<LogPosition>) -> bool {
-        self.position.is_some() && self.position == position
+        self.checkpoint_log_position.is_some() && self.checkpoint_log_position == position
     }
 
     pub(crate) fn finish(self, snapshot: ShardSnapshot, cut: Arc<wire::PictureCut>) {
-        self.stage.send_replace(CheckpointStage::Complete(Arc::new(snapshot), cut));
+        self.stage_sender.send_replace(CheckpointStage::Complete(Arc::new(snapshot), cut));
     }
 }
 
@@ -98,55 +100,63 @@ impl CheckpointRequest {
 /// It is never assembled in memory. Pages are read from the checkpoint's generation, which stays readable
 /// while it is referenced, and segments from their immutable files.
 pub(crate) struct ShardSnapshot {
-    generation: Arc<Generation>,
+    checkpoint_generation: Arc<Generation>,
     journal: Arc<Journal>,
     /// The number of segments that the checkpoint depends on.
     segment_count: u32,
     disk: Arc<dyn Disk>,
     /// Built lazily, since most snapshots are never read.
-    listing: Mutex<Option<Arc<CachedSnapshotContents>>>,
+    cached_table_of_contents: Mutex<Option<Arc<CachedSnapshotContents>>>,
 }
 
 /// A snapshot's contents list, in encoded and decoded form.
 struct CachedSnapshotContents {
-    bytes: Bytes,
+    encoded_bytes: Bytes,
     contents: SnapshotContents,
 }
 
 impl ShardSnapshot {
     pub(crate) fn new(
-        generation: Arc<Generation>,
+        checkpoint_generation: Arc<Generation>,
         journal: Arc<Journal>,
         segment_count: u32,
         disk: Arc<dyn Disk>,
     ) -> Self {
-        Self { generation, journal, segment_count, disk, listing: Mutex::default() }
+        Self {
+            checkpoint_generation,
+            journal,
+            segment_count,
+            disk,
+            cached_table_of_contents: Mutex::default(),
+        }
     }
 
     fn cached_contents(&self) -> io::Result<Arc<CachedSnapshotContents>> {
-        let mut listing = self.listing.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut listing = self.cached_table_of_contents.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(listing) = &*listing {
             return Ok(listing.clone());
         }
         let mut segments = Vec::new();
         for (number, hash) in self.journal.segment_hashes() {
             if number < self.segment_count {
-                let size = self.segment(number)?.size();
-                segments.push(SnapshotSegmentEntry { number, hash, size });
+                let size_bytes = self.segment(number)?.size();
+                segments.push(SnapshotSegmentEntry { number, hash, size_bytes });
             }
         }
         let pages = self
-            .generation
+            .checkpoint_generation
             .pages()
             .map(|(id, location)| SnapshotPageEntry { id, hash: location.hash })
             .collect();
-        let header = Bytes::copy_from_slice(self.generation.header());
+        let header = Bytes::copy_from_slice(self.checkpoint_generation.header());
         let contents = SnapshotContents { header, segments, pages };
-        Ok(listing.insert(Arc::new(CachedSnapshotContents { bytes: contents.encode(), contents })).clone())
+        Ok(listing
+            .insert(Arc::new(CachedSnapshotContents { encoded_bytes: contents.encode(), contents }))
+            .clone())
     }
 
     fn read_page(&self, id: PageId, page: &mut [u8]) -> io::Result<()> {
-        let exists = self.generation.read(id, page).map_err(io::Error::other)?;
+        let exists = self.checkpoint_generation.read(id, page).map_err(io::Error::other)?;
         if exists { Ok(()) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
     }
 
@@ -182,7 +192,7 @@ impl ShardSnapshot {
         };
         let (content, size) = match selector {
             What::ContentsFrom(offset) => {
-                let contents = &self.cached_contents()?.bytes;
+                let contents = &self.cached_contents()?.encoded_bytes;
                 let size = contents.len() as u64;
                 let (bytes, start) = (length(*offset, size)?, usize::try_from(*offset).map_err(|_| eof())?);
                 (contents[start..start + bytes].to_vec(), size)
@@ -212,23 +222,25 @@ impl ShardSnapshot {
 impl StateSnapshotContent for ShardSnapshot {
     fn parts(&self) -> io::Result<Vec<SnapshotPart>> {
         let listing = self.cached_contents()?;
-        Ok(iter::once(SnapshotPart::from_content(&listing.bytes)).chain(listing.contents.parts()).collect())
+        Ok(iter::once(SnapshotPart::from_content(&listing.encoded_bytes))
+            .chain(listing.contents.parts())
+            .collect())
     }
 
     fn size(&self) -> io::Result<u64> {
         let listing = self.cached_contents()?;
-        let parts: u64 = listing.contents.parts().map(|part| part.bytes).sum();
-        Ok(listing.bytes.len() as u64 + parts)
+        let parts: u64 = listing.contents.parts().map(|part| part.size_bytes).sum();
+        Ok(listing.encoded_bytes.len() as u64 + parts)
     }
 
     fn read(&self, mut offset: u64, mut buffer: &mut [u8]) -> io::Result<()> {
         let listing = self.cached_contents()?;
-        let (head, page_bytes) = (listing.bytes.len() as u64, PAGE_BYTES as u64);
+        let (head, page_bytes) = (listing.encoded_bytes.len() as u64, PAGE_BYTES as u64);
         let pages_end = head + listing.contents.pages.len() as u64 * page_bytes;
         let to_index = |offset: u64| usize::try_from(offset).map_err(io::Error::other);
         while !buffer.is_empty() {
             let read = if offset < head {
-                let rest = &listing.bytes[to_index(offset)?..];
+                let rest = &listing.encoded_bytes[to_index(offset)?..];
                 let bytes = rest.len().min(buffer.len());
                 buffer[..bytes].copy_from_slice(&rest[..bytes]);
                 bytes
@@ -246,7 +258,7 @@ impl StateSnapshotContent for ShardSnapshot {
                 bytes
             } else {
                 let (segment, within) = listing.contents.segment_at_offset(offset - pages_end)?;
-                let bytes = to_index(segment.size - within)?.min(buffer.len());
+                let bytes = to_index(segment.size_bytes - within)?.min(buffer.len());
                 self.read_segment(segment.number, &mut buffer[..bytes], within)?;
                 bytes
             };

@@ -23,14 +23,14 @@ pub(crate) fn clearing_account_shards(account: u128) -> (u32, u32) {
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub(crate) struct SettledTransferChecksum {
     pub(crate) count: u64,
-    halves: [u128; 2],
+    hash_sum_halves: [u128; 2],
 }
 
 impl SettledTransferChecksum {
     /// Adds the totals reported by another shard.
     pub(crate) fn add_reported_totals(&mut self, count: u64, checksum: &[u8]) {
         self.count += count;
-        for (sum, half) in self.halves.iter_mut().zip(checksum.chunks_exact(16)) {
+        for (sum, half) in self.hash_sum_halves.iter_mut().zip(checksum.chunks_exact(16)) {
             *sum = sum.wrapping_add(half.first_chunk().map_or(0, |half| u128::from_le_bytes(*half)));
         }
     }
@@ -41,7 +41,7 @@ impl SettledTransferChecksum {
         hasher.update(leg.get().to_le_bytes());
         hasher.update(amount.get().to_le_bytes());
         let hash: [u8; 32] = hasher.finalize().into();
-        for (sum, half) in self.halves.iter_mut().zip(hash.chunks_exact(16)) {
+        for (sum, half) in self.hash_sum_halves.iter_mut().zip(hash.chunks_exact(16)) {
             *sum = sum.wrapping_add(u128::from_le_bytes(half.try_into().expect("half of 32 bytes is 16")));
         }
         self.count += 1;
@@ -67,17 +67,17 @@ impl SettledTransferChecksum {
     }
 
     pub(crate) fn checksum(&self) -> Vec<u8> {
-        self.halves.iter().flat_map(|half| half.to_le_bytes()).collect()
+        self.hash_sum_halves.iter().flat_map(|half| half.to_le_bytes()).collect()
     }
 }
 
 /// The totals of a clearing account's entries up to a cursor.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct ClearingAccountTotals {
-    pub(crate) sent: SettledTransferChecksum,
-    pub(crate) arrived: SettledTransferChecksum,
+    pub(crate) sent_checksum: SettledTransferChecksum,
+    pub(crate) received_checksum: SettledTransferChecksum,
     /// The last entry included.
-    pub(crate) until: Option<Cursor>,
+    pub(crate) last_included_entry: Option<Cursor>,
 }
 
 /// The totals of each account since the start of its history.

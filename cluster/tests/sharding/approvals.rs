@@ -23,14 +23,14 @@ fn assert_awaits_approval<T: std::fmt::Debug>(result: &Result<T, ClientError>) {
 
 async fn approve_latest_proposal(approver: &Client) {
     let Ok(AccessReply::Proposals(mut views)) =
-        access_request(approver, AccessControlRequest::Proposals).await
+        access_request(approver, AccessControlRequest::ListProposals).await
     else {
         panic!("no proposals")
     };
     let proposal = views.pop().unwrap().proposal;
     access_request(
         approver,
-        AccessControlRequest::Release { id: proposal.id, hash: proposal.approval_hash() },
+        AccessControlRequest::ApproveProposal { id: proposal.id, hash: proposal.approval_hash() },
     )
     .await
     .unwrap();
@@ -58,8 +58,8 @@ async fn access_control_behaves_as_on_a_single_shard() {
     for (name, role, scope) in [
         ("sun", Role::SecurityOfficer, Scope::default()),
         ("wu", Role::SecurityOfficer, Scope::default()),
-        ("clerk", Role::Teller, Scope { up_to: Some(1_000), ..yuan.clone() }),
-        ("daily", Role::Teller, Scope { per_day: Some(1_000), ..yuan }),
+        ("clerk", Role::Teller, Scope { amount_limit: Some(1_000), ..yuan.clone() }),
+        ("daily", Role::Teller, Scope { daily_limit: Some(1_000), ..yuan }),
         ("chief", Role::Teller, Scope::default()),
         ("chief", Role::LoanOfficer, Scope::default()),
         ("lender", Role::LoanOfficer, Scope::default()),
@@ -67,7 +67,7 @@ async fn access_control_behaves_as_on_a_single_shard() {
     ] {
         access_request(&sun, grant(name, role, scope)).await.unwrap();
     }
-    access_request(&sun, AccessControlRequest::Close).await.unwrap();
+    access_request(&sun, AccessControlRequest::EnforceGrants).await.unwrap();
     while cluster.nodes.iter().flatten().any(|node| node.context().status().access != "closed") {
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
@@ -150,7 +150,7 @@ async fn feed_ends_when_the_role_is_revoked(reader: &Client, maker: &Client, che
     let mut feed = reader.feed(wire::FeedRequest { follow: true, ..wire::FeedRequest::default() });
     feed.page().await.unwrap();
     let revocation = AccessCommand::Revoke { principal: "reader".parse().unwrap(), role: None };
-    access_request(maker, AccessControlRequest::Order(revocation)).await.unwrap_err();
+    access_request(maker, AccessControlRequest::GrantOrRevokeRole(revocation)).await.unwrap_err();
     approve_latest_proposal(checker).await;
     let end = async {
         loop {

@@ -68,9 +68,9 @@ pub(super) fn linked(event: Transfer) -> Transfer {
 pub(super) enum Request {
     Accounts(Vec<Account>),
     Transfers(Vec<Transfer>),
-    Receipts(Vec<Transfer>),
-    Openings(Vec<AccountOpening>),
-    Limits(Vec<LimitChange>),
+    TransfersWithReceipts(Vec<Transfer>),
+    AccountOpenings(Vec<AccountOpening>),
+    LimitChanges(Vec<LimitChange>),
     ChainEnds(Vec<ChainEnd>),
     Loans(Vec<u8>),
     Agreements(Vec<u8>),
@@ -98,8 +98,12 @@ impl SingleNodeCluster {
         }))
         .unwrap();
         let machine = NodeEnvironment::from_host_machine(&config).unwrap();
-        let environment =
-            NodeEnvironment { disk: Arc::new(MemoryDisk::new()), clock, indexes: None, ..machine };
+        let environment = NodeEnvironment {
+            disk: Arc::new(MemoryDisk::new()),
+            clock,
+            secondary_index_dir: None,
+            ..machine
+        };
         let node = Node::start_in_environment(environment, config).await.unwrap();
         let client = Client::new(std::slice::from_ref(&client_address), CLIENT_OPTIONS).unwrap();
         client.init(vec![wire::Node { id: 1, peer_address, client_address }], shards).await.unwrap();
@@ -120,15 +124,15 @@ impl SingleNodeCluster {
             Request::Transfers(events) => {
                 status_names(&client.create_transfers(events).await?, |one| one.status.name())
             }
-            Request::Receipts(events) => {
+            Request::TransfersWithReceipts(events) => {
                 status_names(&client.create_transfers_with_balances(events).await?, |one| {
                     one.outcome.status.name()
                 })
             }
-            Request::Openings(events) => {
+            Request::AccountOpenings(events) => {
                 status_names(&client.open_accounts(events).await?, |one| format!("{:?}", one.status))
             }
-            Request::Limits(events) => {
+            Request::LimitChanges(events) => {
                 status_names(&client.set_limits(events).await?, |one| one.status.name())
             }
             Request::ChainEnds(events) => {
@@ -187,8 +191,8 @@ impl SingleNodeCluster {
 
 /// See the module documentation.
 pub(super) struct SingleAndShardedClusters {
-    pub(super) single: SingleNodeCluster,
-    pub(super) sharded: SingleNodeCluster,
+    pub(super) single_shard_cluster: SingleNodeCluster,
+    pub(super) sharded_cluster: SingleNodeCluster,
     pub(super) clock: Arc<ManualClock>,
     accounts: BTreeSet<AccountId>,
 }
@@ -200,11 +204,11 @@ fn difference(single: &impl Debug, sharded: &impl Debug) -> String {
 impl SingleAndShardedClusters {
     pub(super) async fn start(shards: u32, now: u64) -> Self {
         let clock = Arc::new(ManualClock(AtomicU64::new(now)));
-        let (single, sharded) = tokio::join!(
+        let (single_shard_cluster, sharded_cluster) = tokio::join!(
             SingleNodeCluster::start(1, clock.clone()),
             SingleNodeCluster::start(shards, clock.clone())
         );
-        Self { single, sharded, clock, accounts: BTreeSet::new() }
+        Self { single_shard_cluster, sharded_cluster, clock, accounts: BTreeSet::new() }
     }
 
     /// Starts clusters with a bank account and customers who have `balance` each and cannot overdraw.
@@ -222,7 +226,7 @@ impl SingleAndShardedClusters {
 
     /// Sends a request to both clusters. Returns the statuses, or their difference.
     pub(super) async fn send(&mut self, request: Request) -> Result<Vec<String>, String> {
-        let sharded = self.sharded.send(&request).await;
+        let sharded = self.sharded_cluster.send(&request).await;
         self.send_to_single_and_compare(&request, sharded).await
     }
 
@@ -234,10 +238,10 @@ impl SingleAndShardedClusters {
     ) -> Result<Vec<String>, String> {
         if let Request::Accounts(accounts) = request {
             self.accounts.extend(accounts.iter().map(|account| account.id));
-        } else if let Request::Openings(openings) = request {
+        } else if let Request::AccountOpenings(openings) = request {
             self.accounts.extend(openings.iter().map(|opening| opening.account.id));
         }
-        let single = self.single.send(request).await;
+        let single = self.single_shard_cluster.send(request).await;
         if single == sharded {
             return Ok(single.unwrap_or_else(|reason| vec![reason]));
         }
@@ -254,7 +258,10 @@ impl SingleAndShardedClusters {
         let accounts: Vec<AccountId> = self.accounts.iter().copied().collect();
         let deadline = Instant::now() + timeout;
         loop {
-            let (single, sharded) = (self.single.state(&accounts).await, self.sharded.state(&accounts).await);
+            let (single, sharded) = (
+                self.single_shard_cluster.state(&accounts).await,
+                self.sharded_cluster.state(&accounts).await,
+            );
             let lines = 0..single.len().max(sharded.len());
             let mut pairs = lines.map(|line| (single.get(line), sharded.get(line)));
             let Some((single, sharded)) = pairs.find(|(single, sharded)| single != sharded) else {
@@ -268,7 +275,7 @@ impl SingleAndShardedClusters {
     }
 
     pub(super) async fn stop(self) {
-        tokio::join!(self.single.node.stop(), self.sharded.node.stop());
+        tokio::join!(self.single_shard_cluster.node.stop(), self.sharded_cluster.node.stop());
     }
 
     /// Asserts that the clusters have the same state, and stops them.

@@ -10,8 +10,8 @@ async fn run(clusters: &mut SingleAndShardedClusters, line: Value) {
 /// Returns the result of a query, which must be the same on one shard and on several.
 async fn query(clusters: &SingleAndShardedClusters, line: Value) -> Value {
     let line = line.to_string();
-    let single = clusters.single.client.execute(&line).await.unwrap();
-    assert_eq!(clusters.sharded.client.execute(&line).await.unwrap(), single, "{line}");
+    let single = clusters.single_shard_cluster.client.execute(&line).await.unwrap();
+    assert_eq!(clusters.sharded_cluster.client.execute(&line).await.unwrap(), single, "{line}");
     serde_json::from_str::<Value>(&single).unwrap()["results"][0].clone()
 }
 

@@ -54,7 +54,8 @@ async fn concurrent_loans_use_the_whole_limit_and_no_more() {
         .map(|(loan, borrower)| disburse(loan, *borrower, 1_000))
         .collect();
     let responses =
-        futures_util::future::join_all(requests.iter().map(|request| clusters.sharded.send(request))).await;
+        futures_util::future::join_all(requests.iter().map(|request| clusters.sharded_cluster.send(request)))
+            .await;
     let statuses: Vec<String> = responses.into_iter().flat_map(Result::unwrap).collect();
     let lent = statuses.iter().filter(|status| ["created", "exists"].contains(&status.as_str()));
     assert_eq!(lent.count(), 10, "{statuses:?}");

@@ -14,20 +14,20 @@ const NEVER_CLOSED_CUSTOMER_MAX: u64 = 6;
 const STEPS: u32 = 120;
 
 struct RandomRequestGenerator {
-    state: u64,
+    rng_state: u64,
     last_id: u128,
     /// The reservations so far, and ids that posts refer to before they are reserved.
-    reserved: Vec<Transfer>,
-    announced: Vec<u128>,
-    sent: Vec<Request>,
-    day: u64,
+    reservations: Vec<Transfer>,
+    future_reservation_ids: Vec<u128>,
+    sent_requests: Vec<Request>,
+    last_closed_day_of_month: u64,
 }
 
 impl RandomRequestGenerator {
     fn below(&mut self, end: u64) -> u64 {
-        self.state =
-            self.state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.state >> 33) % end
+        self.rng_state =
+            self.rng_state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        (self.rng_state >> 33) % end
     }
 
     fn index(&mut self, length: usize) -> usize {
@@ -51,13 +51,13 @@ impl RandomRequestGenerator {
 
     /// Returns a post or void, sometimes of a reservation that does not exist yet.
     fn random_post_or_void(&mut self) -> Transfer {
-        if self.reserved.is_empty() || self.below(4) == 0 {
+        if self.reservations.is_empty() || self.below(4) == 0 {
             let pending = self.id();
-            self.announced.push(pending);
+            self.future_reservation_ids.push(pending);
             return post_of_reservation(self.id(), pending);
         }
-        let index = self.index(self.reserved.len());
-        let reservation = self.reserved[index];
+        let index = self.index(self.reservations.len());
+        let reservation = self.reservations[index];
         let post = post_of_reservation(self.id(), reservation.id.get());
         match self.below(5) {
             0 => Transfer { flags: TransferFlags::VOID_PENDING_TRANSFER, amount: Amount::ZERO, ..post },
@@ -72,7 +72,7 @@ impl RandomRequestGenerator {
         let (payer, payee, amount) = (customers[0], customers[1], self.amount());
         match self.below(12) {
             0..=2 => {
-                let id = self.announced.pop().unwrap_or_else(|| self.id());
+                let id = self.future_reservation_ids.pop().unwrap_or_else(|| self.id());
                 let mut open =
                     customers.into_iter().filter(|one| *one <= customer(NEVER_CLOSED_CUSTOMER_MAX));
                 let reservation = if payer <= customer(NEVER_CLOSED_CUSTOMER_MAX) {
@@ -81,7 +81,7 @@ impl RandomRequestGenerator {
                     let flags = TransferFlags::PENDING.with(TransferFlags::CLOSING_DEBIT);
                     Transfer { flags, ..pay(id, payer, BANK, amount) }
                 };
-                self.reserved.push(reservation);
+                self.reservations.push(reservation);
                 vec![reservation]
             }
             3..=6 => vec![self.random_post_or_void()],
@@ -100,21 +100,21 @@ impl RandomRequestGenerator {
     fn request(&mut self) -> Request {
         let account = self.customers()[0];
         let line = match self.below(20) {
-            0..=4 if !self.sent.is_empty() => {
-                let index = self.index(self.sent.len());
-                return self.sent[index].clone();
+            0..=4 if !self.sent_requests.is_empty() => {
+                let index = self.index(self.sent_requests.len());
+                return self.sent_requests[index].clone();
             }
             5 => format!(
                 r#"{{"op":"set_customer","account_id":"{account}","ledger":156,"day_max":{}}}"#,
                 self.amount()
             ),
-            6 if self.day < 28 => {
-                self.day += 1;
-                format!(r#"{{"op":"day_end","through":"2026-05-{:02}"}}"#, self.day)
+            6 if self.last_closed_day_of_month < 28 => {
+                self.last_closed_day_of_month += 1;
+                format!(r#"{{"op":"day_end","through":"2026-05-{:02}"}}"#, self.last_closed_day_of_month)
             }
             _ => {
                 let request = Request::Transfers(self.transfers());
-                self.sent.push(request.clone());
+                self.sent_requests.push(request.clone());
                 return request;
             }
         };
@@ -134,12 +134,19 @@ async fn run(seed: u64) {
     clusters
         .expect(Request::Json(r#"{"op":"day_end","through":"2026-04-30"}"#.to_owned()), &["created"])
         .await;
-    let (reserved, announced, sent) = Default::default();
-    let mut generator = RandomRequestGenerator { state: seed, last_id: 0, reserved, announced, sent, day: 0 };
+    let (reservations, future_reservation_ids, sent_requests) = Default::default();
+    let mut generator = RandomRequestGenerator {
+        rng_state: seed,
+        last_id: 0,
+        reservations,
+        future_reservation_ids,
+        sent_requests,
+        last_closed_day_of_month: 0,
+    };
     for step in 0..STEPS {
         let request = generator.request();
-        let single = clusters.single.send(&request).await.unwrap();
-        let sharded = clusters.sharded.send(&request).await.unwrap();
+        let single = clusters.single_shard_cluster.send(&request).await.unwrap();
+        let sharded = clusters.sharded_cluster.send(&request).await.unwrap();
         assert!(
             single.iter().zip(&sharded).all(|(single, sharded)| statuses_are_equivalent(single, sharded)),
             "seed {seed}, step {step}: {single:?} on one shard, {sharded:?} on {shards}: {request:?}"

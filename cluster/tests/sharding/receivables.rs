@@ -49,7 +49,7 @@ async fn underfunded_debtor_pays_holders_as_on_a_single_shard() {
         .expect(Request::Json(assign_receivable_request(20, blocked, local)), &["customer_may_not_pay"])
         .await;
     run(&mut clusters, day_end("2026-05-03")).await;
-    for account in clusters.sharded.client.lookup_accounts(&customers[1..]).await.unwrap() {
+    for account in clusters.sharded_cluster.client.lookup_accounts(&customers[1..]).await.unwrap() {
         assert_eq!(account.unwrap().credits_posted.get(), 2_000 + 500);
     }
     clusters.expect(Request::Transfers(vec![pay(30, BANK, debtor, 2_400)]), &["created"]).await;

@@ -27,7 +27,7 @@ async fn rejected_post_stays_rejected_on_every_shard() {
     for (id, payer, payee) in [(10, anna, bea), (20, carl, dora), (30, dora, anna)] {
         let posts = [
             transfer(post_of_reservation(id + 1, id)),
-            Request::Receipts(vec![post_of_reservation(id + 2, id)]),
+            Request::TransfersWithReceipts(vec![post_of_reservation(id + 2, id)]),
             post_chain_request(id + 3, id),
         ];
         for request in &posts {
@@ -130,7 +130,7 @@ async fn batch_keeps_payer_order_and_chain_posts_work_across_shards() {
 async fn post_with_ambiguous_reservation_id_moves_no_money() {
     let [anna, bea, carl, dora] = customers();
     let clusters = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
-    let (bank, client) = (&clusters.sharded, &clusters.sharded.client);
+    let (bank, client) = (&clusters.sharded_cluster, &clusters.sharded_cluster.client);
     let ambiguous = Status::DebitAccountIdMustNotBeZero;
     for (event, status) in [
         (reserve(20, anna, bea, 100), Status::Created),
@@ -152,7 +152,7 @@ async fn post_with_ambiguous_reservation_id_moves_no_money() {
         assert_eq!(post(client, event).await, status, "{event:?}");
     }
     assert_eq!(
-        bank.send(&Request::Receipts(vec![post_of_reservation(23, 20)])).await.unwrap(),
+        bank.send(&Request::TransfersWithReceipts(vec![post_of_reservation(23, 20)])).await.unwrap(),
         [ambiguous.name()]
     );
     assert!(bank.send(&post_chain_request(24, 20)).await.unwrap_err().contains("ambiguous"));
@@ -166,13 +166,13 @@ async fn post_with_ambiguous_reservation_id_moves_no_money() {
 async fn reservation_is_posted_while_another_shard_is_down() {
     let [_, _, carl, dora] = customers();
     let clusters = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
-    let (client, context) = (&clusters.sharded.client, clusters.sharded.node.context());
+    let (client, context) = (&clusters.sharded_cluster.client, clusters.sharded_cluster.node.context());
     assert_eq!(post(client, post_of_reservation(11, 10)).await, Status::PendingTransferNotFound);
     assert_eq!(post(client, reserve(10, carl, dora, 100)).await, Status::Created);
-    let removed = context.router.stop_serving_shard(GroupId(1)).unwrap();
+    let removed = context.shard_router.stop_serving_shard(GroupId(1)).unwrap();
     assert!(client.lookup_transfers(&[TransferId::new(10)]).await.unwrap()[0].is_some());
     assert_eq!(post(client, post_of_reservation(11, 10)).await, Status::IdAlreadyFailed);
     assert_eq!(post(client, post_of_reservation(12, 10)).await, Status::Created);
-    context.router.start_serving_shard(GroupId(1), removed);
+    context.shard_router.start_serving_shard(GroupId(1), removed);
     clusters.stop().await;
 }

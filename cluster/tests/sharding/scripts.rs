@@ -37,9 +37,11 @@ impl Subject for CommandRecorder<'_> {
         let request = match command {
             Command::CreateAccounts(events) => Some(Request::Accounts(events.to_vec())),
             Command::CreateTransfers(events) => Some(Request::Transfers(events.to_vec())),
-            Command::CreateTransfersWithBalances(events) => Some(Request::Receipts(events.to_vec())),
-            Command::OpenAccounts(events) => Some(Request::Openings(events.to_vec())),
-            Command::SetLimits(events) => Some(Request::Limits(events.to_vec())),
+            Command::CreateTransfersWithBalances(events) => {
+                Some(Request::TransfersWithReceipts(events.to_vec()))
+            }
+            Command::OpenAccounts(events) => Some(Request::AccountOpenings(events.to_vec())),
+            Command::SetLimits(events) => Some(Request::LimitChanges(events.to_vec())),
             Command::EndChains(events) => Some(Request::ChainEnds(events.to_vec())),
             Command::Loans(body) => Some(Request::Loans(body.to_vec())),
             Command::Agreements(body) => Some(Request::Agreements(body.to_vec())),
@@ -88,7 +90,7 @@ async fn send_supported_events(
     clusters: &mut SingleAndShardedClusters,
     mut request: Request,
 ) -> Result<(), String> {
-    let mut sharded = clusters.sharded.send(&request).await;
+    let mut sharded = clusters.sharded_cluster.send(&request).await;
     if sharded.as_ref().is_err_and(|reason| reason.contains("shard") && !reason.contains("unavailable")) {
         return Ok(());
     }
@@ -110,7 +112,7 @@ async fn send_supported_events(
 async fn run(path: &Path, shards: u32, timeout: Duration) -> Result<(), String> {
     let mut requests = Vec::new();
     let recording = &mut requests;
-    let recorded = golden::run_script(path, MismatchAction::Check, move |start| {
+    let recorded = golden::run_script(path, MismatchAction::ReportError, move |start| {
         recording.push((start.get(), None));
         Box::new(CommandRecorder { book: BookSubject::new(start), requests: recording })
     });

@@ -23,8 +23,12 @@ async fn post(clusters: &mut SingleAndShardedClusters, transfer: Transfer) {
 }
 
 async fn repaid_amount(clusters: &SingleAndShardedClusters) -> String {
-    let reply =
-        clusters.sharded.client.execute(r#"{"op":"lookup_takings_loans","ids":[400]}"#).await.unwrap();
+    let reply = clusters
+        .sharded_cluster
+        .client
+        .execute(r#"{"op":"lookup_takings_loans","ids":[400]}"#)
+        .await
+        .unwrap();
     serde_json::from_str::<Value>(&reply).unwrap()["results"][0]["repaid"].as_str().unwrap().to_owned()
 }
 
@@ -49,7 +53,8 @@ async fn cross_shard_sales_and_reversals_change_loans_as_on_one_shard() {
     run(&mut clusters, r#"{"op":"day_end","through":"2026-04-30"}"#.to_owned(), "created").await;
     run(&mut clusters, disburse(vendor), "created").await;
     run(&mut clusters, disburse(buyer), "loan_exists").await;
-    let as_ordinary = clusters.sharded.client.execute(r#"{"op":"lookup_loans","ids":[400]}"#).await.unwrap();
+    let as_ordinary =
+        clusters.sharded_cluster.client.execute(r#"{"op":"lookup_loans","ids":[400]}"#).await.unwrap();
     assert!(as_ordinary.contains(r#""results":[null]"#), "{as_ordinary}");
     run(&mut clusters, r#"{"op":"repay","id":9,"loan_id":400,"amount":1}"#.to_owned(), "loan_not_found")
         .await;
@@ -88,10 +93,12 @@ async fn wait_for_same_loan_security(
     clusters: &SingleAndShardedClusters,
     accounts: &[AccountId],
 ) -> Vec<String> {
-    let (expected, deadline) =
-        (describe_loan_security(&clusters.single, accounts).await, Instant::now() + Duration::from_mins(1));
+    let (expected, deadline) = (
+        describe_loan_security(&clusters.single_shard_cluster, accounts).await,
+        Instant::now() + Duration::from_mins(1),
+    );
     loop {
-        let found = describe_loan_security(&clusters.sharded, accounts).await;
+        let found = describe_loan_security(&clusters.sharded_cluster, accounts).await;
         if found == expected || Instant::now() >= deadline {
             assert_eq!(found, expected);
             return found;
@@ -148,8 +155,10 @@ async fn cross_shard_loan_security_behaves_as_on_one_shard() {
         SecurityMessage::outbox_query(400),
     )));
     let order = AgreementOrder { account_id: vendor, effective_on: BusinessDate::default(), act };
-    let rejection =
-        clusters.sharded.send(&Request::Agreements(AgreementCommand::Orders(vec![order]).encode())).await;
+    let rejection = clusters
+        .sharded_cluster
+        .send(&Request::Agreements(AgreementCommand::Orders(vec![order]).encode()))
+        .await;
     assert!(rejection.unwrap_err().contains("only the cluster itself"));
     clusters.stop().await;
 }

@@ -20,9 +20,9 @@ async fn past_day_counts_a_cross_shard_transfer_once() {
         clusters.expect(request, &["created"]).await;
     }
     let april_30 = Some(BusinessDate::new(20_573));
-    let lines = clusters.sharded.client.general_ledger(april_30).await.unwrap();
+    let lines = clusters.sharded_cluster.client.general_ledger(april_30).await.unwrap();
     let debits: Vec<_> = lines.iter().map(|line| (line.code, line.debits.to_string())).collect();
     assert_eq!(debits, [(2, "370".to_owned()), (3, "2000".to_owned())]);
-    assert_eq!(lines, clusters.single.client.general_ledger(april_30).await.unwrap());
+    assert_eq!(lines, clusters.single_shard_cluster.client.general_ledger(april_30).await.unwrap());
     clusters.finish().await;
 }

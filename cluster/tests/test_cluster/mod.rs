@@ -51,7 +51,7 @@ pub struct TestCluster {
     runtimes: Vec<Option<Runtime>>,
     pub disks: Vec<Arc<MemoryDisk>>,
     /// The release that each node runs from its next start.
-    pub releases: Vec<ReleaseVersions>,
+    pub versions_by_node: Vec<ReleaseVersions>,
     pub client: Client,
     _directory: tempfile::TempDir,
 }
@@ -78,7 +78,7 @@ impl TestCluster {
     ) -> Self {
         let test_cluster = Self::start_uninitialised(disks, ca, limits, |_configs| {}).await;
         let entries = test_cluster.configs.iter().map(|config| wire::Node {
-            id: config.node,
+            id: config.node_id,
             peer_address: config.peer_address.to_string(),
             client_address: config.client_address.to_string(),
         });
@@ -96,23 +96,23 @@ impl TestCluster {
         let directory = tempfile::tempdir().unwrap();
         let addresses = addresses();
         let mut configs = Vec::new();
-        for (node, pair) in (1_u64..).zip(addresses.chunks_exact(2)) {
+        for (node_id, pair) in (1_u64..).zip(addresses.chunks_exact(2)) {
             let security = match ca {
                 None => SecurityConfig { plaintext: true, ..SecurityConfig::default() },
-                Some(ca) => certificates(directory.path(), node, ca),
+                Some(ca) => certificates(directory.path(), node_id, ca),
             };
             configs.push(Config {
-                cluster: "c0ffee".to_owned(),
-                node,
-                data: directory.path().join(format!("node-{node}")),
+                cluster_id: "c0ffee".to_owned(),
+                node_id,
+                data_dir: directory.path().join(format!("node-{node_id}")),
                 peer_address: pair[0],
                 client_address: pair[1],
-                watch_address: None,
+                monitoring_address: None,
                 security,
                 limits: limits.clone(),
-                tempo: TIMING,
+                raft_timing: TIMING,
                 advertise: AdvertiseConfig::default(),
-                clients: ClientLimits::default(),
+                client_limits: ClientLimits::default(),
                 archive: None,
                 audit: AuditConfig::default(),
                 zone: None,
@@ -138,8 +138,8 @@ impl TestCluster {
             options.security = Some(pem.client_security());
         }
         let client = Client::new(&clients, options).unwrap();
-        let releases = vec![ReleaseVersions::CURRENT; configs.len()];
-        Self { configs, nodes, runtimes, disks, releases, client, _directory: directory }
+        let versions_by_node = vec![ReleaseVersions::CURRENT; configs.len()];
+        Self { configs, nodes, runtimes, disks, versions_by_node, client, _directory: directory }
     }
 
     /// Stops a node and waits until none of its threads is writing, so that its data directory can be
@@ -148,7 +148,7 @@ impl TestCluster {
         self.nodes[index].take().unwrap().stop().await;
         self.runtimes[index].take().unwrap().shutdown_background();
         let is_free = async {
-            while self.disks.is_empty() && RealDisk::open(&self.configs[index].data).is_err() {
+            while self.disks.is_empty() && RealDisk::open(&self.configs[index].data_dir).is_err() {
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
         };
@@ -172,7 +172,7 @@ impl TestCluster {
                 &runtime,
                 &self.configs[index],
                 self.disks.get(index),
-                self.releases[index],
+                self.versions_by_node[index],
             )
             .await
             {
@@ -196,7 +196,7 @@ impl TestCluster {
                 &runtime,
                 &self.configs[index],
                 self.disks.get(index),
-                self.releases[index],
+                self.versions_by_node[index],
             )
             .await;
             let fault = match started {
@@ -232,7 +232,7 @@ impl TestCluster {
             let groups = self.nodes.iter().flatten().flat_map(|node| node.context().status().groups);
             let led = groups.filter(|status| status.group == group && status.leader != 0);
             if let Some(latest) = led.max_by_key(|status| status.term) {
-                return self.configs.iter().position(|config| config.node == latest.leader);
+                return self.configs.iter().position(|config| config.node_id == latest.leader);
             }
             std::thread::sleep(Duration::from_millis(10));
         }
@@ -313,9 +313,9 @@ async fn start_node_on_disk(
     runtime: &Runtime,
     config: &Config,
     disk: Option<&Arc<MemoryDisk>>,
-    release: ReleaseVersions,
+    supported_versions: ReleaseVersions,
 ) -> Result<Node, NodeError> {
-    let environment = NodeEnvironment { release, ..NodeEnvironment::from_host_machine(config)? };
+    let environment = NodeEnvironment { supported_versions, ..NodeEnvironment::from_host_machine(config)? };
     let environment = match disk {
         Some(disk) => NodeEnvironment { disk: disk.clone(), ..environment },
         None => environment,
@@ -332,10 +332,10 @@ fn certificates(directory: &Path, node: u64, ca: &CertificateAuthority) -> Secur
     };
     SecurityConfig {
         plaintext: false,
-        authority: write("authority.pem".to_owned(), ca.certificate()),
+        ca_certificate_path: write("authority.pem".to_owned(), ca.certificate()),
         certificate: write(format!("{node}.pem"), &certificate),
-        key: write(format!("{node}.key"), &key),
-        revoked: None,
+        private_key_path: write(format!("{node}.key"), &key),
+        revocation_list_path: None,
         tokens: None,
     }
 }

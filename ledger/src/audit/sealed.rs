@@ -19,14 +19,14 @@ pub struct SealedAudit {
     journal: Arc<Journal>,
     recount: BalanceRecount,
     /// The first record that has not been summed.
-    next: RecordNumber,
-    accounts: AccountSlotLookup,
+    next_record: RecordNumber,
+    account_slots: AccountSlotLookup,
 }
 
 /// A shard's position, which bounds what an audit can sum off the shard's thread.
 pub struct AuditPosition {
     /// The first record that the book still holds.
-    below: RecordNumber,
+    first_in_memory_record: RecordNumber,
     /// The accounts that are new to the audit, in slot order.
     new_accounts: Vec<AccountId>,
 }
@@ -59,7 +59,7 @@ impl Shard {
         let accounts = self.book().accounts();
         let slots = (known_accounts..accounts.len()).map(|slot| u32::try_from(slot).unwrap_or(u32::MAX));
         let new_accounts = slots.map(|slot| accounts.read(AccountSlot::new(slot)).id).collect();
-        AuditPosition { below: self.tail_start(), new_accounts }
+        AuditPosition { first_in_memory_record: self.tail_start(), new_accounts }
     }
 }
 
@@ -69,27 +69,28 @@ impl SealedAudit {
         Self {
             journal: Arc::clone(shard.journal()),
             recount: BalanceRecount::default(),
-            next: RecordNumber::ZERO,
-            accounts: AccountSlotLookup { ids: Vec::new(), index: SlotIndex::with_capacity(0) },
+            next_record: RecordNumber::ZERO,
+            account_slots: AccountSlotLookup { ids: Vec::new(), index: SlotIndex::with_capacity(0) },
         }
     }
 
     /// Returns the number of accounts that the audit knows.
     pub fn known_accounts(&self) -> usize {
-        self.accounts.ids.len()
+        self.account_slots.ids.len()
     }
 
     /// Sums the records sealed before a position and verifies their files. For a long history this takes
     /// minutes, on low-priority threads. Returns whether enough may have been added in the meantime to
     /// justify another round.
     pub fn sum_and_verify_until(&mut self, position: &AuditPosition) -> bool {
-        self.accounts.extend(&position.new_accounts);
-        let (first, journal) = (self.next, Arc::clone(&self.journal));
-        let is_large = position.below.get().saturating_sub(first.get()) > FOREGROUND_AUDIT_RECORDS_MAX;
+        self.account_slots.extend(&position.new_accounts);
+        let (first, journal) = (self.next_record, Arc::clone(&self.journal));
+        let is_large =
+            position.first_in_memory_record.get().saturating_sub(first.get()) > FOREGROUND_AUDIT_RECORDS_MAX;
         let errors = if is_large {
             self.recount_and_verify_in_background(position, first)
         } else {
-            self.recount_records_below(position.below);
+            self.recount_records_below(position.first_in_memory_record);
             verify(&journal, first)
         };
         for error in errors {
@@ -112,7 +113,7 @@ impl SealedAudit {
             });
             let counting = scope.spawn(|| {
                 lower_priority();
-                self.recount_records_below(position.below);
+                self.recount_records_below(position.first_in_memory_record);
             });
             counting.join().expect("summing does not panic");
             files.join().expect("hashing does not panic")
@@ -120,27 +121,27 @@ impl SealedAudit {
     }
 
     fn recount_records_below(&mut self, below: RecordNumber) {
-        let Self { journal, recount, next, accounts } = self;
-        for found in journal.records_from(*next).ending_before(below) {
+        let Self { journal, recount, next_record, account_slots } = self;
+        for found in journal.records_from(*next_record).ending_before(below) {
             match found {
                 Ok(found) => {
-                    recount.advance_to(*next, found.number, journal);
-                    recount.process_record(&found.record, |id| accounts.slot_of(id));
-                    *next = RecordNumber::new(found.number.get() + 1);
+                    recount.advance_to(*next_record, found.number, journal);
+                    recount.process_record(&found.record, |id| account_slots.slot_of(id));
+                    *next_record = RecordNumber::new(found.number.get() + 1);
                 }
                 Err(error) => recount.record_error(error.to_string()),
             }
         }
-        recount.mark_chunks_unreadable(*next, below);
-        *next = below.max(*next);
+        recount.mark_chunks_unreadable(*next_record, below);
+        *next_record = below.max(*next_record);
     }
 
     /// Adds the newer records and compares the shard with the totals, without recomputing its loans from their events.
     /// Blocks the shard's commands.
     pub fn finish(&mut self, shard: &Shard) -> Audit {
         let position = shard.audit_position(self.known_accounts());
-        self.accounts.extend(&position.new_accounts);
-        self.recount_records_below(position.below);
+        self.account_slots.extend(&position.new_accounts);
+        self.recount_records_below(position.first_in_memory_record);
         // The book's tail is added for this call only and undone afterwards.
         let balances = std::mem::take(&mut self.recount.balances);
         let tail = shard.book().tail();

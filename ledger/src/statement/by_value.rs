@@ -58,13 +58,13 @@ impl ValueDatePage {
         let number = line.number;
         match (self.request.direction, self.request.after) {
             (Direction::OldestFirst, after) => {
-                let is_next = after.is_none_or(|after| number > after.number);
+                let is_next = after.is_none_or(|after| number > after.record_number);
                 if is_next && self.entries.len() < self.capacity {
                     self.entries.push_back((line, change));
                 }
             }
             (Direction::NewestFirst, after) => {
-                if after.is_none_or(|after| number < after.number) {
+                if after.is_none_or(|after| number < after.record_number) {
                     self.entries.push_front((line, change));
                     self.entries.truncate(self.capacity);
                 }

@@ -64,12 +64,12 @@ fn past_day_balances_match_statements() {
     let mut days = Vec::new();
     for (day, count) in [(20_000, 0u128), (20_001, 300), (20_002, 70_000), (20_005, 500)] {
         postings(&mut world, 1_000_000 * u128::try_from(day).unwrap(), count);
-        days.push((day, world.posted.len()));
+        days.push((day, world.posted_transfers.len()));
         close_day(&world, day);
     }
     postings(&mut world, 5_000_000, 2_000);
     // The current day and a future day.
-    days.extend([20_006, 20_009].map(|day| (day, world.posted.len())));
+    days.extend([20_006, 20_009].map(|day| (day, world.posted_transfers.len())));
     check(&world, &days);
     let world = world.reopen();
     check(&world, &days);

@@ -34,7 +34,7 @@ fn transfers(pages: &[FeedPage]) -> Vec<Transfer> {
 }
 
 fn check(world: &HistoryFixture) {
-    let all: Vec<Transfer> = world.posted.iter().map(|(transfer, _)| *transfer).collect();
+    let all: Vec<Transfer> = world.posted_transfers.iter().map(|(transfer, _)| *transfer).collect();
     let request = FeedRequest { limit: 5_000, ..FeedRequest::default() };
     let received = pages(&world.ledger, request);
     assert!(transfers(&received) == all);
@@ -106,7 +106,7 @@ fn feed_returns_every_change_once_in_order() {
     let missing = gaps[0].records.start.get()..gaps[0].records.end.get();
     assert_eq!(missing.end - missing.start, 256);
     let rest: Vec<Transfer> = (0u64..)
-        .zip(&world.posted)
+        .zip(&world.posted_transfers)
         .filter(|(number, _)| !missing.contains(number))
         .map(|(_, (transfer, _))| *transfer)
         .collect();

@@ -25,7 +25,7 @@ fn check_search(world: &HistoryFixture, search: &TransferSearch) {
     let available = |(number, (transfer, _)): (usize, &(Transfer, [u128; 3]))| {
         (!MISSING_RECORDS.contains(&number) && search.matches(transfer)).then_some(*transfer)
     };
-    let expected: Vec<Transfer> = world.posted.iter().enumerate().filter_map(available).collect();
+    let expected: Vec<Transfer> = world.posted_transfers.iter().enumerate().filter_map(available).collect();
     let found = world.ledger.search_transfers(search).unwrap();
     assert!(!expected.is_empty() && found.transfers == expected, "{search:?}");
     assert!(reports_missing_segment(&found.faults), "{search:?}: {:?}", found.faults);
@@ -50,7 +50,8 @@ fn missing_segment_is_reported_and_the_rest_is_served() {
         let period = Period::Stamps { min: world.timestamp(min), max: world.timestamp(max) };
         let sums = world.ledger.turnover(&TurnoverQuery { period, ..TurnoverQuery::default() }).unwrap();
         let count: u64 = sums.lines.iter().map(|line| line.posted_count + line.reserved_count).sum();
-        let moves_money = |number: &usize| world.posted[*number].1[0] + world.posted[*number].1[2] > 0;
+        let moves_money =
+            |number: &usize| world.posted_transfers[*number].1[0] + world.posted_transfers[*number].1[2] > 0;
         let available =
             (min..=max).filter(|number| !MISSING_RECORDS.contains(number)).filter(moves_money).count();
         assert_eq!(usize::try_from(count).unwrap(), available);

@@ -8,7 +8,7 @@ use fen_ledger::{
 };
 
 fn check(world: &HistoryFixture, search: &TransferSearch) {
-    let all = world.posted.iter().map(|(transfer, _)| transfer);
+    let all = world.posted_transfers.iter().map(|(transfer, _)| transfer);
     let mut matching: Vec<&Transfer> = all.filter(|transfer| search.matches(transfer)).collect();
     for direction in [Direction::OldestFirst, Direction::NewestFirst] {
         if direction == Direction::NewestFirst {

@@ -315,7 +315,7 @@ fn uncommon_counterparty_appears_on_the_statement() {
             code: Code::new(1),
             ..Transfer::default()
         };
-        Posting { transfer, moves: [0, 0, id] }
+        Posting { transfer, balance_changes: [0, 0, id] }
     };
     world.post(&(1..=66_000).map(pay).collect::<Vec<_>>());
     let world = world.reopen();

@@ -12,7 +12,7 @@ type TurnoverByCode = BTreeMap<u16, [u128; 4]>;
 
 fn reference_sums(world: &HistoryFixture, predicate: impl Fn(&Transfer) -> bool) -> TurnoverByCode {
     let mut sums = TurnoverByCode::new();
-    for (transfer, _) in world.posted.iter().filter(|(transfer, _)| predicate(transfer)) {
+    for (transfer, _) in world.posted_transfers.iter().filter(|(transfer, _)| predicate(transfer)) {
         let index = if transfer.flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
             continue;
         } else if transfer.flags.contains(TransferFlags::PENDING) {

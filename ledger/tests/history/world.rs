@@ -28,7 +28,7 @@ fn random(seed: &mut u64) -> u64 {
 /// A transfer and its effect on both accounts: the reserved, released and posted amounts.
 pub(crate) struct Posting {
     pub(crate) transfer: Transfer,
-    pub(crate) moves: [u128; 3],
+    pub(crate) balance_changes: [u128; 3],
 }
 
 pub(crate) fn posting(id: u128, seed: &mut u64) -> Posting {
@@ -45,7 +45,7 @@ pub(crate) fn posting(id: u128, seed: &mut u64) -> Posting {
     let credit = if credit == debit { CASH_ACCOUNT } else { credit };
     let amount = 1 + (sample >> 48) % 1_000;
     let flags = if id % 10 == 7 { TransferFlags::PENDING } else { TransferFlags::NONE };
-    let moves = if id % 10 == 7 { [amount, 0, 0] } else { [0, 0, amount] };
+    let balance_changes = if id % 10 == 7 { [amount, 0, 0] } else { [0, 0, amount] };
     let transfer = Transfer {
         id: TransferId::new(id),
         debit_account_id: AccountId::new(debit),
@@ -56,7 +56,7 @@ pub(crate) fn posting(id: u128, seed: &mut u64) -> Posting {
         flags,
         ..Transfer::default()
     };
-    Posting { transfer, moves }
+    Posting { transfer, balance_changes }
 }
 
 /// Builds a partial post or a void of the preceding pending transfer.
@@ -75,14 +75,14 @@ fn resolution(id: u128, pending: &Transfer) -> Posting {
         flags,
         ..Transfer::default()
     };
-    Posting { transfer, moves: [0, amount, posted] }
+    Posting { transfer, balance_changes: [0, amount, posted] }
 }
 
 pub(crate) struct HistoryFixture {
     pub(crate) disk: MemoryDisk,
     pub(crate) ledger: Ledger,
     /// The posted transfers as the ledger returns them, each with its effect on balances.
-    pub(crate) posted: Vec<(Transfer, [u128; 3])>,
+    pub(crate) posted_transfers: Vec<(Transfer, [u128; 3])>,
 }
 
 pub(crate) fn open(disk: &MemoryDisk) -> Ledger {
@@ -102,7 +102,7 @@ pub(crate) fn fixture_without_transfers() -> HistoryFixture {
         ..Account::default()
     };
     ledger.create_accounts(&(1..=DORMANT_ACCOUNT).map(account).collect::<Vec<_>>()).unwrap();
-    HistoryFixture { disk, ledger, posted: Vec::new() }
+    HistoryFixture { disk, ledger, posted_transfers: Vec::new() }
 }
 
 pub(crate) fn world() -> HistoryFixture {
@@ -129,7 +129,9 @@ impl HistoryFixture {
                 assert_eq!(outcome.status, CreateTransferStatus::Created, "{:?}", posting.transfer);
                 let mut stored = posting.transfer;
                 stored.timestamp = outcome.timestamp;
-                if let Some((pending, _)) = self.posted.last().filter(|_| !stored.pending_id.is_zero()) {
+                if let Some((pending, _)) =
+                    self.posted_transfers.last().filter(|_| !stored.pending_id.is_zero())
+                {
                     let original = *pending;
                     stored.debit_account_id = original.debit_account_id;
                     stored.credit_account_id = original.credit_account_id;
@@ -139,7 +141,7 @@ impl HistoryFixture {
                         stored.amount = original.amount;
                     }
                 }
-                self.posted.push((stored, posting.moves));
+                self.posted_transfers.push((stored, posting.balance_changes));
             }
         }
     }
@@ -156,7 +158,7 @@ impl HistoryFixture {
         let id = AccountId::new(id);
         let mut balances = Balances::default();
         let mut lines = Vec::new();
-        for (number, (transfer, [reserved, released, posted])) in (0u64..).zip(&self.posted) {
+        for (number, (transfer, [reserved, released, posted])) in (0u64..).zip(&self.posted_transfers) {
             let (pending, settled) = if transfer.debit_account_id == id {
                 (&mut balances.debits_pending, &mut balances.debits_posted)
             } else if transfer.credit_account_id == id {
@@ -172,7 +174,7 @@ impl HistoryFixture {
     }
 
     pub(crate) fn timestamp(&self, index: usize) -> Timestamp {
-        self.posted[index].0.timestamp
+        self.posted_transfers[index].0.timestamp
     }
 }
 

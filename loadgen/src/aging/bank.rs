@@ -44,9 +44,9 @@ pub(super) struct AgingBank {
     borrowers: u64,
     has_random_ids: bool,
     /// The number of days that are closed.
-    day: u64,
-    pub(super) disbursed: u64,
-    written_off: u64,
+    closed_day_count: u64,
+    pub(super) disbursed_loans: u64,
+    written_off_loans: u64,
     /// The first few unexpected results.
     pub(super) problems: Vec<String>,
 }
@@ -58,7 +58,14 @@ fn business_date_of_day(day: u64) -> BusinessDate {
 impl AgingBank {
     pub(super) fn new(plan: &AgingPlan) -> Self {
         let (borrowers, has_random_ids) = (plan.loans, plan.has_random_ids);
-        Self { borrowers, has_random_ids, day: 0, disbursed: 0, written_off: 0, problems: Vec::new() }
+        Self {
+            borrowers,
+            has_random_ids,
+            closed_day_count: 0,
+            disbursed_loans: 0,
+            written_off_loans: 0,
+            problems: Vec::new(),
+        }
     }
 
     fn borrower_account_id(&self, number: u64) -> AccountId {
@@ -84,7 +91,7 @@ impl AgingBank {
 
     /// Registers the product, and opens the borrowers' accounts with enough money for all interest.
     pub(super) fn open_accounts(&mut self, ledger: &Ledger) -> LoadResult<()> {
-        let failed = |error: &dyn std::fmt::Display| LoadError::Accounts(error.to_string());
+        let failed = |error: &dyn std::fmt::Display| LoadError::AccountCreation(error.to_string());
         let cash =
             Account { id: CASH_ACCOUNT_ID, ledger: CNY_LEDGER, code: DEFAULT_CODE, ..Account::default() };
         ledger.create_accounts(&[cash])?.all_created().map_err(|error| failed(&error))?;
@@ -153,12 +160,12 @@ impl AgingBank {
 
     /// Runs one business day. Returns the number of operations and of loans that day-end changed.
     pub(super) fn run_day(&mut self, ledger: &Ledger) -> LoadResult<u64> {
-        let day = self.day;
+        let day = self.closed_day_count;
         let numbers = self.first_loan_number_of_day(day)..self.first_loan_number_of_day(day + 1);
         let mut orders: Vec<LoanOrder> =
             numbers.clone().map(|number| self.build_disbursement(day, number)).collect();
         let mut operations = numbers.end - numbers.start;
-        self.disbursed = numbers.end;
+        self.disbursed_loans = numbers.end;
         if let Some(opened) = day.checked_sub(WRITTEN_OFF_AFTER_DAYS) {
             let numbers = self.first_loan_number_of_day(opened)..self.first_loan_number_of_day(opened + 1);
             for number in numbers.filter(|number| number % WRITTEN_OFF_ONE_IN == 7) {
@@ -172,12 +179,12 @@ impl AgingBank {
                     effective_on: business_date_of_day(day),
                     act: LoanAction::WriteOff,
                 });
-                self.written_off += 1;
+                self.written_off_loans += 1;
                 operations += 1;
             }
         }
         self.send(ledger, &orders, LoanStatus::Created)?;
-        self.day += 1;
+        self.closed_day_count += 1;
         while let LoanReply::DayEnd(reply) =
             ledger.loans(&LoanCommand::DayEnd { through: business_date_of_day(day), loans_max: 0 })?
         {
@@ -195,17 +202,19 @@ impl AgingBank {
 
     /// Checks the ledger against what was sent, and returns its portfolio.
     pub(super) fn verify(&mut self, ledger: &Ledger) -> LoadResult<Portfolio> {
-        let first_day = (0..self.day).find(|day| self.first_loan_number_of_day(day + 1) > 0).unwrap_or(0);
+        let first_day =
+            (0..self.closed_day_count).find(|day| self.first_loan_number_of_day(day + 1) > 0).unwrap_or(0);
         let first = self.build_disbursement(first_day, 0);
         let is_known = ledger.lookup_loans(&[first.loan_id])?.iter().all(Option::is_some);
         self.record_problem_unless(is_known, || "the first loan is not found".to_owned());
         self.send(ledger, &[first], LoanStatus::Exists)?;
         self.problems.extend(ledger.audit()?.faults.into_iter().take(10));
         let portfolio = ledger.portfolio()?;
-        let recent = self.disbursed - self.first_loan_number_of_day(self.day.saturating_sub(TERM_DAYS_MAX));
+        let recent = self.disbursed_loans
+            - self.first_loan_number_of_day(self.closed_day_count.saturating_sub(TERM_DAYS_MAX));
         let is_complete = portfolio.products.first().is_some_and(|product| {
-            product.open.loans + product.closed + product.given_up.loans == self.disbursed
-                && product.given_up.loans == self.written_off
+            product.open.loans + product.closed + product.given_up.loans == self.disbursed_loans
+                && product.given_up.loans == self.written_off_loans
                 && product.open.loans <= recent
         });
         self.record_problem_unless(is_complete, || {

@@ -19,13 +19,15 @@ pub struct AgingYear {
     /// The loans that have been repaid or written off by then.
     pub closed_loans: u64,
     /// Those of them that are no longer in memory.
-    pub retired_loans: u64,
+    #[serde(rename = "retired_loans")]
+    pub loans_evicted_from_memory: u64,
     /// The loans disbursed during the year.
     pub disbursed_loans: u64,
     /// The process's mean resident memory over the year's last 60 days.
     pub resident_bytes: u64,
     /// Disbursements, write-offs and loans changed by day-end, per second.
-    pub per_second: f64,
+    #[serde(rename = "per_second")]
+    pub loan_operations_per_second: f64,
     /// The time from opening the ledger to its first reply, after a normal shutdown.
     pub restart_ms: f64,
     /// The CPU time of the year, including that of the load generator.
@@ -79,7 +81,7 @@ impl AgingReport {
         usage: &Usage,
     ) -> LoadResult<ExtraAccountResources> {
         let ([_, .., before, last], true) = (&self.years[..], self.verified) else {
-            return Err(LoadError::Parameter(
+            return Err(LoadError::InvalidParameter(
                 "the aging report must be verified and cover 3 years or more".into(),
             ));
         };
@@ -90,7 +92,7 @@ impl AgingReport {
                 last.resident_bytes.saturating_sub(self.resident_bytes_without_loans),
             )),
             // The run is embedded, so it has no consensus, encryption or gateway.
-            cpu_seconds_per_year: per_account(last.cpu_seconds) * usage.processor_overhead,
+            cpu_seconds_per_year: per_account(last.cpu_seconds) * usage.cpu_overhead_factor,
             disk_bytes_per_year: per_account(disk_growth),
         })
     }
@@ -108,13 +110,24 @@ impl fmt::Display for AgingReport {
         )?;
         let mebibytes = |bytes: u64| to_f64(bytes) / 1_048_576.0;
         for year in &self.years {
-            let AgingYear { year: number, open_loans, closed_loans, retired_loans, restart_ms, .. } = year;
+            let AgingYear {
+                year: number,
+                open_loans,
+                closed_loans,
+                loans_evicted_from_memory,
+                restart_ms,
+                ..
+            } = year;
             let (memory, disk) = (mebibytes(year.resident_bytes), mebibytes(year.disk_bytes));
             write!(
                 f,
-                "{number:>4}  {open_loans:>10}  {closed_loans:>12}  {retired_loans:>9}  {memory:>10.1}"
+                "{number:>4}  {open_loans:>10}  {closed_loans:>12}  {loans_evicted_from_memory:>9}  {memory:>10.1}"
             )?;
-            writeln!(f, "  {disk:>8.1}  {:>12}  {restart_ms:>10.0}", format_axis_label(year.per_second))?;
+            writeln!(
+                f,
+                "  {disk:>8.1}  {:>12}  {restart_ms:>10.0}",
+                format_axis_label(year.loan_operations_per_second)
+            )?;
         }
         if let [_, second, .., last] = &self.years[..] {
             let change =
@@ -124,7 +137,7 @@ impl fmt::Display for AgingReport {
                 "\nYear {} against year 2: memory {:+.1} %, throughput {:+.1} %, restart time {:+.1} %",
                 last.year,
                 change(|year| to_f64(year.resident_bytes)),
-                change(|year| year.per_second),
+                change(|year| year.loan_operations_per_second),
                 change(|year| year.restart_ms),
             )?;
         }

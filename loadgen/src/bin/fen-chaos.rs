@@ -55,14 +55,14 @@ fn main() -> ExitCode {
         rounds_max: options.rounds,
         seed,
         shards: options.shards,
-        data: options.data,
+        data_dir: options.data,
         is_sandboxed,
     };
     let started = Instant::now();
     match run(&plan, &program, &mut |line| println!("{line}")) {
         Ok(outcome) => {
             print_summary(&outcome, started.elapsed(), seed);
-            ExitCode::from(u8::from(!outcome.faults.is_empty()))
+            ExitCode::from(u8::from(!outcome.verification_errors.is_empty()))
         }
         Err(fault) => {
             eprintln!("seed {seed}: {fault}");
@@ -76,14 +76,14 @@ fn print_summary(outcome: &ChaosOutcome, wall_time: Duration, seed: u64) {
         "{} rounds in {:.0} s (seed {seed}): {} transfers acknowledged, {}",
         outcome.rounds,
         wall_time.as_secs_f64(),
-        outcome.acknowledged,
-        if outcome.faults.is_empty() {
+        outcome.acknowledged_transfers,
+        if outcome.verification_errors.is_empty() {
             "none lost, none duplicated, all replicas identical"
         } else {
             "WRONG:"
         }
     );
-    outcome.faults.iter().for_each(|fault| println!("  {fault}"));
+    outcome.verification_errors.iter().for_each(|fault| println!("  {fault}"));
     for (fault_kind, stats) in &outcome.fault_stats {
         let outage_ms = stats.longest_outage.as_millis();
         println!("{:>6}  {}; longest outage {outage_ms} ms", stats.count, fault_kind.description());

@@ -133,7 +133,7 @@ impl ChaosRng {
 
 /// Injects faults into a running cluster.
 pub(super) struct FaultInjector<'a> {
-    pub processes: &'a mut LocalCluster,
+    pub node_processes: &'a mut LocalCluster,
     pub sandbox: Option<&'a Sandbox>,
     pub cluster: &'a ClusterTarget,
     pub rng: &'a mut ChaosRng,
@@ -145,11 +145,11 @@ impl FaultInjector<'_> {
     /// # Errors
     /// Returns an error if the fault cannot be injected or recovery times out.
     pub(super) fn inject_and_heal(&mut self, fault_kind: ChaosFault, shard: u32) -> LoadResult<()> {
-        let size = self.processes.node_count();
+        let size = self.node_processes.node_count();
         let leader = self.cluster.wait_for_leader(shard)?;
-        let index = (0..size).find(|index| self.processes.node_details(*index).0 == leader);
+        let index = (0..size).find(|index| self.node_processes.node_details(*index).0 == leader);
         let leader_index = index.ok_or_else(|| {
-            LoadError::Process(format!("leader node {leader} is not part of the local cluster"))
+            LoadError::ChildProcess(format!("leader node {leader} is not part of the local cluster"))
         })?;
         let follower_index = (leader_index + 1 + self.rng.random_index(size - 1)) % size;
         let others = |index: usize| (0..size).filter(move |other| *other != index);
@@ -193,12 +193,12 @@ impl FaultInjector<'_> {
     /// Kills nodes and restarts them in random order.
     fn kill_and_restart(&mut self, mut nodes: Vec<usize>) -> LoadResult<()> {
         for index in &nodes {
-            self.processes.kill_node(*index);
+            self.node_processes.kill_node(*index);
         }
         while !nodes.is_empty() {
             let index = nodes.swap_remove(self.rng.random_index(nodes.len()));
             self.rng.sleep_random_ms(0, 1_500);
-            self.processes.start_node(index)?;
+            self.node_processes.start_node(index)?;
         }
         Ok(())
     }
@@ -206,11 +206,11 @@ impl FaultInjector<'_> {
     /// Pauses nodes for a while.
     fn pause_nodes(&mut self, nodes: &[usize]) -> LoadResult<()> {
         for index in nodes {
-            self.processes.suspend_node(*index)?;
+            self.node_processes.suspend_node(*index)?;
         }
         self.rng.sleep_random_ms(200, 3_000);
         for index in nodes {
-            self.processes.resume_node(*index)?;
+            self.node_processes.resume_node(*index)?;
         }
         Ok(())
     }
@@ -219,10 +219,10 @@ impl FaultInjector<'_> {
     /// knows the leader of each group.
     fn restart_node(&mut self, index: usize, command_prefix: &[&str]) -> LoadResult<()> {
         let (shards, _replicas) = self.cluster.shard_and_replica_counts()?;
-        self.processes.stop_node(index);
-        self.processes.start_node_with_wrapper(index, command_prefix)?;
+        self.node_processes.stop_node(index);
+        self.node_processes.start_node_with_wrapper(index, command_prefix)?;
         // A client is bound to the runtime on which it is created.
-        let client = self.cluster.block_on(async { self.processes.client_for_node(index) })?;
+        let client = self.cluster.block_on(async { self.node_processes.client_for_node(index) })?;
         let deadline = Instant::now() + RECOVERY_TIMEOUT;
         loop {
             let status = self.cluster.block_on(client.status());
@@ -232,14 +232,14 @@ impl FaultInjector<'_> {
                 return Ok(());
             }
             if Instant::now() > deadline {
-                return Err(LoadError::Process(format!(
+                return Err(LoadError::ChildProcess(format!(
                     "the node at index {index} did not recover after its restart"
                 )));
             }
             // Like a supervisor, restart a node that failed to start, for example because its port was in
             // use.
-            if self.processes.exit_status(index).is_some() {
-                self.processes.start_node_with_wrapper(index, command_prefix)?;
+            if self.node_processes.exit_status(index).is_some() {
+                self.node_processes.start_node_with_wrapper(index, command_prefix)?;
             }
             std::thread::sleep(POLL_INTERVAL);
         }
@@ -247,7 +247,7 @@ impl FaultInjector<'_> {
 
     /// Repeatedly writes and syncs a file next to the nodes' data directories.
     fn keep_disk_busy(&mut self) -> LoadResult<()> {
-        let busy_file = self.processes.data_directory(1).with_file_name("busy");
+        let busy_file = self.node_processes.data_directory(1).with_file_name("busy");
         let fault = |error| LoadError::File { path: busy_file.clone(), error };
         let (chunk, deadline) =
             (vec![0x5a_u8; 8 << 20], Instant::now() + self.rng.random_duration(1_000, 5_000));
@@ -260,8 +260,8 @@ impl FaultInjector<'_> {
 
     /// Discards a node with its disk and replaces it with a node that has a new id.
     fn discard_and_replace_node(&mut self, index: usize) -> LoadResult<()> {
-        let (lost, ..) = self.processes.node_details(index);
-        let (id, peer_address, client_address) = self.processes.replace_node(index)?;
+        let (lost, ..) = self.node_processes.node_details(index);
+        let (id, peer_address, client_address) = self.node_processes.replace_node(index)?;
         let node = wire::Node {
             id,
             peer_address: peer_address.to_string(),
@@ -271,7 +271,7 @@ impl FaultInjector<'_> {
         let deadline = Instant::now() + RECOVERY_TIMEOUT;
         while !self.cluster.block_on(self.cluster.next_client().plan())?.is_empty() {
             if Instant::now() > deadline {
-                return Err(LoadError::Process(format!(
+                return Err(LoadError::ChildProcess(format!(
                     "timed out waiting for node {id} to take over the replicas of node {lost}"
                 )));
             }
@@ -283,16 +283,16 @@ impl FaultInjector<'_> {
     /// Flips a bit in a node's files while it is down. If the node then fails to start, only replacing it can
     /// restore its data.
     fn inject_bit_rot(&mut self, index: usize) -> LoadResult<()> {
-        self.processes.kill_node(index);
-        let files = list_files(self.processes.data_directory(index))?;
+        self.node_processes.kill_node(index);
+        let files = list_files(self.node_processes.data_directory(index))?;
         if !files.is_empty() {
             flip_bit(&files[self.rng.random_index(files.len())], self.rng)?;
         }
-        self.processes.start_node(index)?;
-        let (.., address) = self.processes.node_details(index);
+        self.node_processes.start_node(index)?;
+        let (.., address) = self.node_processes.node_details(index);
         let (mut deadline, mut is_listening) = (Instant::now() + RECOVERY_TIMEOUT, false);
         while Instant::now() < deadline {
-            if self.processes.exit_status(index).is_some() {
+            if self.node_processes.exit_status(index).is_some() {
                 return self.discard_and_replace_node(index);
             }
             if !is_listening && TcpStream::connect_timeout(&address, STARTUP_FAILURE_TIMEOUT).is_ok() {
@@ -330,7 +330,7 @@ fn has_faketime() -> bool {
 }
 
 fn sandbox_required_error() -> LoadError {
-    LoadError::Process("this fault requires a sandbox".to_owned())
+    LoadError::ChildProcess("this fault requires a sandbox".to_owned())
 }
 
 /// Lists the non-empty files in a directory, recursively.

@@ -44,7 +44,7 @@ const UNSHARE_ARGS: [&str; 8] =
 pub enum SandboxError {
     /// Namespaces are not permitted, or a tool is missing.
     #[error(transparent)]
-    Probe(LoadError),
+    NamespacesUnavailable(LoadError),
     /// The program cannot be located or re-executed.
     #[error(transparent)]
     Exec(std::io::Error),
@@ -62,7 +62,7 @@ pub fn reexec_in_namespaces() -> Result<(), SandboxError> {
     }
     let mut probe = Command::new("unshare");
     run_tool(probe.args(UNSHARE_ARGS).args(["ip", "link", "add", "fen0", "type", "bridge"]))
-        .map_err(SandboxError::Probe)?;
+        .map_err(SandboxError::NamespacesUnavailable)?;
     let executable = std::env::current_exe().map_err(SandboxError::Exec)?;
     let exec_error = Command::new("unshare")
         .args(UNSHARE_ARGS)
@@ -77,11 +77,11 @@ pub fn reexec_in_namespaces() -> Result<(), SandboxError> {
 fn run_tool(command: &mut Command) -> LoadResult<()> {
     let name = command.get_program().display().to_string();
     let output = command.stdin(Stdio::null()).output();
-    let output = output.map_err(|error| LoadError::Process(format!("{name}: {error}")))?;
+    let output = output.map_err(|error| LoadError::ChildProcess(format!("{name}: {error}")))?;
     if output.status.success() {
         return Ok(());
     }
-    Err(LoadError::Process(format!("{name}: {}", String::from_utf8_lossy(&output.stderr).trim())))
+    Err(LoadError::ChildProcess(format!("{name}: {}", String::from_utf8_lossy(&output.stderr).trim())))
 }
 
 fn run_ip_command(args: &[&str]) -> LoadResult<()> {
@@ -95,12 +95,14 @@ impl NodeNetwork {
     fn new() -> LoadResult<Self> {
         let holder =
             Command::new("unshare").args(["--net", "sleep", "infinity"]).stdin(Stdio::null()).spawn();
-        let holder = Self(holder.map_err(|error| LoadError::Process(format!("unshare: {error}")))?);
+        let holder = Self(holder.map_err(|error| LoadError::ChildProcess(format!("unshare: {error}")))?);
         let (own_namespace, deadline) =
             (std::fs::read_link("/proc/self/ns/net").ok(), Instant::now() + NAMESPACE_TIMEOUT);
         while std::fs::read_link(holder.namespace_path()).ok() == own_namespace {
             if Instant::now() > deadline {
-                return Err(LoadError::Process("unshare: timed out creating a network namespace".to_owned()));
+                return Err(LoadError::ChildProcess(
+                    "unshare: timed out creating a network namespace".to_owned(),
+                ));
             }
             std::thread::sleep(POLL_INTERVAL);
         }

@@ -21,13 +21,13 @@ struct ExpectedBalances {
 #[derive(Clone, Debug)]
 pub struct ExpectedLoanTotals {
     borrowers: Borrowers,
-    sums: Vec<ExpectedBalances>,
+    borrower_balances: Vec<ExpectedBalances>,
     /// Employers and shops, by account number.
     counterparties: BTreeMap<u64, ExpectedBalances>,
     /// Outstanding principal.
-    principal: u128,
+    outstanding_principal: u128,
     /// Interest paid.
-    interest: u128,
+    interest_paid: u128,
 }
 
 fn borrower_index(number: u64) -> usize {
@@ -39,10 +39,10 @@ impl ExpectedLoanTotals {
     pub fn new(borrowers: Borrowers) -> Self {
         Self {
             borrowers,
-            sums: vec![ExpectedBalances::default(); borrower_index(borrowers.count)],
+            borrower_balances: vec![ExpectedBalances::default(); borrower_index(borrowers.count)],
             counterparties: BTreeMap::new(),
-            principal: 0,
-            interest: 0,
+            outstanding_principal: 0,
+            interest_paid: 0,
         }
     }
 
@@ -66,8 +66,8 @@ impl ExpectedLoanTotals {
             action,
             range,
             business_date: BusinessDate::default(),
-            batch: 1,
-            counterparties: (0, 1),
+            batch_size: 1,
+            counterparty_range: (0, 1),
         };
         (0..self.borrowers.count).for_each(|number| self.add_action(&commands, number));
     }
@@ -76,20 +76,20 @@ impl ExpectedLoanTotals {
         let amount = commands.transfer_amount(number);
         match commands.action {
             BorrowerAction::Disburse { .. } => {
-                self.sums[borrower_index(number)].credits += amount;
-                self.principal += u128::from(amount);
+                self.borrower_balances[borrower_index(number)].credits += amount;
+                self.outstanding_principal += u128::from(amount);
             }
-            BorrowerAction::Spend | BorrowerAction::Shop => {
-                self.sums[borrower_index(number)].debits += amount;
+            BorrowerAction::SpendLoan | BorrowerAction::Shop => {
+                self.borrower_balances[borrower_index(number)].debits += amount;
                 self.counterparties
-                    .entry(commands.counterparties.0 + commands.counterparty_index(number))
+                    .entry(commands.counterparty_range.0 + commands.counterparty_index(number))
                     .or_default()
                     .credits += amount;
             }
-            BorrowerAction::Earn => {
-                self.sums[borrower_index(number)].credits += amount;
+            BorrowerAction::ReceiveSalary => {
+                self.borrower_balances[borrower_index(number)].credits += amount;
                 self.counterparties
-                    .entry(commands.counterparties.0 + commands.counterparty_index(number))
+                    .entry(commands.counterparty_range.0 + commands.counterparty_index(number))
                     .or_default()
                     .debits += amount;
             }
@@ -102,7 +102,7 @@ impl ExpectedLoanTotals {
     pub fn add_collected_instalments(&mut self, day: u64) {
         let numbers = (day..self.borrowers.count).step_by(borrower_index(super::DISBURSEMENT_SPREAD_DAYS));
         for number in numbers {
-            let ExpectedBalances { debits, credits } = self.sums[borrower_index(number)];
+            let ExpectedBalances { debits, credits } = self.borrower_balances[borrower_index(number)];
             if credits > debits {
                 self.record_first_repayment(number);
             }
@@ -111,9 +111,9 @@ impl ExpectedLoanTotals {
 
     fn record_first_repayment(&mut self, number: u64) {
         let first = self.borrowers.first_loan_terms(number).first_instalment();
-        self.sums[borrower_index(number)].debits += first.total();
-        self.principal -= u128::from(first.principal);
-        self.interest += u128::from(first.interest);
+        self.borrower_balances[borrower_index(number)].debits += first.total();
+        self.outstanding_principal -= u128::from(first.principal);
+        self.interest_paid += u128::from(first.interest);
     }
 
     /// Returns the differences between these totals and the ledger, and any errors from the ledger's audit.
@@ -123,7 +123,7 @@ impl ExpectedLoanTotals {
     /// Returns an error if the ledger fails.
     pub fn find_mismatches(&self, target: &dyn Target) -> LoadResult<Vec<String>> {
         let mut mismatches = Vec::new();
-        for (chunk_index, sums) in (0u64..).zip(self.sums.chunks(fen_ledger::EVENTS_MAX)) {
+        for (chunk_index, sums) in (0u64..).zip(self.borrower_balances.chunks(fen_ledger::EVENTS_MAX)) {
             let first = chunk_index * fen_ledger::EVENTS_MAX as u64;
             let numbers = first..first + sums.len() as u64;
             let ids: Vec<AccountId> =
@@ -142,10 +142,10 @@ impl ExpectedLoanTotals {
         let role = |role| control_account(PRODUCT_ID, role);
         let control = target.accounts(&[role(Role::Principal)])?;
         let actual = control[0].map_or(0, |account| net_debit_balance(&account));
-        if actual != i128::try_from(self.principal).unwrap_or(i128::MAX) {
+        if actual != i128::try_from(self.outstanding_principal).unwrap_or(i128::MAX) {
             mismatches.push(format!(
                 "the product's principal balance is {actual} fen, but the responses total {}",
-                self.principal
+                self.outstanding_principal
             ));
         }
         target.audit(&mut mismatches)?;
@@ -154,7 +154,7 @@ impl ExpectedLoanTotals {
 
     /// Returns the interest paid, in fen.
     pub fn interest(&self) -> u128 {
-        self.interest
+        self.interest_paid
     }
 }
 

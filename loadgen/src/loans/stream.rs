@@ -25,14 +25,14 @@ pub enum BorrowerAction {
     /// Disburses a loan: the first or a subsequent one.
     Disburse {
         /// The number of earlier loans.
-        round: u64,
+        earlier_loan_count: u64,
     },
     /// Repays exactly the first instalment of the first loan on its due date.
     Repay,
     /// Unfunded borrowers spend their entire loan.
-    Spend,
+    SpendLoan,
     /// Receives a salary from an employer.
-    Earn,
+    ReceiveSalary,
     /// Makes a purchase.
     Shop,
 }
@@ -42,8 +42,8 @@ impl BorrowerAction {
         match self {
             Self::Disburse { .. } => 1,
             Self::Repay => 2,
-            Self::Spend => 3,
-            Self::Earn => 4,
+            Self::SpendLoan => 3,
+            Self::ReceiveSalary => 4,
             Self::Shop => 5,
         }
     }
@@ -57,9 +57,9 @@ impl BorrowerAction {
     /// loan, earns nothing and buys nothing.
     fn applies_to(self, number: u64) -> bool {
         match self {
-            Self::Disburse { round: 0 } | Self::Repay => true,
-            Self::Spend => Borrowers::is_unfunded(number),
-            Self::Disburse { .. } | Self::Earn | Self::Shop => !Borrowers::is_unfunded(number),
+            Self::Disburse { earlier_loan_count: 0 } | Self::Repay => true,
+            Self::SpendLoan => Borrowers::is_unfunded(number),
+            Self::Disburse { .. } | Self::ReceiveSalary | Self::Shop => !Borrowers::is_unfunded(number),
         }
     }
 }
@@ -87,7 +87,7 @@ impl BorrowerRange {
     }
 }
 
-/// The commands for one action by a range of borrowers, with `batch` operations each.
+/// The commands for one action by a range of borrowers, with `batch_size` operations each.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct BorrowerCommands {
     /// All borrowers of the run.
@@ -99,20 +99,20 @@ pub struct BorrowerCommands {
     /// The business date. A borrower performs the same action at most once a day.
     pub business_date: BusinessDate,
     /// The number of operations per command.
-    pub batch: u32,
+    pub batch_size: u32,
     /// The first account number and the count of employers and shops.
-    pub counterparties: (u64, u64),
+    pub counterparty_range: (u64, u64),
 }
 
 impl BorrowerCommands {
     /// Returns the number of commands.
     pub fn batch_count(&self) -> u64 {
-        self.range.count.div_ceil(u64::from(self.batch))
+        self.range.count.div_ceil(u64::from(self.batch_size))
     }
 
     /// Returns the borrower numbers of a command, in event order.
     pub fn borrower_numbers(&self, batch: u64) -> impl Iterator<Item = u64> + use<> {
-        let size = u64::from(self.batch);
+        let size = u64::from(self.batch_size);
         let indexes = (batch * size)..((batch + 1) * size).min(self.range.count);
         let (BorrowerRange { first, step, .. }, borrower_count, action) =
             (self.range, self.borrowers.count, self.action);
@@ -122,14 +122,16 @@ impl BorrowerCommands {
 
     fn event_id(&self, number: u64) -> u128 {
         let day = u128::from(self.business_date.get().unsigned_abs());
-        (self.action.action_number() << 96) | (day << 64) | u128::from(self.borrowers.base + number + 1)
+        (self.action.action_number() << 96)
+            | (day << 64)
+            | u128::from(self.borrowers.number_offset + number + 1)
     }
 
     /// Returns the index of a transfer's employer or shop among the counterparties.
     pub fn counterparty_index(&self, number: u64) -> u64 {
-        let (_, count) = self.counterparties;
+        let (_, count) = self.counterparty_range;
         match self.action {
-            BorrowerAction::Earn => number % count,
+            BorrowerAction::ReceiveSalary => number % count,
             // Half of all purchases go to a tenth of the shops.
             BorrowerAction::Shop => {
                 let mut random = self.borrower_rng(number);
@@ -140,7 +142,7 @@ impl BorrowerCommands {
                     random.next_below(count)
                 }
             }
-            BorrowerAction::Spend | BorrowerAction::Disburse { .. } | BorrowerAction::Repay => 0,
+            BorrowerAction::SpendLoan | BorrowerAction::Disburse { .. } | BorrowerAction::Repay => 0,
         }
     }
 
@@ -152,25 +154,25 @@ impl BorrowerCommands {
     /// Returns the amount of a transfer, in fen.
     pub fn transfer_amount(&self, number: u64) -> u64 {
         match self.action {
-            BorrowerAction::Earn => SALARY_AMOUNT,
+            BorrowerAction::ReceiveSalary => SALARY_AMOUNT,
             BorrowerAction::Shop => {
                 let mut random = self.borrower_rng(number);
                 random.next_u64();
                 1 + random.next_below(PURCHASE_AMOUNT_MAX)
             }
-            BorrowerAction::Disburse { round } => {
-                self.borrowers.loan_terms_for_round(number, round).principal
+            BorrowerAction::Disburse { earlier_loan_count } => {
+                self.borrowers.loan_terms_for_round(number, earlier_loan_count).principal
             }
-            BorrowerAction::Spend => self.borrowers.first_loan_terms(number).principal,
+            BorrowerAction::SpendLoan => self.borrowers.first_loan_terms(number).principal,
             BorrowerAction::Repay => self.borrowers.first_loan_terms(number).first_instalment().total(),
         }
     }
 
     fn loan_operation(&self, number: u64) -> LoanOrder {
         let amount = Amount::new(u128::from(self.transfer_amount(number)));
-        let (round, action) = match self.action {
-            BorrowerAction::Disburse { round } => {
-                let terms = self.borrowers.loan_terms_for_round(number, round);
+        let (earlier_loan_count, action) = match self.action {
+            BorrowerAction::Disburse { earlier_loan_count } => {
+                let terms = self.borrowers.loan_terms_for_round(number, earlier_loan_count);
                 let opening = Opening {
                     product_id: PRODUCT_ID,
                     account_id: self.borrowers.account_id(number),
@@ -182,20 +184,23 @@ impl BorrowerCommands {
                     },
                     ..Opening::default()
                 };
-                (round, LoanAction::Disburse(Box::new(opening)))
+                (earlier_loan_count, LoanAction::Disburse(Box::new(opening)))
             }
-            BorrowerAction::Repay | BorrowerAction::Spend | BorrowerAction::Earn | BorrowerAction::Shop => {
+            BorrowerAction::Repay
+            | BorrowerAction::SpendLoan
+            | BorrowerAction::ReceiveSalary
+            | BorrowerAction::Shop => {
                 (0, LoanAction::Repay { account_id: AccountId::ZERO, amount, in_advance: None })
             }
         };
-        let loan_id = self.borrowers.loan_id(number, round);
+        let loan_id = self.borrowers.loan_id(number, earlier_loan_count);
         LoanOrder { id: self.event_id(number), loan_id, effective_on: self.business_date, act: action }
     }
 
     fn build_transfer(&self, number: u64) -> Transfer {
         let borrower = self.borrowers.account_id(number);
-        let counterparty = account_id(self.counterparties.0 + self.counterparty_index(number));
-        let earns = self.action == BorrowerAction::Earn;
+        let counterparty = account_id(self.counterparty_range.0 + self.counterparty_index(number));
+        let earns = self.action == BorrowerAction::ReceiveSalary;
         Transfer {
             id: TransferId::new(self.event_id(number)),
             debit_account_id: if earns { counterparty } else { borrower },
@@ -228,7 +233,7 @@ impl CommandStream for BorrowerCommands {
             }));
         }
         let Reply::Loans(LoanReply::Orders(outcomes)) = reply else {
-            return Err(LoadError::Process("unexpected response type for loan commands".to_owned()));
+            return Err(LoadError::ChildProcess("unexpected response type for loan commands".to_owned()));
         };
         Ok(collect_rejections(outcomes.iter(), rejected, |outcome| {
             (outcome.status != LoanStatus::Created).then(|| outcome.status.name())

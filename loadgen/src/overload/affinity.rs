@@ -10,20 +10,22 @@ const LOAD_GENERATOR_CPU_ONE_IN: usize = 4;
 
 /// Restricts this process to the generator's CPUs until it is dropped.
 pub(super) struct CpuAffinityGuard {
-    all: Vec<u32>,
+    original_cpus: Vec<u32>,
 }
 
 impl CpuAffinityGuard {
     /// Divides this process's CPUs between itself and the node processes. Returns `None` if that is not possible.
     pub(super) fn assign(nodes: &[u32]) -> Option<Self> {
         let status = std::fs::read_to_string("/proc/self/status").ok()?;
-        let all = parse_cpu_list(status.lines().find_map(|line| line.strip_prefix("Cpus_allowed_list:"))?)?;
-        if all.len() < 2 {
+        let original_cpus =
+            parse_cpu_list(status.lines().find_map(|line| line.strip_prefix("Cpus_allowed_list:"))?)?;
+        if original_cpus.len() < 2 {
             return None;
         }
-        let separate = Self { all };
-        let (generator, others) =
-            separate.all.split_at((separate.all.len() / LOAD_GENERATOR_CPU_ONE_IN).max(1));
+        let separate = Self { original_cpus };
+        let (generator, others) = separate
+            .original_cpus
+            .split_at((separate.original_cpus.len() / LOAD_GENERATOR_CPU_ONE_IN).max(1));
         let is_assigned =
             pin_to_cpus(std::process::id(), generator) && nodes.iter().all(|node| pin_to_cpus(*node, others));
         is_assigned.then_some(separate)
@@ -32,7 +34,7 @@ impl CpuAffinityGuard {
 
 impl Drop for CpuAffinityGuard {
     fn drop(&mut self) {
-        pin_to_cpus(std::process::id(), &self.all);
+        pin_to_cpus(std::process::id(), &self.original_cpus);
     }
 }
 

@@ -35,23 +35,23 @@ pub(super) type SendWindow<'a> = dyn FnMut(ScaleWorkload, SendSchedule) -> LoadR
 struct RateSample {
     summary: FixedRateWindow,
     /// Operations per second of one shard.
-    shard_rate: f64,
+    shard_ops_per_second: f64,
     /// For each node, per second: CPU seconds, bytes, messages and flushes.
-    nodes: Vec<[f64; 4]>,
+    usage_rate_by_node: Vec<[f64; 4]>,
 }
 
 /// The total usage in the windows of one workload and rate.
 struct RateTotals {
     workload: ScaleWorkload,
     rate: f64,
-    windows: u32,
+    window_count: u32,
     seconds: f64,
     operations: u64,
     timing: ResponseTimings,
     is_overloaded: bool,
-    generator_cpu: f64,
+    generator_cpu_seconds: f64,
     /// For each node: CPU seconds, bytes, messages and flushes.
-    nodes: Vec<[f64; 4]>,
+    usage_by_node: Vec<[f64; 4]>,
 }
 
 /// Returns the busiest node's cost for the plan's workload and, if that is cross-shard, for local transfers.
@@ -63,7 +63,7 @@ pub(super) fn measure_node_costs(
     cluster: &ScaleCluster,
     send: &mut SendWindow<'_>,
 ) -> LoadResult<(NodeCost, Option<NodeCost>)> {
-    let (workload, rate) = (plan.workload, plan.rate);
+    let (workload, rate) = (plan.workload, plan.shard_commands_per_second);
     if workload != ScaleWorkload::CrossShard {
         let [low, high] =
             sample_loads(plan, cluster, [(workload, plan.lower_rate()), (workload, rate)], send)?;
@@ -98,7 +98,7 @@ fn sample_loads<const LOADS: usize>(
             let (workload, rate) = (totals[index].workload, totals[index].rate);
             for repeats in 0..=repeats_max {
                 let window = meter_window(cluster, (workload, rate), plan.duration / rounds, send)?;
-                let is_discarded = window.has_sealed && repeats < repeats_max;
+                let is_discarded = window.has_sealed_segment && repeats < repeats_max;
                 if is_discarded {
                     counters::wait_until_sealed(cluster)?;
                 }
@@ -139,22 +139,33 @@ fn round_count(plan: &ScalePlan) -> u32 {
 }
 
 impl RateTotals {
-    fn new(workload: ScaleWorkload, rate: f64, nodes: u16) -> Self {
-        let (windows, seconds, operations, timing, is_overloaded, generator_cpu) = Default::default();
-        let nodes = vec![[0.0; 4]; usize::from(nodes)];
-        Self { workload, rate, windows, seconds, operations, timing, is_overloaded, generator_cpu, nodes }
+    fn new(workload: ScaleWorkload, rate: f64, usage_by_node: u16) -> Self {
+        let (window_count, seconds, operations, timing, is_overloaded, generator_cpu_seconds) =
+            Default::default();
+        let usage_by_node = vec![[0.0; 4]; usize::from(usage_by_node)];
+        Self {
+            workload,
+            rate,
+            window_count,
+            seconds,
+            operations,
+            timing,
+            is_overloaded,
+            generator_cpu_seconds,
+            usage_by_node,
+        }
     }
 
     /// Adds a window, given the nodes' counters before and after it.
     fn add_window(&mut self, window: &MeteredWindow, before: &[[f64; 3]], after: &[[f64; 3]]) {
-        self.windows += 1;
+        self.window_count += 1;
         self.seconds += window.seconds;
         self.operations += window.result.operations;
         self.timing.merge(&window.result.timing);
         self.is_overloaded |= window.result.was_abandoned || window.result.fell_behind;
-        self.generator_cpu += window.generator_cpu;
-        for (node, [cpu, counted @ ..]) in self.nodes.iter_mut().enumerate() {
-            *cpu += window.node_cpu[node];
+        self.generator_cpu_seconds += window.generator_cpu_seconds;
+        for (node, [cpu, counted @ ..]) in self.usage_by_node.iter_mut().enumerate() {
+            *cpu += window.node_cpu_seconds[node];
             for (metric, total) in counted.iter_mut().enumerate() {
                 *total += after[node][metric] - before[node][metric];
             }
@@ -166,35 +177,45 @@ impl RateTotals {
         let summary = FixedRateWindow {
             operations: self.operations,
             seconds,
-            per_second: ratio_or_zero(operations, seconds - (DRAIN_TIME * self.windows).as_secs_f64()),
+            per_second: ratio_or_zero(operations, seconds - (DRAIN_TIME * self.window_count).as_secs_f64()),
             p99_ms: self.timing.latency_percentiles().p99,
             overloaded: self.is_overloaded,
-            cpus_used: (self.nodes.iter().map(|[cpu, ..]| cpu).sum::<f64>() + self.generator_cpu) / seconds,
+            cpus_used: (self.usage_by_node.iter().map(|[cpu, ..]| cpu).sum::<f64>()
+                + self.generator_cpu_seconds)
+                / seconds,
         };
-        let nodes = self.nodes.iter().map(|totals| totals.map(|total| total / seconds)).collect();
-        RateSample { summary, shard_rate: operations / seconds / to_f64(self.nodes.len() as u64), nodes }
+        let usage_rate_by_node =
+            self.usage_by_node.iter().map(|totals| totals.map(|total| total / seconds)).collect();
+        RateSample {
+            summary,
+            shard_ops_per_second: operations / seconds / to_f64(self.usage_by_node.len() as u64),
+            usage_rate_by_node,
+        }
     }
 }
 
 fn fit_node_cost(low: &RateSample, high: &RateSample) -> NodeCost {
     let cost = |node: usize, metric: usize| {
-        ratio_or_zero(high.nodes[node][metric] - low.nodes[node][metric], high.shard_rate - low.shard_rate)
+        ratio_or_zero(
+            high.usage_rate_by_node[node][metric] - low.usage_rate_by_node[node][metric],
+            high.shard_ops_per_second - low.shard_ops_per_second,
+        )
     };
-    let nodes = 0..high.nodes.len();
+    let nodes = 0..high.usage_rate_by_node.len();
     let busiest = nodes.clone().max_by(|one, other| cost(*one, 0).total_cmp(&cost(*other, 0))).unwrap_or(0);
     let node_cpu_us: Vec<f64> = nodes.clone().map(|node| cost(node, 0) * 1e6).collect();
-    let idle = nodes.map(|node| low.nodes[node][0] - cost(node, 0) * low.shard_rate);
+    let idle = nodes.map(|node| low.usage_rate_by_node[node][0] - cost(node, 0) * low.shard_ops_per_second);
     NodeCost {
         busiest_node: busiest + 1,
         cpu_us: node_cpu_us[busiest],
-        cpu_us_with_idle: ratio_or_zero(high.nodes[busiest][0], high.shard_rate) * 1e6,
-        bytes: cost(busiest, 1),
-        messages: cost(busiest, 2),
-        flushes: cost(busiest, 3),
+        cpu_us_with_idle: ratio_or_zero(high.usage_rate_by_node[busiest][0], high.shard_ops_per_second) * 1e6,
+        peer_bytes_sent: cost(busiest, 1),
+        peer_messages_sent: cost(busiest, 2),
+        log_flushes: cost(busiest, 3),
         mean_cpu_us: node_cpu_us.iter().sum::<f64>() / to_f64(node_cpu_us.len() as u64),
         idle_cpu_percent_max: idle.fold(0.0, f64::max) * 100.0,
         node_cpu_us,
-        rates: [low.summary, high.summary],
+        low_and_high_rate_windows: [low.summary, high.summary],
     }
 }
 
@@ -205,16 +226,16 @@ mod tests {
     /// Node 1 has the highest total at both rates because of its idle cost, but node 2 costs more per operation.
     #[test]
     fn idle_cost_drops_out() {
-        let sample = |shard_rate: f64| RateSample {
+        let sample = |shard_ops_per_second: f64| RateSample {
             summary: FixedRateWindow::default(),
-            shard_rate,
-            nodes: vec![
-                [0.05 + 4e-6 * shard_rate, 0.0, 0.0, 0.0],
+            shard_ops_per_second,
+            usage_rate_by_node: vec![
+                [0.05 + 4e-6 * shard_ops_per_second, 0.0, 0.0, 0.0],
                 [
-                    0.01 + 6e-6 * shard_rate,
-                    900.0 + 256.0 * shard_rate,
-                    8.0 + 0.01 * shard_rate,
-                    0.003 * shard_rate,
+                    0.01 + 6e-6 * shard_ops_per_second,
+                    900.0 + 256.0 * shard_ops_per_second,
+                    8.0 + 0.01 * shard_ops_per_second,
+                    0.003 * shard_ops_per_second,
                 ],
             ],
         };
@@ -223,9 +244,9 @@ mod tests {
         let actual = [
             cost.cpu_us,
             cost.mean_cpu_us,
-            cost.bytes,
-            cost.messages,
-            cost.flushes,
+            cost.peer_bytes_sent,
+            cost.peer_messages_sent,
+            cost.log_flushes,
             cost.idle_cpu_percent_max,
         ];
         for (actual, expected) in actual.into_iter().zip([6.0, 5.0, 256.0, 0.01, 0.003, 5.0]) {

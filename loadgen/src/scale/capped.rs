@@ -34,7 +34,8 @@ pub(super) fn measure_capped_rate(
     cluster: &ScaleCluster,
     send: &mut dyn FnMut(SendSchedule) -> LoadResult<PacedResult>,
 ) -> LoadResult<CappedRate> {
-    let quota = CpuQuota::apply(&cluster.processes.process_ids(), plan.quota_percent, plan.cap)?;
+    let quota =
+        CpuQuota::apply(&cluster.processes.process_ids(), plan.cpu_quota_percent, plan.cpu_cap_mechanism)?;
     let (terms, mut trials) = (cluster.raft_terms()?, Vec::new());
     while let Some(rate) = next_rate(plan.first_capped_rate(), &trials) {
         wait_until_quiet(plan, cluster)?;
@@ -46,9 +47,11 @@ pub(super) fn measure_capped_rate(
             per_second: ratio_or_zero(to_f64(window.result.operations), window.seconds),
             p99_ms,
             passed: !window.result.was_abandoned && p99_ms <= plan.p99_max.as_secs_f64() * 1e3,
-            busiest_node_cpu_percent: window.node_cpu.iter().copied().fold(0.0, f64::max) / window.seconds
+            busiest_node_cpu_percent: window.node_cpu_seconds.iter().copied().fold(0.0, f64::max)
+                / window.seconds
                 * 100.0,
-            cpus_used: (window.node_cpu.iter().sum::<f64>() + window.generator_cpu) / window.seconds,
+            cpus_used: (window.node_cpu_seconds.iter().sum::<f64>() + window.generator_cpu_seconds)
+                / window.seconds,
         });
         // An election fails the run, so further trials would be wasted.
         if cluster.raft_terms()? != terms {
@@ -56,19 +59,19 @@ pub(super) fn measure_capped_rate(
         }
     }
     let passed = trials.iter().filter(|trial| trial.passed);
-    let best = passed.max_by(|one, other| one.per_second.total_cmp(&other.per_second)).copied();
-    Ok(CappedRate { mechanism: quota.mechanism_name().to_owned(), best, trials })
+    let best_trial = passed.max_by(|one, other| one.per_second.total_cmp(&other.per_second)).copied();
+    Ok(CappedRate { mechanism: quota.mechanism_name().to_owned(), best_trial, trials })
 }
 
 /// Waits until followers have caught up and sealing and index merges have ended.
 fn wait_until_quiet(plan: &ScalePlan, cluster: &ScaleCluster) -> LoadResult<()> {
-    let share_max = f64::from(plan.quota_percent) / 100.0 * QUIET_QUOTA_FRACTION;
+    let share_max = f64::from(plan.cpu_quota_percent) / 100.0 * QUIET_QUOTA_FRACTION;
     for _poll in 0..QUIET_POLLS_MAX {
         let window = counters::meter_load(cluster, || {
             std::thread::sleep(QUIET_INTERVAL);
             Ok(PacedResult::default())
         })?;
-        if window.node_cpu.iter().all(|cpu| cpu / window.seconds < share_max) {
+        if window.node_cpu_seconds.iter().all(|cpu| cpu / window.seconds < share_max) {
             break;
         }
     }

@@ -23,19 +23,19 @@ impl ScaleReport {
     pub fn set_cpu_factors(&self, usage: &mut Usage) -> LoadResult<()> {
         let is_local = self.workload == ScaleWorkload::Transfers.name();
         let local_cpu = |run: &ScaleRun| {
-            let cost = if is_local { &run.accounting } else { &run.local_accounting };
+            let cost = if is_local { &run.cost_per_operation } else { &run.cost_per_local_transfer };
             cost.as_ref().map(NodeCost::sustained_cpu_us).filter(|cpu| *cpu > 0.0)
         };
         let (smallest, largest) = (self.runs.first(), self.runs.last());
         let measured = smallest.and_then(local_cpu).zip(largest.and_then(local_cpu));
         let workload_cpu =
-            largest.and_then(|run| run.accounting.as_ref()).map_or(0.0, NodeCost::sustained_cpu_us);
-        let is_usable = self.verified && self.build != "debug" && workload_cpu > 0.0;
+            largest.and_then(|run| run.cost_per_operation.as_ref()).map_or(0.0, NodeCost::sustained_cpu_us);
+        let is_usable = self.verified && self.build_profile != "debug" && workload_cpu > 0.0;
         let Some((small, large)) = measured.filter(|_| is_usable) else {
             let message = "the scale report must have verified accounting of transfers, from a release \
                            build and without overload; make one with `fen bench scale --workload \
                            cross-shard --method accounting --json`";
-            return Err(LoadError::Parameter(message.to_owned()));
+            return Err(LoadError::InvalidParameter(message.to_owned()));
         };
         usage.scale_out_cpu_factor = (large / small).max(1.0);
         if !is_local {
@@ -53,8 +53,8 @@ mod tests {
     fn measurements_replace_the_cpu_factors() {
         let node_cost = |cpu_us| Some(NodeCost { cpu_us, ..NodeCost::default() });
         let run = |cross_shard, local| ScaleRun {
-            accounting: node_cost(cross_shard),
-            local_accounting: node_cost(local),
+            cost_per_operation: node_cost(cross_shard),
+            cost_per_local_transfer: node_cost(local),
             ..ScaleRun::default()
         };
         let runs = vec![run(16.0, 8.0), run(30.0, 10.0)];
@@ -70,6 +70,8 @@ mod tests {
             usage,
             Usage { cross_shard_cpu_factor: 3.0, scale_out_cpu_factor: 1.25, ..Usage::default() }
         );
-        assert!(ScaleReport { build: "debug".to_owned(), ..report }.set_cpu_factors(&mut usage).is_err());
+        assert!(
+            ScaleReport { build_profile: "debug".to_owned(), ..report }.set_cpu_factors(&mut usage).is_err()
+        );
     }
 }

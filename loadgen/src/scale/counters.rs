@@ -24,25 +24,25 @@ const COUNTER_METRIC_NAMES: [&str; 3] =
 struct CpuSample {
     total: Duration,
     /// The CPU time of each live thread.
-    threads: BTreeMap<PathBuf, Duration>,
+    time_by_thread: BTreeMap<PathBuf, Duration>,
     /// The CPU time of the threads that seal journal segments.
-    sealing: Duration,
+    segment_sealing_time: Duration,
 }
 
 impl CpuSample {
     fn read_for_process(process: u32) -> Self {
-        let threads = cpu_by_thread(process);
-        let sealing = sealing_cpu(&threads);
-        Self { threads, sealing, total: process_ticks(process) }
+        let time_by_thread = cpu_by_thread(process);
+        let segment_sealing_time = sealing_cpu(&time_by_thread);
+        Self { time_by_thread, segment_sealing_time, total: process_ticks(process) }
     }
 
     /// Returns the CPU time since an earlier sample. The sum over threads is exact unless one has exited, and
     /// the process total is complete but coarse, so the better of the two lower bounds is used.
     fn cpu_time_since(&self, earlier: &Self) -> Duration {
         let used = |(thread, now): (&PathBuf, &Duration)| {
-            now.saturating_sub(earlier.threads.get(thread).copied().unwrap_or_default())
+            now.saturating_sub(earlier.time_by_thread.get(thread).copied().unwrap_or_default())
         };
-        let threads: Duration = self.threads.iter().map(used).sum();
+        let threads: Duration = self.time_by_thread.iter().map(used).sum();
         threads.max(self.total.saturating_sub(earlier.total + TICK_ERROR_MAX))
     }
 }
@@ -52,11 +52,11 @@ pub(super) struct MeteredWindow {
     pub(super) result: PacedResult,
     pub(super) seconds: f64,
     /// The CPU seconds of each node.
-    pub(super) node_cpu: Vec<f64>,
+    pub(super) node_cpu_seconds: Vec<f64>,
     /// The CPU seconds of this process.
-    pub(super) generator_cpu: f64,
+    pub(super) generator_cpu_seconds: f64,
     /// Whether any node sealed a journal segment.
-    pub(super) has_sealed: bool,
+    pub(super) has_sealed_segment: bool,
 }
 
 /// Runs a load and measures its duration and CPU time.
@@ -69,12 +69,15 @@ pub(super) fn meter_load(
     let (before, generator_before, started) = (sample(), process_cpu(), Instant::now());
     let result = load()?;
     let seconds = started.elapsed().as_secs_f64();
-    let generator_cpu = process_cpu().saturating_sub(generator_before).as_secs_f64();
+    let generator_cpu_seconds = process_cpu().saturating_sub(generator_before).as_secs_f64();
     let after = sample();
-    let has_sealed = after.iter().zip(&before).any(|(after, before)| after.sealing > before.sealing);
-    let node_cpu =
+    let has_sealed_segment = after
+        .iter()
+        .zip(&before)
+        .any(|(after, before)| after.segment_sealing_time > before.segment_sealing_time);
+    let node_cpu_seconds =
         after.iter().zip(&before).map(|(after, before)| after.cpu_time_since(before).as_secs_f64()).collect();
-    Ok(MeteredWindow { result, seconds, node_cpu, generator_cpu, has_sealed })
+    Ok(MeteredWindow { result, seconds, node_cpu_seconds, generator_cpu_seconds, has_sealed_segment })
 }
 
 /// Waits until no node has sealed for [`INDEXING_INTERVAL`], so that the secondary indexes have caught up too.
@@ -83,7 +86,7 @@ pub(super) fn wait_until_sealed(cluster: &ScaleCluster) -> LoadResult<()> {
         std::thread::sleep(INDEXING_INTERVAL);
         Ok(PacedResult::default())
     };
-    while meter_load(cluster, wait)?.has_sealed {}
+    while meter_load(cluster, wait)?.has_sealed_segment {}
     Ok(())
 }
 
@@ -91,7 +94,7 @@ pub(super) fn wait_until_sealed(cluster: &ScaleCluster) -> LoadResult<()> {
 pub(super) fn scrape_node_counters(cluster: &ScaleCluster) -> LoadResult<Vec<[f64; 3]>> {
     let node = |index| {
         let address = cluster.processes.node_details(index).3;
-        let error = |reason: String| LoadError::Process(format!("metrics of node {address}: {reason}"));
+        let error = |reason: String| LoadError::ChildProcess(format!("metrics of node {address}: {reason}"));
         let page = metrics_page(address).map_err(|reason| error(reason.to_string()))?;
         let mut values = [0.0; 3];
         for (value, name) in values.iter_mut().zip(COUNTER_METRIC_NAMES) {
@@ -126,8 +129,11 @@ mod tests {
     fn cpu_time_of_exited_threads_is_counted() {
         let sample = |total_ms, threads: &[(&str, u64)]| CpuSample {
             total: Duration::from_millis(total_ms),
-            sealing: Duration::ZERO,
-            threads: threads.iter().map(|(id, ms)| (PathBuf::from(id), Duration::from_millis(*ms))).collect(),
+            segment_sealing_time: Duration::ZERO,
+            time_by_thread: threads
+                .iter()
+                .map(|(id, ms)| (PathBuf::from(id), Duration::from_millis(*ms)))
+                .collect(),
         };
         let before = sample(100, &[("1", 60), ("2", 43)]);
         assert_eq!(

@@ -33,10 +33,10 @@ pub(super) struct ShardLoad<'a> {
     pub(super) cluster: &'a ScaleCluster,
     /// The accounts, by shard index.
     pub(super) accounts: Vec<Vec<TalliedAccount>>,
-    pub(super) batch: u32,
-    pub(super) random: WorkloadRng,
+    pub(super) batch_size: u32,
+    pub(super) rng: WorkloadRng,
     /// The number of ids issued.
-    pub(super) sequence: u64,
+    pub(super) issued_id_count: u64,
     /// The business date, in days since the first.
     pub(super) today: u64,
     /// The number of operations that failed, by status.
@@ -62,13 +62,13 @@ fn accounts_by_shard(shards: u16, count: usize) -> Vec<Vec<TalliedAccount>> {
 impl<'a> ShardLoad<'a> {
     /// Opens the accounts of every shard.
     pub(super) fn open(plan: &ScalePlan, cluster: &'a ScaleCluster) -> LoadResult<Self> {
-        let count = usize::try_from(plan.accounts).unwrap_or(0);
+        let count = usize::try_from(plan.accounts_per_shard).unwrap_or(0);
         let mut load = Self {
             cluster,
             accounts: accounts_by_shard(cluster.size(), count),
-            batch: plan.batch,
-            random: WorkloadRng::for_batch(plan.seed, 0),
-            sequence: 0,
+            batch_size: plan.batch_size,
+            rng: WorkloadRng::for_batch(plan.seed, 0),
+            issued_id_count: 0,
             today: 0,
             failures: BTreeMap::new(),
         };
@@ -81,9 +81,9 @@ impl<'a> ShardLoad<'a> {
                         code: Code::new(1),
                         ..Account::default()
                     };
-                    fill_account(plain, &mut load.random)
+                    fill_account(plain, &mut load.rng)
                 });
-                ShardCommand::Accounts(accounts.collect())
+                ShardCommand::CreateAccounts(accounts.collect())
             })?;
         }
         Ok(load)
@@ -104,7 +104,7 @@ impl<'a> ShardLoad<'a> {
 
     /// Returns a random index below `bound`.
     pub(super) fn index_below(&mut self, bound: usize) -> usize {
-        usize::try_from(self.random.next_below(bound as u64)).unwrap_or(0)
+        usize::try_from(self.rng.next_below(bound as u64)).unwrap_or(0)
     }
 
     /// Builds a transfer with filled user data and adds it to the expected balances.
@@ -114,18 +114,18 @@ impl<'a> ShardLoad<'a> {
         credit: ShardAndAccount,
         amount: u64,
     ) -> Transfer {
-        self.sequence += 1;
+        self.issued_id_count += 1;
         self.accounts[debit.0][debit.1].debits += amount;
         self.accounts[credit.0][credit.1].credits += amount;
         let plain = Transfer {
-            id: TransferId::new(uuid_v7(self.sequence, 1)),
+            id: TransferId::new(uuid_v7(self.issued_id_count, 1)),
             debit_account_id: self.accounts[debit.0][debit.1].id,
             credit_account_id: self.accounts[credit.0][credit.1].id,
             amount: Amount::new(u128::from(amount)),
             ledger: CNY_LEDGER,
             ..Transfer::default()
         };
-        fill_transfer(plain, &mut self.random)
+        fill_transfer(plain, &mut self.rng)
     }
 
     fn random_transfer(&mut self, workload: ScaleWorkload, shard: usize) -> Transfer {
@@ -137,7 +137,7 @@ impl<'a> ShardLoad<'a> {
             ScaleWorkload::CrossShard => ((shard + 1 + self.index_below(shards - 1)) % shards, payee),
             ScaleWorkload::HotMerchant => (0, 0),
         };
-        let amount = 1 + self.random.next_below(AMOUNT_MAX);
+        let amount = 1 + self.rng.next_below(AMOUNT_MAX);
         self.build_tallied_transfer((shard, payer), credit, amount)
     }
 
@@ -148,7 +148,7 @@ impl<'a> ShardLoad<'a> {
             self.send(SendSchedule::one_command_per_shard(), &mut |load, shard, _| {
                 let transfers =
                     (0..EVENTS_MAX).map(|_| load.random_transfer(ScaleWorkload::Transfers, shard));
-                ShardCommand::Transfers(transfers.collect())
+                ShardCommand::CreateTransfers(transfers.collect())
             })?;
         }
         Ok(())
@@ -161,7 +161,9 @@ impl<'a> ShardLoad<'a> {
         schedule: SendSchedule,
     ) -> LoadResult<PacedResult> {
         self.send(schedule, &mut |load, shard, _| {
-            ShardCommand::Transfers((0..load.batch).map(|_| load.random_transfer(workload, shard)).collect())
+            ShardCommand::CreateTransfers(
+                (0..load.batch_size).map(|_| load.random_transfer(workload, shard)).collect(),
+            )
         })
     }
 
@@ -171,17 +173,17 @@ impl<'a> ShardLoad<'a> {
         let failures = self.failures.iter();
         let mut faults: Vec<String> =
             failures.map(|(status, count)| format!("{count} operations failed with {status}")).collect();
-        for (client, accounts) in self.cluster.leaders.iter().zip(&self.accounts) {
+        for (client, accounts) in self.cluster.leader_clients.iter().zip(&self.accounts) {
             for chunk in accounts.chunks(EVENTS_MAX) {
                 let ids: Vec<AccountId> = chunk.iter().map(|account| account.id).collect();
-                let mut found = self.cluster.admin.block_on(client.lookup_accounts(&ids))?.into_iter();
+                let mut found = self.cluster.admin_client.block_on(client.lookup_accounts(&ids))?.into_iter();
                 faults.extend(
                     chunk.iter().filter_map(|expected| expected.describe_mismatch(found.next().flatten())),
                 );
             }
         }
         let mut faults = truncate_errors(faults);
-        self.cluster.admin.audit(&mut faults)?;
+        self.cluster.admin_client.audit(&mut faults)?;
         Ok(faults)
     }
 }

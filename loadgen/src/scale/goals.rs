@@ -27,7 +27,7 @@ fn evaluate_goal(name: String, times: Option<f64>, bound: GoalBound, target: f64
         GoalBound::Above => ("above", times.is_some_and(|times| times > target)),
         GoalBound::Below => ("below", times.is_some_and(|times| times < target)),
     };
-    ScaleGoal { name, times, bound: bound.to_owned(), target, met }
+    ScaleGoal { name, measured_ratio: times, comparison_operator: bound.to_owned(), target, met }
 }
 
 /// Returns the ratio of two measurements. Noise, an overload or a failed search can make one zero or negative,
@@ -54,21 +54,24 @@ pub(super) fn finalize_scale_report(plan: &ScalePlan, report: &mut ScaleReport) 
             (GoalBound::AtMost, GoalBound::AtLeast, "")
         };
         let sizes = format!("{} nodes against {}{note}", last.nodes, first.nodes);
-        if let Some((large, small)) = last.accounting.as_ref().zip(first.accounting.as_ref()) {
+        if let Some((large, small)) = last.cost_per_operation.as_ref().zip(first.cost_per_operation.as_ref())
+        {
             let (large, small) = (large.sustained_cpu_us(), small.sustained_cpu_us());
             let name = format!("busiest node's CPU per operation, {sizes}");
             report.goals.push(evaluate_goal(name, positive_ratio(large, small), cpu_bound, CPU_GROWTH_MAX));
-            report.efficiency = positive_ratio(small, large);
+            report.scaling_efficiency = positive_ratio(small, large);
         }
         if let Some((large, small)) = last.capped_per_second().zip(first.capped_per_second()) {
             let (name, growth) = (format!("capped throughput, {sizes}"), positive_ratio(large, small));
             let linear = f64::from(last.nodes) / f64::from(first.nodes);
             report.goals.push(evaluate_goal(name, growth, throughput_bound, EFFICIENCY_MIN * linear));
-            report.efficiency = growth.map(|growth| growth / linear);
+            report.scaling_efficiency = growth.map(|growth| growth / linear);
         }
     }
     for run in &report.runs {
-        if let Some((cross_shard, local)) = run.accounting.as_ref().zip(run.local_accounting.as_ref()) {
+        if let Some((cross_shard, local)) =
+            run.cost_per_operation.as_ref().zip(run.cost_per_local_transfer.as_ref())
+        {
             let name = format!("CPU of a cross-shard transfer against a local one, {} nodes", run.nodes);
             let cost = positive_ratio(cross_shard.sustained_mean_cpu_us(), local.sustained_mean_cpu_us());
             report.goals.push(evaluate_goal(name, cost, GoalBound::AtMost, CROSS_SHARD_COST_MAX));
@@ -77,14 +80,14 @@ pub(super) fn finalize_scale_report(plan: &ScalePlan, report: &mut ScaleReport) 
 }
 
 fn summarize_run(run: &mut ScaleRun, first: &ScaleRun) {
-    if let Some(cost) = &run.accounting {
-        let [_, higher] = cost.rates;
+    if let Some(cost) = &run.cost_per_operation {
+        let [_, higher] = cost.low_and_high_rate_windows;
         (run.per_second, run.p99_ms) = (Some(higher.per_second), Some(higher.p99_ms));
         run.busiest_node_cpu_us = Some(cost.cpu_us);
-        run.ideal_cpu_us = first.accounting.as_ref().map(|cost| cost.cpu_us);
+        run.ideal_cpu_us = first.cost_per_operation.as_ref().map(|cost| cost.cpu_us);
     }
-    if let Some(capped) = &run.capped {
-        (run.per_second, run.p99_ms) = (run.capped_per_second(), capped.best.map(|best| best.p99_ms));
+    if let Some(capped) = &run.rate_under_cpu_quota {
+        (run.per_second, run.p99_ms) = (run.capped_per_second(), capped.best_trial.map(|best| best.p99_ms));
         let linear = f64::from(run.nodes) / f64::from(first.nodes);
         run.ideal_per_second = first.capped_per_second().map(|rate| rate * linear);
     }
@@ -103,10 +106,10 @@ mod tests {
         verified: bool,
     ) -> ScaleReport {
         let run = |nodes, cpu_us, per_second| {
-            let best = Some(CappedTrial { per_second, ..CappedTrial::default() });
-            let capped = Some(CappedRate { best, ..CappedRate::default() });
-            let accounting = Some(NodeCost { cpu_us, ..NodeCost::default() });
-            ScaleRun { nodes, shards: nodes, accounting, capped, ..ScaleRun::default() }
+            let best_trial = Some(CappedTrial { per_second, ..CappedTrial::default() });
+            let rate_under_cpu_quota = Some(CappedRate { best_trial, ..CappedRate::default() });
+            let cost_per_operation = Some(NodeCost { cpu_us, ..NodeCost::default() });
+            ScaleRun { nodes, shards: nodes, cost_per_operation, rate_under_cpu_quota, ..ScaleRun::default() }
         };
         let runs = vec![run(3, 8.0, 1_000.0), run(24, cpu_us, per_second)];
         let mut report = ScaleReport { verified, runs, ..ScaleReport::default() };
@@ -130,7 +133,7 @@ mod tests {
         assert_eq!(goals_met(ScaleWorkload::HotMerchant, 40.0, 1_100.0), [true, true]);
         assert_eq!(goals_met(ScaleWorkload::HotMerchant, 8.0, 8_000.0), [false, false]);
         let report = sample_finalized_report(ScaleWorkload::Loans, 10.0, 6_000.0, true);
-        assert_eq!((report.efficiency, report.runs[1].ideal_per_second), (Some(0.75), Some(8_000.0)));
+        assert_eq!((report.scaling_efficiency, report.runs[1].ideal_per_second), (Some(0.75), Some(8_000.0)));
         assert!(
             report.to_string().contains("MISSED") && report.render_html_page().matches("<svg").count() == 2
         );
@@ -139,17 +142,17 @@ mod tests {
     #[test]
     fn an_overloaded_run_meets_no_accounting_goal() {
         let mut report = sample_finalized_report(ScaleWorkload::Transfers, 4.0, 8_000.0, true);
-        report.runs[1].accounting.as_mut().unwrap().rates[1].overloaded = true;
+        report.runs[1].cost_per_operation.as_mut().unwrap().low_and_high_rate_windows[1].overloaded = true;
         report.goals.clear();
         finalize_scale_report(&ScalePlan::for_workload(ScaleWorkload::Transfers, vec![3, 24]), &mut report);
-        assert_eq!((report.goals[0].times, report.goals[0].met), (None, false));
+        assert_eq!((report.goals[0].measured_ratio, report.goals[0].met), (None, false));
     }
 
     #[test]
     fn an_unverified_report_has_no_figures() {
         let report = sample_finalized_report(ScaleWorkload::Transfers, 8.0, 8_000.0, false);
         assert_eq!(report.runs[1], ScaleRun { nodes: 24, shards: 24, ..ScaleRun::default() });
-        assert!(report.efficiency.is_none() && report.goals.is_empty());
+        assert!(report.scaling_efficiency.is_none() && report.goals.is_empty());
         assert!(report.to_string().contains("NOT VERIFIED") && !report.render_html_page().contains("<svg"));
     }
 }

@@ -52,8 +52,8 @@ struct ShortLoan {
 impl ShortLoan {
     /// Returns the two instalments: half the principal each, plus one day's interest on the balance.
     fn instalment_amounts(self) -> [u64; 2] {
-        let BorrowerLoanTerms { principal, daily_rate, .. } = self.terms;
-        [principal, principal / 2].map(|balance| principal / 2 + balance * daily_rate / 10_000)
+        let BorrowerLoanTerms { principal, daily_rate_bps, .. } = self.terms;
+        [principal, principal / 2].map(|balance| principal / 2 + balance * daily_rate_bps / 10_000)
     }
 
     fn build_disbursement(self, today: u64) -> LoanOrder {
@@ -85,11 +85,12 @@ impl ShortLoan {
 /// Creates a loan for a random borrower of a shard, and adds its whole life to the expected balances.
 fn new_loan(load: &mut ShardLoad<'_>, shard: usize) -> ShortLoan {
     let borrower = 1 + load.index_below(load.accounts[shard].len() - 1);
-    let principal = PRINCIPAL_STEP * (5 + load.random.next_below(146));
-    let terms = BorrowerLoanTerms { principal, periods: 2, daily_rate: 2 + load.random.next_below(4) };
-    load.sequence += 1;
+    let principal = PRINCIPAL_STEP * (5 + load.rng.next_below(146));
+    let terms = BorrowerLoanTerms { principal, periods: 2, daily_rate_bps: 2 + load.rng.next_below(4) };
+    load.issued_id_count += 1;
     let account = &mut load.accounts[shard][borrower];
-    let loan = ShortLoan { id: account.id.get() + u128::from(load.sequence), account: account.id, terms };
+    let loan =
+        ShortLoan { id: account.id.get() + u128::from(load.issued_id_count), account: account.id, terms };
     account.credits += principal;
     account.debits += loan.instalment_amounts().iter().sum::<u64>();
     loan
@@ -97,23 +98,23 @@ fn new_loan(load: &mut ShardLoad<'_>, shard: usize) -> ShortLoan {
 
 /// Creates the product, funds the borrowers and sets the business date.
 pub(super) fn prepare_loan_workload(load: &mut ShardLoad<'_>) -> LoadResult<()> {
-    let mut product = Borrowers { seed: 1, base: 0, count: 0, auto_debit: true }.loan_product();
+    let mut product = Borrowers { seed: 1, number_offset: 0, count: 0, auto_debit: true }.loan_product();
     product.terms.period = Some(Period { unit: PeriodUnit::Day, every: 1 });
-    load.cluster.admin.loan(&LoanCommand::PutProduct(Box::new(product)))?;
+    load.cluster.admin_client.loan(&LoanCommand::PutProduct(Box::new(product)))?;
     let count = load.accounts[0].len();
     for first in (1..count).step_by(EVENTS_MAX) {
         load.send(SendSchedule::one_command_per_shard(), &mut |load, shard, _| {
             let borrowers = (first..count).take(EVENTS_MAX);
             let funding = borrowers
                 .map(|borrower| load.build_tallied_transfer((shard, 0), (shard, borrower), OPENING_BALANCE));
-            ShardCommand::Transfers(funding.collect())
+            ShardCommand::CreateTransfers(funding.collect())
         })?;
     }
     close_day(load)
 }
 
 fn close_day(load: &mut ShardLoad<'_>) -> LoadResult<()> {
-    close_days(&load.cluster.admin, business_date(load.today))?;
+    close_days(&load.cluster.admin_client, business_date(load.today))?;
     load.today += 1;
     Ok(())
 }
@@ -122,8 +123,8 @@ fn close_day(load: &mut ShardLoad<'_>) -> LoadResult<()> {
 /// the latencies are theirs.
 pub(super) fn send(load: &mut ShardLoad<'_>, schedule: SendSchedule) -> LoadResult<PacedResult> {
     let mut batches: Vec<Vec<Vec<ShortLoan>>> = vec![Vec::new(); load.accounts.len()];
-    let first_day = schedule.with_commands(schedule.commands.div_ceil(3));
-    let items = (u64::from(first_day.commands) * u64::from(load.batch)).div_ceil(2);
+    let first_day = schedule.with_commands(schedule.commands_per_shard.div_ceil(3));
+    let items = (u64::from(first_day.commands_per_shard) * u64::from(load.batch_size)).div_ceil(2);
     let files = (0..load.accounts.len()).map(|shard| write_file(load, shard, items));
     let files = files.collect::<LoadResult<Vec<ShardFile>>>()?;
     let (disbursed, validated) = std::thread::scope(|scope| {
@@ -131,7 +132,7 @@ pub(super) fn send(load: &mut ShardLoad<'_>, schedule: SendSchedule) -> LoadResu
         let validation =
             scope.spawn(|| files.iter().map(ShardFile::validate).collect::<LoadResult<Vec<_>>>());
         let disbursed = load.send(first_day, &mut |load, shard, _| {
-            let loans: Vec<ShortLoan> = (0..load.batch).map(|_| new_loan(load, shard)).collect();
+            let loans: Vec<ShortLoan> = (0..load.batch_size).map(|_| new_loan(load, shard)).collect();
             let orders = loans.iter().map(|loan| loan.build_disbursement(load.today)).collect();
             batches[shard].push(loans);
             ShardCommand::Loans(LoanCommand::Orders(orders))
@@ -147,7 +148,7 @@ pub(super) fn send(load: &mut ShardLoad<'_>, schedule: SendSchedule) -> LoadResu
     close_day(load)?;
     let mut repayments = 0;
     let mut result =
-        load.send(schedule.with_commands(2 * disbursed.commands), &mut |load, shard, number| {
+        load.send(schedule.with_commands(2 * disbursed.commands_per_shard), &mut |load, shard, number| {
             let loans = &batches[shard][usize::try_from(number / 2).unwrap_or(0)];
             if number % 2 == 1 {
                 return ShardCommand::LookUpLoans(
@@ -164,7 +165,7 @@ pub(super) fn send(load: &mut ShardLoad<'_>, schedule: SendSchedule) -> LoadResu
     let loans = disbursed.operations + file_items;
     let collections = (2 * loans).saturating_sub(repayments);
     result.operations += loans + collections;
-    result.commands += disbursed.commands;
+    result.commands_per_shard += disbursed.commands_per_shard;
     result.was_abandoned |= disbursed.was_abandoned;
     result.fell_behind |= disbursed.fell_behind;
     result.timing.merge(&disbursed.timing);
@@ -173,22 +174,22 @@ pub(super) fn send(load: &mut ShardLoad<'_>, schedule: SendSchedule) -> LoadResu
 
 /// One shard's payment file, and a client for that shard's leader.
 struct ShardFile {
-    name: String,
+    message_id: String,
     path: PathBuf,
-    store: PathBuf,
-    rules: String,
+    store_dir: PathBuf,
+    rules_toml: String,
     today: Day,
-    network: Network,
+    leader_connection: Network,
 }
 
 impl ShardFile {
     fn submission(&self) -> FileSubmission<'_> {
-        let Self { name, path, store, rules, today, .. } = self;
-        FileSubmission { path, name, rules, today: *today, store }
+        let Self { message_id, path, store_dir, rules_toml, today, .. } = self;
+        FileSubmission { path, message_id, rules_toml, today: *today, store_dir }
     }
 
     fn ledger(&self) -> ConnectedLedger<&dyn Connection> {
-        ConnectedLedger(&self.network)
+        ConnectedLedger(&self.leader_connection)
     }
 
     fn validate(&self) -> LoadResult<BatchFile> {
@@ -200,23 +201,26 @@ impl ShardFile {
 fn write_file(load: &mut ShardLoad<'_>, shard: usize, items: u64) -> LoadResult<ShardFile> {
     let mut text = "id,credit_account,loan_id,amount,periods,daily_rate\n".to_owned();
     for _ in 0..items {
-        let ShortLoan { id, account, terms: BorrowerLoanTerms { principal, periods, daily_rate } } =
+        let ShortLoan { id, account, terms: BorrowerLoanTerms { principal, periods, daily_rate_bps } } =
             new_loan(load, shard);
         let (account, loan) = (format_id(account.get()), format_id(id));
-        let (number, amount) = (load.sequence, format_decimal(u128::from(principal), 2));
-        let _infallible = writeln!(text, "P-{number},{account},{loan},{amount},{periods},0.0{daily_rate}");
+        let (number, amount) = (load.issued_id_count, format_decimal(u128::from(principal), 2));
+        let _infallible =
+            writeln!(text, "P-{number},{account},{loan},{amount},{periods},0.0{daily_rate_bps}");
     }
-    let (cluster, name) = (load.cluster, format!("file-{}-{shard}", load.today));
-    let path = cluster.data_directory().join(format!("{name}.csv"));
+    let (cluster, message_id) = (load.cluster, format!("file-{}-{shard}", load.today));
+    let path = cluster.data_directory().join(format!("{message_id}.csv"));
     std::fs::write(&path, text).map_err(|error| LoadError::File { path: path.clone(), error })?;
     Ok(ShardFile {
-        name,
+        message_id,
         path,
-        store: cluster.data_directory().join(format!("files-{shard}")),
-        rules: format!("[every]\nact = \"disburse\"\ncurrency = \"CNY\"\nproduct_id = \"{PRODUCT_ID}\"\n"),
+        store_dir: cluster.data_directory().join(format!("files-{shard}")),
+        rules_toml: format!(
+            "[every]\nact = \"disburse\"\ncurrency = \"CNY\"\nproduct_id = \"{PRODUCT_ID}\"\n"
+        ),
         today: day_from_march_offset(load.today),
         // A new client, because it may follow the file registry to the leader of the cluster directory.
-        network: Network::on(cluster.admin.runtime_handle(), cluster.connect(shard)?)
+        leader_connection: Network::on(cluster.admin_client.runtime_handle(), cluster.connect(shard)?)
             .with_sequential_commands(),
     })
 }
@@ -234,5 +238,5 @@ fn execute_files(files: &[ShardFile], validated: Vec<BatchFile>) -> LoadResult<u
 }
 
 fn join_client_thread<T>(thread: ScopedJoinHandle<'_, LoadResult<T>>) -> LoadResult<T> {
-    thread.join().map_err(|_| LoadError::Process("a client thread panicked".to_owned()))?
+    thread.join().map_err(|_| LoadError::ChildProcess("a client thread panicked".to_owned()))?
 }

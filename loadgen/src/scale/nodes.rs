@@ -23,56 +23,71 @@ const CLIENT_OPTIONS: ClientOptions =
 /// A running cluster. Dropping it kills the nodes and removes their cgroups and temporary data.
 pub(super) struct ScaleCluster {
     /// The client for day-end and verification.
-    pub(super) admin: ClusterTarget,
+    pub(super) admin_client: ClusterTarget,
     /// The client of each shard's leader, by zero-based shard index.
-    pub(super) leaders: Vec<Client>,
+    pub(super) leader_clients: Vec<Client>,
     pub(super) processes: LocalCluster,
-    size: u16,
-    is_bulk: bool,
+    node_count: u16,
+    uses_bulk_priority: bool,
     data_dir: RunDir,
 }
 
 impl ScaleCluster {
     /// Starts the nodes and waits until each leads its shard.
-    pub(super) fn start(program: &Path, size: u16, plan: &ScalePlan) -> LoadResult<Self> {
-        let data_dir =
-            RunDir::open(plan.data.as_ref().map(|data| data.join(format!("nodes-{size}"))).as_deref())?;
-        let port = LocalClusterLayout::reserve_base_port(size)
-            .map_err(|error| LoadError::Process(format!("no free port: {error}")))?;
-        let layout =
-            LocalClusterLayout { nodes: size, port, is_plaintext: true, hosts: NodeIpAssignment::Loopback };
+    pub(super) fn start(program: &Path, node_count: u16, plan: &ScalePlan) -> LoadResult<Self> {
+        let data_dir = RunDir::open(
+            plan.data_dir.as_ref().map(|data| data.join(format!("nodes-{node_count}"))).as_deref(),
+        )?;
+        let first_client_port = LocalClusterLayout::reserve_base_port(node_count)
+            .map_err(|error| LoadError::ChildProcess(format!("no free port: {error}")))?;
+        let layout = LocalClusterLayout {
+            node_count,
+            first_client_port,
+            is_plaintext: true,
+            ip_assignment: NodeIpAssignment::Loopback,
+        };
         let files = layout.ensure_config_files(data_dir.path())?;
         write_raft_timing_config(&files, &SHARED_CPU_TIMING)?;
         let processes = LocalCluster::start_with_log_files(program, &files)?;
-        let admin = ClusterTarget::connect(&|| Ok(Client::new(&processes.endpoints(), CLIENT_OPTIONS)?))?;
+        let admin_client =
+            ClusterTarget::connect(&|| Ok(Client::new(&processes.endpoints(), CLIENT_OPTIONS)?))?;
         teardown::lock_registry().processes = processes.process_ids();
-        let mut cluster =
-            Self { admin, leaders: Vec::new(), processes, size, is_bulk: plan.is_bulk, data_dir };
-        let shards = u32::from(size);
-        cluster.admin.block_on(cluster.processes.bootstrap(shards))?;
-        let is_spread =
-            cluster.admin.block_on(cluster.processes.spread_replicas_and_leaders(shards, START_TIMEOUT))?;
-        let groups = cluster.admin.block_on(cluster.processes.group_statuses_from_leaders())?;
+        let mut cluster = Self {
+            admin_client,
+            leader_clients: Vec::new(),
+            processes,
+            node_count,
+            uses_bulk_priority: plan.uses_bulk_priority,
+            data_dir,
+        };
+        let shards = u32::from(node_count);
+        cluster.admin_client.block_on(cluster.processes.bootstrap(shards))?;
+        let is_spread = cluster
+            .admin_client
+            .block_on(cluster.processes.spread_replicas_and_leaders(shards, START_TIMEOUT))?;
+        let groups = cluster.admin_client.block_on(cluster.processes.group_statuses_from_leaders())?;
         let leads_own_shard =
             |shard| groups.get(&shard).is_some_and(|group| group.leader == u64::from(shard));
         if !is_spread || !(1..=shards).all(leads_own_shard) {
-            return Err(LoadError::Process(format!("the leaders of {size} shards could not be spread")));
+            return Err(LoadError::ChildProcess(format!(
+                "the leaders of {node_count} shards could not be spread"
+            )));
         }
-        cluster.leaders =
-            (0..usize::from(size)).map(|shard| cluster.connect(shard)).collect::<Result<_, _>>()?;
+        cluster.leader_clients =
+            (0..usize::from(node_count)).map(|shard| cluster.connect(shard)).collect::<Result<_, _>>()?;
         Ok(cluster)
     }
 
     /// Returns a new client for a shard's leader.
     pub(super) fn connect(&self, shard: usize) -> LoadResult<Client> {
         let address = self.processes.node_details(shard).3.to_string();
-        let client = self.admin.block_on(async { Client::new(&[address], CLIENT_OPTIONS) })?;
-        Ok(if self.is_bulk { client.with_bulk_priority() } else { client })
+        let client = self.admin_client.block_on(async { Client::new(&[address], CLIENT_OPTIONS) })?;
+        Ok(if self.uses_bulk_priority { client.with_bulk_priority() } else { client })
     }
 
     /// Returns the number of nodes, which is also the number of shards.
     pub(super) fn size(&self) -> u16 {
-        self.size
+        self.node_count
     }
 
     pub(super) fn data_directory(&self) -> &Path {
@@ -81,7 +96,7 @@ impl ScaleCluster {
 
     /// Returns the Raft term of each group that has a leader.
     pub(super) fn raft_terms(&self) -> LoadResult<BTreeMap<u32, u64>> {
-        let groups = self.admin.block_on(self.processes.group_statuses_from_leaders())?;
+        let groups = self.admin_client.block_on(self.processes.group_statuses_from_leaders())?;
         Ok(groups.into_iter().map(|(group, status)| (group, status.term)).collect())
     }
 }

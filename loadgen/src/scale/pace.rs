@@ -20,8 +20,8 @@ const BULK_WAIT_MAX: Duration = Duration::from_millis(1_024);
 
 /// A command for one shard.
 pub(super) enum ShardCommand {
-    Accounts(Vec<Account>),
-    Transfers(Vec<Transfer>),
+    CreateAccounts(Vec<Account>),
+    CreateTransfers(Vec<Transfer>),
     Loans(LoanCommand),
     LookUpLoans(Vec<LoanId>),
 }
@@ -31,11 +31,11 @@ pub(super) enum ShardCommand {
 pub(super) struct SendSchedule {
     pub(super) interval: Duration,
     /// The number of commands per shard.
-    pub(super) commands: u32,
+    pub(super) commands_per_shard: u32,
     /// The number of commands in flight per shard at which sending is abandoned.
     backlog_max: u32,
     /// How long a command may wait for others without that being a backlog.
-    wait_allowed: Duration,
+    queue_wait_max: Duration,
 }
 
 impl SendSchedule {
@@ -49,25 +49,30 @@ impl SendSchedule {
         };
         Self {
             interval,
-            commands: intervals(duration),
+            commands_per_shard: intervals(duration),
             backlog_max: intervals(2 * latency_max).saturating_add(2),
-            wait_allowed: Duration::ZERO,
+            queue_wait_max: Duration::ZERO,
         }
     }
 
     /// Schedules one command per shard, all at once.
     pub(super) const fn one_command_per_shard() -> Self {
-        Self { interval: Duration::ZERO, commands: 1, backlog_max: u32::MAX, wait_allowed: Duration::ZERO }
+        Self {
+            interval: Duration::ZERO,
+            commands_per_shard: 1,
+            backlog_max: u32::MAX,
+            queue_wait_max: Duration::ZERO,
+        }
     }
 
     /// Returns the same schedule with another number of commands.
-    pub(super) const fn with_commands(self, commands: u32) -> Self {
-        Self { commands, ..self }
+    pub(super) const fn with_commands(self, commands_per_shard: u32) -> Self {
+        Self { commands_per_shard, ..self }
     }
 
     /// Returns the same schedule for transfers with bulk priority.
     pub(super) const fn with_bulk_wait(self) -> Self {
-        Self { wait_allowed: BULK_WAIT_MAX, ..self }
+        Self { queue_wait_max: BULK_WAIT_MAX, ..self }
     }
 }
 
@@ -75,7 +80,7 @@ impl SendSchedule {
 #[derive(Default)]
 pub(super) struct PacedResult {
     /// The number of commands sent to each shard.
-    pub(super) commands: u32,
+    pub(super) commands_per_shard: u32,
     /// Whether sending stopped early because of the backlog.
     pub(super) was_abandoned: bool,
     /// Whether the last response came more than a tenth of the schedule's length after its end, apart from the time
@@ -97,7 +102,7 @@ impl PacedResult {
         joined: Result<LoadResult<CompletedCommand>, tokio::task::JoinError>,
     ) -> LoadResult<()> {
         let (operations, failures, latency) =
-            joined.map_err(|error| LoadError::Process(error.to_string()))??;
+            joined.map_err(|error| LoadError::ChildProcess(error.to_string()))??;
         self.operations += operations as u64;
         self.timing.record_response(Duration::ZERO, latency, operations as u64);
         for status in failures {
@@ -115,9 +120,9 @@ pub(super) fn send(
     command: &mut dyn FnMut(usize, u32) -> ShardCommand,
 ) -> LoadResult<PacedResult> {
     let shards = u32::from(cluster.size());
-    cluster.admin.block_on(async {
+    cluster.admin_client.block_on(async {
         let (start, mut in_flight, mut result) = (Instant::now(), JoinSet::new(), PacedResult::default());
-        for number in 0..schedule.commands {
+        for number in 0..schedule.commands_per_shard {
             while let Some(joined) = in_flight.try_join_next() {
                 result.record_completion(joined)?;
             }
@@ -125,7 +130,7 @@ pub(super) fn send(
                 result.was_abandoned = true;
                 break;
             }
-            for (position, (shard, client)) in (0_u32..).zip(cluster.leaders.iter().enumerate()) {
+            for (position, (shard, client)) in (0_u32..).zip(cluster.leader_clients.iter().enumerate()) {
                 let due = start + schedule.interval * number + schedule.interval * position / shards;
                 let (client, command) = (client.clone(), command(shard, number));
                 tokio::time::sleep_until(due).await;
@@ -134,13 +139,13 @@ pub(super) fn send(
                     Ok((operations, failures, due.elapsed()))
                 });
             }
-            result.commands += 1;
+            result.commands_per_shard += 1;
         }
         while let Some(joined) = in_flight.join_next().await {
             result.record_completion(joined)?;
         }
-        let length = schedule.interval * result.commands;
-        result.fell_behind = start.elapsed() > length + length / 10 + schedule.wait_allowed;
+        let length = schedule.interval * result.commands_per_shard;
+        result.fell_behind = start.elapsed() > length + length / 10 + schedule.queue_wait_max;
         tokio::time::sleep_until(start + length).await;
         Ok(result)
     })
@@ -156,11 +161,11 @@ async fn execute(client: &Client, command: ShardCommand) -> LoadResult<(usize, V
         (statuses.len(), statuses.filter(|status| !successes.contains(status)).map(str::to_owned).collect())
     }
     Ok(match command {
-        ShardCommand::Accounts(accounts) => count_and_failed_statuses(
+        ShardCommand::CreateAccounts(accounts) => count_and_failed_statuses(
             client.create_accounts(&accounts).await?.iter().map(|outcome| outcome.status.name()),
             [CreateAccountStatus::Created.name(), CreateAccountStatus::Exists.name()],
         ),
-        ShardCommand::Transfers(transfers) => count_and_failed_statuses(
+        ShardCommand::CreateTransfers(transfers) => count_and_failed_statuses(
             client.create_transfers(&transfers).await?.iter().map(|outcome| outcome.status.name()),
             [CreateTransferStatus::Created.name(), CreateTransferStatus::Exists.name()],
         ),

@@ -41,9 +41,9 @@ impl ScaleWorkload {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ScaleMethod {
     /// The busiest node's resource usage per operation.
-    Accounting,
+    UsagePerOperation,
     /// The highest rate under a CPU quota.
-    Capped,
+    RateUnderCpuQuota,
     /// Both, on the same cluster.
     Both,
 }
@@ -54,105 +54,109 @@ pub enum CapMechanism {
     /// A cgroup per node if one can be created, otherwise pausing.
     Auto,
     /// Pausing each node with SIGSTOP while it is over its quota.
-    Pause,
+    PauseWithSigstop,
 }
 
 /// The parameters of the benchmark.
 #[derive(Clone, PartialEq, Debug)]
 pub struct ScalePlan {
     /// The cluster sizes, in ascending order.
-    pub nodes: Vec<u16>,
+    pub cluster_sizes: Vec<u16>,
     /// The workload.
     pub workload: ScaleWorkload,
     /// The measurements to take.
     pub method: ScaleMethod,
     /// The number of accounts per shard.
-    pub accounts: u64,
+    pub accounts_per_shard: u64,
     /// The number of operations per command.
-    pub batch: u32,
+    pub batch_size: u32,
     /// Commands per second and shard: the higher accounting rate, from which the other rates are derived.
-    pub rate: f64,
+    pub shard_commands_per_second: f64,
     /// The time at each accounting rate, and the length of a capped trial.
     pub duration: Duration,
     /// Each node's quota in a capped run, as a percentage of one CPU.
-    pub quota_percent: u32,
+    pub cpu_quota_percent: u32,
     /// The way in which the quota is enforced.
-    pub cap: CapMechanism,
+    pub cpu_cap_mechanism: CapMechanism,
     /// The p99 latency limit of a capped run.
     pub p99_max: Duration,
     /// Whether transfers are sent with bulk priority.
-    pub is_bulk: bool,
+    pub uses_bulk_priority: bool,
     /// The workload seed.
     pub seed: u64,
     /// A directory in which each cluster's data is retained. `None` uses temporary directories.
-    pub data: Option<PathBuf>,
+    pub data_dir: Option<PathBuf>,
 }
 
 impl ScalePlan {
     /// Returns the default plan for a workload. The rates are low, because all nodes share one machine.
-    pub fn for_workload(workload: ScaleWorkload, mut nodes: Vec<u16>) -> Self {
-        nodes.sort_unstable();
-        nodes.dedup();
-        let largest = nodes.last().map_or(1, |nodes| u32::from(*nodes).max(1));
+    pub fn for_workload(workload: ScaleWorkload, mut cluster_sizes: Vec<u16>) -> Self {
+        cluster_sizes.sort_unstable();
+        cluster_sizes.dedup();
+        let largest = cluster_sizes.last().map_or(1, |cluster_sizes| u32::from(*cluster_sizes).max(1));
         Self {
-            nodes,
+            cluster_sizes,
             workload,
             method: ScaleMethod::Both,
-            accounts: 10_000,
-            batch: 1_000,
-            rate: match workload {
+            accounts_per_shard: 10_000,
+            batch_size: 1_000,
+            shard_commands_per_second: match workload {
                 ScaleWorkload::Transfers => 4.0,
                 ScaleWorkload::CrossShard => 3.0,
                 ScaleWorkload::Loans | ScaleWorkload::HotMerchant => 1.0,
             },
             duration: Duration::from_secs(24),
-            quota_percent: (available_cpu_count() * NODES_CPU_BUDGET_PERCENT / largest)
+            cpu_quota_percent: (available_cpu_count() * NODES_CPU_BUDGET_PERCENT / largest)
                 .clamp(1, DEFAULT_QUOTA_PERCENT_MAX),
-            cap: CapMechanism::Auto,
+            cpu_cap_mechanism: CapMechanism::Auto,
             p99_max: Duration::from_secs(2),
-            is_bulk: true,
+            uses_bulk_priority: true,
             seed: 42,
-            data: None,
+            data_dir: None,
         }
     }
 
     /// Returns the lower rate of the accounting method.
     pub(super) fn lower_rate(&self) -> f64 {
-        self.rate / 4.0
+        self.shard_commands_per_second / 4.0
     }
 
     /// Returns the first rate of the capped search.
     pub(super) fn first_capped_rate(&self) -> f64 {
-        if self.workload == ScaleWorkload::CrossShard { self.lower_rate() } else { self.rate }
+        if self.workload == ScaleWorkload::CrossShard {
+            self.lower_rate()
+        } else {
+            self.shard_commands_per_second
+        }
     }
 
     /// Validates that every parameter is in range.
     pub(super) fn validate(&self) -> LoadResult<()> {
         let batch_max = if self.workload == ScaleWorkload::Loans { LOAN_OPERATIONS_MAX } else { EVENTS_MAX };
-        let largest = self.nodes.last().map_or(0, |nodes| u32::from(*nodes));
-        let is_capped = self.method != ScaleMethod::Accounting;
-        let message = if largest == 0 || self.nodes.iter().any(|nodes| !(3..=24).contains(nodes)) {
+        let largest = self.cluster_sizes.last().map_or(0, |nodes| u32::from(*nodes));
+        let is_capped = self.method != ScaleMethod::UsagePerOperation;
+        let message = if largest == 0 || self.cluster_sizes.iter().any(|nodes| !(3..=24).contains(nodes)) {
             "--nodes: each cluster has 3 to 24 nodes".to_owned()
-        } else if !(3..=1_000_000).contains(&self.accounts) {
+        } else if !(3..=1_000_000).contains(&self.accounts_per_shard) {
             "--accounts: 3 to 1,000,000 per shard".to_owned()
-        } else if !usize::try_from(self.batch).is_ok_and(|batch| (1..=batch_max).contains(&batch)) {
+        } else if !usize::try_from(self.batch_size).is_ok_and(|batch| (1..=batch_max).contains(&batch)) {
             format!("--batch: 1 to {batch_max} operations per command")
-        } else if !(0.1..=10_000.0).contains(&self.rate) {
+        } else if !(0.1..=10_000.0).contains(&self.shard_commands_per_second) {
             "--rate: 0.1 to 10,000 commands per second and shard".to_owned()
         } else if !(1..=3_600).contains(&self.duration.as_secs()) {
             "--duration: 1 to 3,600 seconds".to_owned()
         } else if !(1..=60_000).contains(&self.p99_max.as_millis()) {
             "--p99-ms: 1 to 60,000".to_owned()
-        } else if !(1..=100).contains(&self.quota_percent) {
+        } else if !(1..=100).contains(&self.cpu_quota_percent) {
             "--quota: 1 to 100 percent of one CPU".to_owned()
-        } else if is_capped && self.quota_percent * largest > available_cpu_count() * 100 {
-            format!("--quota: {largest} nodes at {} % exceed this machine's CPUs", self.quota_percent)
+        } else if is_capped && self.cpu_quota_percent * largest > available_cpu_count() * 100 {
+            format!("--quota: {largest} nodes at {} % exceed this machine's CPUs", self.cpu_quota_percent)
         } else if self.seed == 0 {
             "--seed must not be zero".to_owned()
         } else {
             return Ok(());
         };
-        Err(LoadError::Parameter(message))
+        Err(LoadError::InvalidParameter(message))
     }
 }
 

@@ -76,7 +76,7 @@ fn own_cgroup(cgroups: &str, mounts: &str) -> Option<(CgroupVersion, PathBuf)> {
 pub(super) struct CpuQuota {
     cgroups: Vec<(CgroupVersion, PathBuf)>,
     /// The pausing thread, which ends when the sender is dropped.
-    pauser: Option<(Sender<()>, JoinHandle<()>)>,
+    pausing_thread: Option<(Sender<()>, JoinHandle<()>)>,
 }
 
 impl CpuQuota {
@@ -91,8 +91,8 @@ impl CpuQuota {
         let thread = std::thread::Builder::new()
             .name("cpu-quota".to_owned())
             .spawn(move || pause_over_quota(&processes, f64::from(percent) / 100.0, &stopped))
-            .map_err(|error| LoadError::Process(format!("cannot start a thread: {error}")))?;
-        Ok(Self { cgroups: Vec::new(), pauser: Some((stop, thread)) })
+            .map_err(|error| LoadError::ChildProcess(format!("cannot start a thread: {error}")))?;
+        Ok(Self { cgroups: Vec::new(), pausing_thread: Some((stop, thread)) })
     }
 
     fn with_cgroups(processes: &[u32], percent: u32) -> io::Result<Self> {
@@ -127,7 +127,7 @@ impl Drop for CpuQuota {
             // If this fails, the node stays slow until it is killed.
             let _lifted = version.set_cpu_quota(cgroup, None);
         }
-        if let Some((stop, thread)) = self.pauser.take() {
+        if let Some((stop, thread)) = self.pausing_thread.take() {
             drop(stop);
             let _joined = thread.join();
         }
@@ -136,33 +136,37 @@ impl Drop for CpuQuota {
 
 /// A token bucket of CPU seconds for one process.
 struct CpuBudget {
-    process: u32,
-    used: Duration,
-    balance: f64,
+    pid: u32,
+    cpu_time_used: Duration,
+    available_cpu_seconds: f64,
     is_paused: bool,
 }
 
 /// Pauses each process while it has used more than `share` of a CPU, until the channel is closed.
 fn pause_over_quota(processes: &[u32], share: f64, stopped: &Receiver<()>) {
-    let budget =
-        |&process| CpuBudget { process, used: process_ticks(process), balance: 0.0, is_paused: false };
+    let budget = |&pid| CpuBudget {
+        pid,
+        cpu_time_used: process_ticks(pid),
+        available_cpu_seconds: 0.0,
+        is_paused: false,
+    };
     let mut budgets: Vec<CpuBudget> = processes.iter().map(budget).collect();
     let mut polled = Instant::now();
     while stopped.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
         let now = Instant::now();
         let earned = (now - std::mem::replace(&mut polled, now)).as_secs_f64() * share;
         for budget in &mut budgets {
-            let used = process_ticks(budget.process);
-            let spent = used.saturating_sub(std::mem::replace(&mut budget.used, used)).as_secs_f64();
-            budget.balance = (budget.balance + earned - spent).min(BURST_SECONDS);
-            if budget.is_paused != (budget.balance < 0.0) {
+            let used = process_ticks(budget.pid);
+            let spent = used.saturating_sub(std::mem::replace(&mut budget.cpu_time_used, used)).as_secs_f64();
+            budget.available_cpu_seconds = (budget.available_cpu_seconds + earned - spent).min(BURST_SECONDS);
+            if budget.is_paused != (budget.available_cpu_seconds < 0.0) {
                 budget.is_paused = !budget.is_paused;
-                send_signal(budget.process, if budget.is_paused { Signal::STOP } else { Signal::CONT });
+                send_signal(budget.pid, if budget.is_paused { Signal::STOP } else { Signal::CONT });
             }
         }
     }
-    for process in processes {
-        send_signal(*process, Signal::CONT);
+    for pid in processes {
+        send_signal(*pid, Signal::CONT);
     }
 }
 

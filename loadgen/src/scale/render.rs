@@ -28,15 +28,15 @@ impl ScaleReport {
         let costs = || self.runs.iter().filter_map(|run| Some((run.nodes, cost_of(run)?)));
         let ideal = costs().next()?.1.cpu_us;
         let row = |(nodes, cost): (u16, &NodeCost)| {
-            let [_, higher] = cost.rates;
+            let [_, higher] = cost.low_and_high_rate_windows;
             let figures = [
                 (cost.cpu_us, 2),
                 (ideal, 2),
                 (cost.mean_cpu_us, 2),
                 (cost.cpu_us_with_idle, 2),
-                (cost.bytes, 0),
-                (cost.messages, 4),
-                (cost.flushes, 4),
+                (cost.peer_bytes_sent, 0),
+                (cost.peer_messages_sent, 4),
+                (cost.log_flushes, 4),
                 (cost.idle_cpu_percent_max, 1),
                 (higher.per_second, 0),
                 (higher.p99_ms, 0),
@@ -67,19 +67,19 @@ impl ScaleReport {
 
     fn capped_table(&self) -> Option<ReportTable> {
         let row = |run: &ScaleRun| {
-            let capped = run.capped.as_ref()?;
+            let capped = run.rate_under_cpu_quota.as_ref()?;
             Some(vec![
                 run.nodes.to_string(),
                 format_optional_number(run.per_second, 0),
                 format_optional_number(run.ideal_per_second, 0),
                 format_optional_number(run.p99_ms, 0),
-                format_optional_number(capped.best.map(|best| best.busiest_node_cpu_percent), 1),
-                format_optional_number(capped.best.map(|best| best.cpus_used), 2),
+                format_optional_number(capped.best_trial.map(|best| best.busiest_node_cpu_percent), 1),
+                format_optional_number(capped.best_trial.map(|best| best.cpus_used), 2),
                 capped.mechanism.clone(),
             ])
         };
         let (quota, p99) = (
-            format_optional_number(self.quota_percent.map(f64::from), 0),
+            format_optional_number(self.cpu_quota_percent.map(f64::from), 0),
             format_optional_number(self.p99_ms_max, 0),
         );
         let title =
@@ -96,12 +96,19 @@ impl ScaleReport {
     fn report_tables(&self) -> impl Iterator<Item = ReportTable> {
         let goals = self.goals.iter().map(|goal| {
             let outcome = if goal.met { "met" } else { "MISSED" };
-            let target = format!("{} {:.2}", goal.bound, goal.target);
-            vec![goal.name.clone(), format_optional_number(goal.times, 2), target, outcome.to_owned()]
+            let target = format!("{} {:.2}", goal.comparison_operator, goal.target);
+            vec![
+                goal.name.clone(),
+                format_optional_number(goal.measured_ratio, 2),
+                target,
+                outcome.to_owned(),
+            ]
         });
         let tables = [
-            self.cost_table(&self.workload, |run| run.accounting.as_ref()),
-            self.cost_table("local transfers on the same cluster", |run| run.local_accounting.as_ref()),
+            self.cost_table(&self.workload, |run| run.cost_per_operation.as_ref()),
+            self.cost_table("local transfers on the same cluster", |run| {
+                run.cost_per_local_transfer.as_ref()
+            }),
             self.capped_table(),
             non_empty_table(
                 "Goals (set for 24 nodes against 3)".to_owned(),
@@ -116,11 +123,16 @@ impl ScaleReport {
     fn titled_lists(&self) -> [(&'static str, Vec<String>); 3] {
         let mut result = Vec::new();
         result.extend(
-            self.efficiency.map(|efficiency| format!("Efficiency: {:.0} % of linear.", efficiency * 100.0)),
+            self.scaling_efficiency
+                .map(|efficiency| format!("Efficiency: {:.0} % of linear.", efficiency * 100.0)),
         );
         for run in &self.runs {
-            let mut rates = run.accounting.iter().chain(&run.local_accounting).flat_map(|cost| cost.rates);
-            let cpus = crate::measure::to_f64(self.machine.processors);
+            let mut rates = run
+                .cost_per_operation
+                .iter()
+                .chain(&run.cost_per_local_transfer)
+                .flat_map(|cost| cost.low_and_high_rate_windows);
+            let cpus = crate::measure::to_f64(self.machine.cpu_count);
             if rates.any(|rate| rate.overloaded || rate.cpus_used > 0.85 * cpus) {
                 let nodes = run.nodes;
                 result.push(format!(
@@ -128,7 +140,7 @@ impl ScaleReport {
                 ));
             }
         }
-        if self.build == "debug" {
+        if self.build_profile == "debug" {
             result.push(
                 "This is a debug build, so its figures are meaningless; build with --release.".to_owned(),
             );
@@ -139,19 +151,24 @@ impl ScaleReport {
             );
             ("Verified", result)
         } else {
-            ("NOT VERIFIED, so there are no figures", self.faults.clone())
+            ("NOT VERIFIED, so there are no figures", self.verification_errors.clone())
         };
         let setting = vec![
             format!(
                 "One shard per node, three replicas, {} accounts per shard, batch {}, windows of {} s, seed {}.",
                 format_thousands(self.accounts_per_shard),
-                format_thousands(u64::from(self.batch)),
+                format_thousands(u64::from(self.batch_size)),
                 self.window_seconds,
                 self.seed
             ),
-            format!("{}; commit {} ({} build).", format_machine(&self.machine), self.commit, self.build),
+            format!(
+                "{}; commit {} ({} build).",
+                format_machine(&self.machine),
+                self.commit,
+                self.build_profile
+            ),
         ];
-        [result, ("Setting", setting), ("Shared on one machine", self.shared.clone())]
+        [result, ("Setting", setting), ("Shared on one machine", self.single_machine_caveats.clone())]
     }
 
     /// Renders the report as a self-contained HTML page.

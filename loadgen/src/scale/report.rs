@@ -13,24 +13,29 @@ pub struct ScaleReport {
     /// Whether every cluster matched its operations, passed the audit and held no election.
     pub verified: bool,
     /// The errors that verification found.
-    pub faults: Vec<String>,
+    #[serde(rename = "faults")]
+    pub verification_errors: Vec<String>,
     /// One entry per cluster size, in ascending order.
     pub runs: Vec<ScaleRun>,
     /// The largest cluster's capped throughput as a fraction of the linear ideal. Without the capped method, the
     /// smallest cluster's CPU time per operation divided by the largest's.
-    pub efficiency: Option<f64>,
+    #[serde(rename = "efficiency")]
+    pub scaling_efficiency: Option<f64>,
     /// The goals that these runs can evaluate.
     pub goals: Vec<ScaleGoal>,
     /// The ways in which nodes on one machine differ from a real cluster.
-    pub shared: Vec<String>,
+    #[serde(rename = "shared")]
+    pub single_machine_caveats: Vec<String>,
     /// The number of accounts per shard.
     pub accounts_per_shard: u64,
     /// The number of operations per command.
-    pub batch: u32,
+    #[serde(rename = "batch")]
+    pub batch_size: u32,
     /// The length of each measurement window, in seconds.
     pub window_seconds: u64,
     /// Each node's quota in a capped run, as a percentage of one CPU.
-    pub quota_percent: Option<u32>,
+    #[serde(rename = "quota_percent")]
+    pub cpu_quota_percent: Option<u32>,
     /// The p99 limit of a capped run.
     pub p99_ms_max: Option<f64>,
     /// The priority of the transfers: `bulk` or `normal`.
@@ -41,7 +46,8 @@ pub struct ScaleReport {
     /// The commit that the program was built from.
     pub commit: String,
     /// The build profile.
-    pub build: String,
+    #[serde(rename = "build")]
+    pub build_profile: String,
     /// The machine on which the runs took place.
     pub machine: Machine,
 }
@@ -65,11 +71,14 @@ pub struct ScaleRun {
     /// The p99 command latency at `per_second`.
     pub p99_ms: Option<f64>,
     /// The results of the accounting method.
-    pub accounting: Option<NodeCost>,
+    #[serde(rename = "accounting")]
+    pub cost_per_operation: Option<NodeCost>,
     /// With the cross-shard workload, the same for local transfers on the same cluster.
-    pub local_accounting: Option<NodeCost>,
+    #[serde(rename = "local_accounting")]
+    pub cost_per_local_transfer: Option<NodeCost>,
     /// The results of the capped method.
-    pub capped: Option<CappedRate>,
+    #[serde(rename = "capped")]
+    pub rate_under_cpu_quota: Option<CappedRate>,
 }
 
 /// The busiest node's usage per operation of its own shard, without idle cost.
@@ -82,11 +91,14 @@ pub struct NodeCost {
     /// CPU time at the higher rate, including the idle cost.
     pub cpu_us_with_idle: f64,
     /// Bytes sent to other nodes.
-    pub bytes: f64,
+    #[serde(rename = "bytes")]
+    pub peer_bytes_sent: f64,
     /// Frames sent to other nodes.
-    pub messages: f64,
+    #[serde(rename = "messages")]
+    pub peer_messages_sent: f64,
     /// Durable writes to the log.
-    pub flushes: f64,
+    #[serde(rename = "flushes")]
+    pub log_flushes: f64,
     /// The CPU time per operation of every node.
     pub node_cpu_us: Vec<f64>,
     /// The mean of those.
@@ -94,7 +106,8 @@ pub struct NodeCost {
     /// The highest idle cost of any node, as a percentage of one CPU.
     pub idle_cpu_percent_max: f64,
     /// The windows at the lower and the higher rate. In a cross-shard run, the lower rate is zero.
-    pub rates: [FixedRateWindow; 2],
+    #[serde(rename = "rates")]
+    pub low_and_high_rate_windows: [FixedRateWindow; 2],
 }
 
 /// The windows of the accounting method at one rate.
@@ -120,7 +133,8 @@ pub struct CappedRate {
     /// `cgroup v1`, `cgroup v2` or `pausing`.
     pub mechanism: String,
     /// The passed trial with the highest throughput, if any passed.
-    pub best: Option<CappedTrial>,
+    #[serde(rename = "best")]
+    pub best_trial: Option<CappedTrial>,
     /// All trials, in order.
     pub trials: Vec<CappedTrial>,
 }
@@ -148,9 +162,11 @@ pub struct ScaleGoal {
     /// The ratio that is measured.
     pub name: String,
     /// Its value, or `None` if a measurement was zero, negative or overloaded.
-    pub times: Option<f64>,
+    #[serde(rename = "times")]
+    pub measured_ratio: Option<f64>,
     /// `at most`, `at least`, `above` or `below`.
-    pub bound: String,
+    #[serde(rename = "bound")]
+    pub comparison_operator: String,
     /// The value to compare with.
     pub target: f64,
     /// Whether the goal is met.
@@ -160,9 +176,9 @@ pub struct ScaleGoal {
 impl ScaleReport {
     /// Returns a report with the parameters, but no results.
     pub(super) fn from_plan(plan: &ScalePlan) -> Self {
-        let is_capped = plan.method != ScaleMethod::Accounting;
+        let is_capped = plan.method != ScaleMethod::UsagePerOperation;
         let timing = SHARED_CPU_TIMING;
-        let mut shared = vec![
+        let mut single_machine_caveats = vec![
             "All nodes and the load generator share the CPUs, their caches and the memory bus.".to_owned(),
             "All logs are on one disk, so the flushes of different nodes queue behind each other.".to_owned(),
             "Messages use the loopback interface: no network latency, no bandwidth limit and no TLS."
@@ -173,8 +189,8 @@ impl ScaleReport {
                 timing.heartbeat_ms, timing.election_ms_min, timing.election_ms_max
             ),
         ];
-        if plan.is_bulk && plan.workload == ScaleWorkload::CrossShard {
-            shared.push(
+        if plan.uses_bulk_priority && plan.workload == ScaleWorkload::CrossShard {
+            single_machine_caveats.push(
                 "Transfers have bulk priority, so in a large cluster they wait up to a second for others. With \
                  --priority normal, latency is lower and CPU time higher."
                     .to_owned(),
@@ -182,16 +198,16 @@ impl ScaleReport {
         }
         Self {
             workload: plan.workload.name().to_owned(),
-            shared,
-            accounts_per_shard: plan.accounts,
-            batch: plan.batch,
+            single_machine_caveats,
+            accounts_per_shard: plan.accounts_per_shard,
+            batch_size: plan.batch_size,
             window_seconds: plan.duration.as_secs(),
-            quota_percent: is_capped.then_some(plan.quota_percent),
+            cpu_quota_percent: is_capped.then_some(plan.cpu_quota_percent),
             p99_ms_max: is_capped.then_some(plan.p99_max.as_secs_f64() * 1e3),
-            priority: if plan.is_bulk { "bulk" } else { "normal" }.to_owned(),
+            priority: if plan.uses_bulk_priority { "bulk" } else { "normal" }.to_owned(),
             seed: plan.seed,
             commit: crate::commit().to_owned(),
-            build: crate::build_profile().to_owned(),
+            build_profile: crate::build_profile().to_owned(),
             ..Self::default()
         }
     }
@@ -209,13 +225,13 @@ impl NodeCost {
     }
 
     fn was_overloaded(&self) -> bool {
-        self.rates.iter().any(|rate| rate.overloaded)
+        self.low_and_high_rate_windows.iter().any(|rate| rate.overloaded)
     }
 }
 
 impl ScaleRun {
     /// Returns the capped throughput, which is zero if no trial passed.
     pub(super) fn capped_per_second(&self) -> Option<f64> {
-        self.capped.as_ref().map(|capped| capped.best.map_or(0.0, |best| best.per_second))
+        self.rate_under_cpu_quota.as_ref().map(|capped| capped.best_trial.map_or(0.0, |best| best.per_second))
     }
 }

@@ -51,7 +51,7 @@ const DAILY_SHOPPER_ONE_IN: u64 = 4;
 #[derive(Clone, Default)]
 struct PhaseStats {
     name: &'static str,
-    done: u64,
+    completed_operations: u64,
     elapsed: Duration,
     timing: ResponseTimings,
 }
@@ -64,9 +64,9 @@ impl PhaseStats {
     fn to_phase(&self) -> Phase {
         Phase {
             name: self.name.to_owned(),
-            done: self.done,
+            completed_operations: self.completed_operations,
             seconds: self.elapsed.as_secs_f64(),
-            per_second: rate_per_second(self.done, self.elapsed),
+            per_second: rate_per_second(self.completed_operations, self.elapsed),
             latency_ms: (self.timing.response_count() > 0).then(|| self.timing.latency_percentiles()),
         }
     }
@@ -78,9 +78,9 @@ struct CityMonthSimulation<'a> {
     salaries: PhaseStats,
     loans: PhaseStats,
     purchases: PhaseStats,
-    saturday: PhaseStats,
-    closed: Vec<DayEndStats>,
-    gap_ms: Option<f64>,
+    peak_shopping_evening: PhaseStats,
+    day_end_stats: Vec<DayEndStats>,
+    failover_outage_ms: Option<f64>,
 }
 
 /// Runs the month.
@@ -95,12 +95,12 @@ pub(super) fn run_month(
         salaries: PhaseStats::new("salaries"),
         loans: PhaseStats::new("further loans"),
         purchases: PhaseStats::new("purchases"),
-        saturday: PhaseStats::new("shopping evening"),
-        closed: Vec::new(),
-        gap_ms: None,
+        peak_shopping_evening: PhaseStats::new("shopping evening"),
+        day_end_stats: Vec::new(),
+        failover_outage_ms: None,
     };
     lending.progress.step("days in April", DAYS_IN_APRIL);
-    let (meter, started) = (CpuMeter::start(lending.site), Instant::now());
+    let (meter, started) = (CpuMeter::start(lending.deployment), Instant::now());
     let background_rate =
         (lending.plan.loans / BORROWERS_PER_BACKGROUND_TPS).clamp(1, BACKGROUND_TRANSFERS_PER_SECOND);
     let ((), background) = lending.with_background_transfers(background_rate, tally, |tally| {
@@ -112,14 +112,14 @@ pub(super) fn run_month(
     })?;
     let elapsed = started.elapsed();
     (report.cpu_seconds, report.cpu_client_seconds) =
-        meter.total_and_client_seconds(lending.site, &background);
+        meter.total_and_client_seconds(lending.deployment, &background);
     tally.record_collected_instalments(DAYS_IN_APRIL);
-    let usage = lending.site.resource_usage();
-    (report.rss_bytes, report.rss_peak_bytes) = (usage.resident, usage.resident_peak);
+    let usage = lending.deployment.resource_usage();
+    (report.rss_bytes, report.rss_peak_bytes) = (usage.resident_bytes, usage.resident_peak_bytes);
     month.fill_report(report, elapsed);
-    report.gap_ms = month.gap_ms;
+    report.failover_outage_ms = month.failover_outage_ms;
     report.latency_ms = Some(background.timing.latency_percentiles());
-    report.refused = background.outcomes.counts_by_status();
+    report.rejections_by_status = background.rejections.counts_by_status();
     add_time_series_to_report(report, &background.timing);
     Ok(())
 }
@@ -130,18 +130,21 @@ impl CityMonthSimulation<'_> {
         let today = DISBURSEMENT_SPREAD_DAYS + april_day;
         let all_borrowers = BorrowerRange::all(&lending.borrowers);
         if april_day == SALARY_DAY {
-            self.pay_salaries(&lending.build_commands(BorrowerAction::Earn, today, all_borrowers), tally)?;
+            self.pay_salaries(
+                &lending.build_commands(BorrowerAction::ReceiveSalary, today, all_borrowers),
+                tally,
+            )?;
         }
         self.disburse_daily_loans(april_day, tally)?;
         let (stats, shoppers) = if april_day == SHOPPING_DAY {
-            (&mut self.saturday, all_borrowers)
+            (&mut self.peak_shopping_evening, all_borrowers)
         } else {
             let first = april_day % DAILY_SHOPPER_ONE_IN;
             let count = (lending.plan.loans + DAILY_SHOPPER_ONE_IN - 1 - first) / DAILY_SHOPPER_ONE_IN;
             (&mut self.purchases, BorrowerRange { first, step: DAILY_SHOPPER_ONE_IN, count })
         };
         send(lending, &lending.build_commands(BorrowerAction::Shop, today, shoppers), tally, stats)?;
-        self.closed.push(lending.close(today)?);
+        self.day_end_stats.push(lending.close(today)?);
         Ok(())
     }
 
@@ -154,7 +157,7 @@ impl CityMonthSimulation<'_> {
         while from < until {
             let (round, first) = (from / borrower_count, from % borrower_count);
             let count = (borrower_count - first).min(until - from);
-            let action = BorrowerAction::Disburse { round: round + 1 };
+            let action = BorrowerAction::Disburse { earlier_loan_count: round + 1 };
             let orders = lending.build_commands(
                 action,
                 DISBURSEMENT_SPREAD_DAYS + april_day,
@@ -173,7 +176,7 @@ impl CityMonthSimulation<'_> {
         tally: &mut ExpectedLendingState,
     ) -> LoadResult<()> {
         let lending = self.lending;
-        let Deployment::Nodes { processes, cluster, .. } = lending.site else {
+        let Deployment::LocalNodes { processes, cluster, .. } = lending.deployment else {
             return send(lending, orders, tally, &mut self.salaries);
         };
         let (pace, halfway) = ResponseGapTracker::new(orders.range.count / 2, &crate::NoProgress);
@@ -182,7 +185,7 @@ impl CityMonthSimulation<'_> {
             let killer = scope.spawn(move || {
                 // A receive error means that the load ended before the halfway point.
                 halfway.recv().map_err(|_| {
-                    LoadError::Process("salary payments ended before the leader was killed".to_owned())
+                    LoadError::ChildProcess("salary payments ended before the leader was killed".to_owned())
                 })?;
                 let mut processes = processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
                 let index = kill::kill_leader(&mut processes, cluster, pace)?;
@@ -190,31 +193,31 @@ impl CityMonthSimulation<'_> {
             });
             let result = lending.send(orders, tally, pace);
             pace.signal_halfway();
-            killer
-                .join()
-                .map_err(|_| LoadError::Process("the thread that kills the leader panicked".to_owned()))??;
+            killer.join().map_err(|_| {
+                LoadError::ChildProcess("the thread that kills the leader panicked".to_owned())
+            })??;
             result
         })?;
-        self.gap_ms = Some(pace.gap_ms());
+        self.failover_outage_ms = Some(pace.gap_ms());
         add_to_phase_stats(&mut self.salaries, &result);
         Ok(())
     }
 
     fn fill_report(&self, report: &mut RunReport, elapsed: Duration) {
-        summarize_day_ends(report, &self.closed);
-        let all_stats = [&self.salaries, &self.loans, &self.purchases, &self.saturday];
+        summarize_day_ends(report, &self.day_end_stats);
+        let all_stats = [&self.salaries, &self.loans, &self.purchases, &self.peak_shopping_evening];
         report.phases = all_stats.iter().map(|stats| stats.to_phase()).collect();
-        let day_end_time: Duration = self.closed.iter().map(|day| day.elapsed).sum();
+        let day_end_time: Duration = self.day_end_stats.iter().map(|day| day.elapsed).sum();
         report.phases.push(Phase {
             name: "day-ends".to_owned(),
-            done: report.done,
+            completed_operations: report.measured_transfers,
             seconds: day_end_time.as_secs_f64(),
-            per_second: rate_per_second(report.done, day_end_time),
+            per_second: rate_per_second(report.measured_transfers, day_end_time),
             latency_ms: None,
         });
-        report.done = report.phases.iter().map(|phase| phase.done).sum();
-        report.seconds = elapsed.as_secs_f64();
-        report.per_second = rate_per_second(report.done, elapsed);
+        report.measured_transfers = report.phases.iter().map(|phase| phase.completed_operations).sum();
+        report.elapsed_seconds = elapsed.as_secs_f64();
+        report.transfers_per_second = rate_per_second(report.measured_transfers, elapsed);
     }
 }
 
@@ -230,6 +233,6 @@ fn send(
 
 fn add_to_phase_stats(stats: &mut PhaseStats, result: &crate::drive::DriveResult) {
     stats.timing.append(&result.timing, stats.elapsed);
-    stats.done += result.created;
+    stats.completed_operations += result.created_transfer_count;
     stats.elapsed += result.elapsed;
 }

@@ -37,18 +37,18 @@ const WARM_UP_APPLICATIONS_MAX: u64 = 2_000;
 struct DecisionResults {
     timing: ResponseTimings,
     /// Cases whose loan was disbursed.
-    disbursed: Vec<u64>,
+    disbursed_cases: Vec<u64>,
     /// The count of each status for the other cases.
-    rejected: BTreeMap<String, u64>,
+    rejections_by_status: BTreeMap<String, u64>,
     client_cpu: Duration,
 }
 
 impl DecisionResults {
     fn merge(&mut self, other: Self) {
         self.timing.merge(&other.timing);
-        self.disbursed.extend(other.disbursed);
-        for (status, count) in other.rejected {
-            *self.rejected.entry(status).or_default() += count;
+        self.disbursed_cases.extend(other.disbursed_cases);
+        for (status, count) in other.rejections_by_status {
+            *self.rejections_by_status.entry(status).or_default() += count;
         }
         self.client_cpu += other.client_cpu;
     }
@@ -60,8 +60,8 @@ struct DecisionDriver<'a> {
     applicants: &'a ApplicationGenerator,
     service: &'a DecisionService<'a>,
     progress: &'a dyn ProgressWatch,
-    cases: Range<u64>,
-    next: AtomicU64,
+    application_range: Range<u64>,
+    next_application: AtomicU64,
     start: Instant,
 }
 
@@ -74,7 +74,7 @@ impl DecisionDriver<'_> {
                 all.merge(
                     client
                         .join()
-                        .map_err(|_| LoadError::Process("a client thread panicked".to_owned()))??,
+                        .map_err(|_| LoadError::ChildProcess("a client thread panicked".to_owned()))??,
                 );
             }
             Ok::<(), LoadError>(())
@@ -89,36 +89,36 @@ impl DecisionDriver<'_> {
         let mut reader = FeatureReader::new(decider.schema());
         let edge = ParseContext { policy: decider.policy(), decided_at: &|_| 0 };
         loop {
-            let case = self.next.fetch_add(1, Ordering::Relaxed);
+            let case = self.next_application.fetch_add(1, Ordering::Relaxed);
             let is_timed_out = self.plan.duration_max.is_some_and(|max| self.start.elapsed() >= max);
-            if case >= self.cases.end || is_timed_out {
+            if case >= self.application_range.end || is_timed_out {
                 results.client_cpu = thread_cpu();
                 return Ok(results);
             }
             let line = self.applicants.application_json_line(case);
             let mut sent_at = Instant::now();
-            if let Some(rate) = self.plan.rate {
-                let due = self.start + scheduled_send_offset(case - self.cases.start, rate);
+            if let Some(rate) = self.plan.commands_per_second {
+                let due = self.start + scheduled_send_offset(case - self.application_range.start, rate);
                 std::thread::sleep(due.saturating_duration_since(sent_at));
                 sent_at = due;
             }
             let features = parse_application(line.as_bytes(), 1, &mut reader, &edge);
-            let features = features.map_err(|errors| LoadError::Process(errors.to_message()))?;
+            let features = features.map_err(|errors| LoadError::ChildProcess(errors.to_message()))?;
             let (_, outcome) = self.service.decide(&features, &mut scratch).map_err(|error| match error {
                 CommandError::Ledger(error) => error.into(),
-                CommandError::Field { .. } | CommandError::InvalidResponse(_) => {
-                    LoadError::Process(error.to_string())
+                CommandError::InvalidField { .. } | CommandError::InvalidResponse(_) => {
+                    LoadError::ChildProcess(error.to_string())
                 }
             })?;
             let is_disbursed = outcome.disbursement.is_some_and(|loan| loan.is_disbursed());
             results.timing.record_response(self.start.elapsed(), sent_at.elapsed(), u64::from(is_disbursed));
             self.progress.done(1);
             if is_disbursed {
-                results.disbursed.push(case);
+                results.disbursed_cases.push(case);
             } else {
                 let loan = outcome.disbursement.map(|loan| loan.status.name());
-                let status = loan.or(outcome.recorded.map(AgreementStatus::name)).unwrap_or_default();
-                *results.rejected.entry(status.to_owned()).or_default() += 1;
+                let status = loan.or(outcome.recording_status.map(AgreementStatus::name)).unwrap_or_default();
+                *results.rejections_by_status.entry(status.to_owned()).or_default() += 1;
             }
         }
     }
@@ -135,28 +135,35 @@ pub(super) fn run(
     progress: &dyn ProgressWatch,
 ) -> LoadResult<RunReport> {
     plan.validate()?;
-    if host.external.is_some() {
+    if host.external_cluster.is_some() {
         let message =
             "the decisions scenario closes business days, so it needs its own ledger: omit --endpoint";
-        return Err(LoadError::Parameter(message.to_owned()));
+        return Err(LoadError::InvalidParameter(message.to_owned()));
     }
     let site = Deployment::open(plan, host)?;
     let mut report = site.initial_report(plan)?;
-    report.rss_empty_bytes = site.resource_usage().resident;
+    report.rss_empty_bytes = site.resource_usage().resident_bytes;
     open_accounts(site.target(), &plan.workload(), progress)?;
     set_up_loan_product(&site)?;
     let applicants = ApplicationGenerator::new(plan.seed, plan.account_number_offset(), plan.accounts);
-    let decider = applicants.build_decider().map_err(|error| LoadError::Process(error.to_string()))?;
+    let decider = applicants.build_decider().map_err(|error| LoadError::ChildProcess(error.to_string()))?;
     let recorder = DecisionRecorder {
         connection: site.target().connection(),
         product: Some(crate::decisions::PRODUCT_ID),
     };
     let service = DecisionService::new(decider, Path::new(""), Some(recorder));
-    let drive = |cases: Range<u64>, progress: &dyn ProgressWatch| {
-        let (next, start) = (AtomicU64::new(cases.start), Instant::now());
-        let results =
-            DecisionDriver { plan, applicants: &applicants, service: &service, progress, cases, next, start }
-                .run();
+    let drive = |application_range: Range<u64>, progress: &dyn ProgressWatch| {
+        let (next_application, start) = (AtomicU64::new(application_range.start), Instant::now());
+        let results = DecisionDriver {
+            plan,
+            applicants: &applicants,
+            service: &service,
+            progress,
+            application_range,
+            next_application,
+            start,
+        }
+        .run();
         results.map(|results| (results, start.elapsed()))
     };
 
@@ -172,22 +179,22 @@ pub(super) fn run(
         report.cpu_client_seconds = process_cpu().saturating_sub(client_before).as_secs_f64();
         report.cpu_seconds += report.cpu_client_seconds;
     }
-    (report.rss_bytes, report.rss_peak_bytes) = (usage.resident, usage.resident_peak);
-    report.warm_up = case_count(&warm_up.disbursed);
-    report.done = case_count(&results.disbursed);
-    report.seconds = elapsed.as_secs_f64();
-    report.per_second = rate_per_second(report.done, elapsed);
+    (report.rss_bytes, report.rss_peak_bytes) = (usage.resident_bytes, usage.resident_peak_bytes);
+    report.warm_up_transfers = case_count(&warm_up.disbursed_cases);
+    report.measured_transfers = case_count(&results.disbursed_cases);
+    report.elapsed_seconds = elapsed.as_secs_f64();
+    report.transfers_per_second = rate_per_second(report.measured_transfers, elapsed);
     report.latency_ms = Some(results.timing.latency_percentiles());
-    report.refused.clone_from(&results.rejected);
+    report.rejections_by_status.clone_from(&results.rejections_by_status);
     add_time_series_to_report(&mut report, &results.timing);
 
     progress.step("check", 1);
-    let all = warm_up.disbursed.iter().chain(&results.disbursed);
-    report.faults = applicants.find_mismatches(site.target(), all.copied())?;
-    site.target().audit(&mut report.faults)?;
+    let all = warm_up.disbursed_cases.iter().chain(&results.disbursed_cases);
+    report.verification_errors = applicants.find_mismatches(site.target(), all.copied())?;
+    site.target().audit(&mut report.verification_errors)?;
     finalize_report(&mut report);
     drop(service);
-    let records = report.warm_up + report.done;
+    let records = report.warm_up_transfers + report.measured_transfers;
     measure_disk(&mut report, site, records);
     Ok(report)
 }
@@ -200,10 +207,10 @@ fn case_count(cases: &[u64]) -> u64 {
 fn set_up_loan_product(site: &Deployment) -> LoadResult<()> {
     let put = LoanCommand::PutProduct(Box::new(ApplicationGenerator::loan_product()));
     let LoanReply::Product(outcome) = site.target().loan(&put)? else {
-        return Err(LoadError::Process("unexpected response to a product command".to_owned()));
+        return Err(LoadError::ChildProcess("unexpected response to a product command".to_owned()));
     };
     if outcome.status != ProductStatus::Created {
-        return Err(LoadError::Process(format!(
+        return Err(LoadError::ChildProcess(format!(
             "creating the product returned status {}",
             outcome.status.name()
         )));
@@ -225,13 +232,17 @@ mod tests {
             accounts: 20,
             transfers: 60,
             clients: 3,
-            data,
-            ..BenchmarkPlan::for_scenario(Scenario::Decisions)
+            data_dir: data,
+            ..BenchmarkPlan::for_scenario(Scenario::LoanDecisions)
         };
-        let host = RunHost { program: Path::new("fen"), external: None };
+        let host = RunHost { fen_binary: Path::new("fen"), external_cluster: None };
         let report = run(&plan, host, &NoProgress).unwrap();
-        assert_eq!(report.faults, Vec::<String>::new());
-        assert!(report.verified && report.refused.is_empty(), "{:?}", report.refused);
-        assert_eq!((report.warm_up, report.done), (6, 60));
+        assert_eq!(report.verification_errors, Vec::<String>::new());
+        assert!(
+            report.verified && report.rejections_by_status.is_empty(),
+            "{:?}",
+            report.rejections_by_status
+        );
+        assert_eq!((report.warm_up_transfers, report.measured_transfers), (6, 60));
     }
 }

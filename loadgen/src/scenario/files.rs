@@ -60,17 +60,20 @@ const CUSTOMER_COUNT: u64 = 1_000;
 impl FileKind {
     const fn borrower_action(self) -> BorrowerAction {
         match self {
-            Self::Csv | Self::CreditTransfer => BorrowerAction::Disburse { round: 0 },
-            Self::Collection | Self::DirectDebit => BorrowerAction::Repay,
+            Self::DisbursementCsv | Self::DisbursementPain001 => {
+                BorrowerAction::Disburse { earlier_loan_count: 0 }
+            }
+            Self::CollectionCsv | Self::CollectionPain008 => BorrowerAction::Repay,
         }
     }
 
     fn payment_file_rules_text(self) -> String {
         let action = match self.borrower_action() {
             BorrowerAction::Disburse { .. } => "disburse",
-            BorrowerAction::Repay | BorrowerAction::Spend | BorrowerAction::Earn | BorrowerAction::Shop => {
-                "repay"
-            }
+            BorrowerAction::Repay
+            | BorrowerAction::SpendLoan
+            | BorrowerAction::ReceiveSalary
+            | BorrowerAction::Shop => "repay",
         };
         format!("[every]\nact = \"{action}\"\ncurrency = \"CNY\"\nproduct_id = \"{PRODUCT_ID}\"\n")
     }
@@ -81,12 +84,12 @@ struct FileBench<'a> {
     plan: &'a BenchmarkPlan,
     borrowers: Borrowers,
     /// The workload of single transfers.
-    customers: Workload,
-    books: &'a (dyn PaymentLedger + Sync),
-    site: &'a Deployment,
+    transfer_workload: Workload,
+    ledger: &'a (dyn PaymentLedger + Sync),
+    deployment: &'a Deployment,
     /// The directory for files and outcomes.
     directory: PathBuf,
-    reporter: &'a dyn ProgressWatch,
+    progress: &'a dyn ProgressWatch,
 }
 
 /// Runs the scenario from an empty ledger through to verification.
@@ -97,35 +100,35 @@ struct FileBench<'a> {
 pub(super) fn run(
     plan: &BenchmarkPlan,
     host: RunHost<'_>,
-    reporter: &dyn ProgressWatch,
+    progress: &dyn ProgressWatch,
 ) -> LoadResult<RunReport> {
     plan.validate()?;
-    if host.external.is_some() {
+    if host.external_cluster.is_some() {
         let message = "loan scenarios close business days, so they need their own ledger: omit --endpoint";
-        return Err(LoadError::Parameter(message.to_owned()));
+        return Err(LoadError::InvalidParameter(message.to_owned()));
     }
     let site = Deployment::open(plan, host)?;
     let mut report = site.initial_report(plan)?;
     let extra = (plan.loans * CONCURRENT_FILE_SIZE_PERCENT).div_ceil(100);
     let count = plan.loans + extra;
     let borrowers =
-        Borrowers { seed: plan.seed, base: plan.account_number_offset(), count, auto_debit: false };
-    let customers = Workload {
+        Borrowers { seed: plan.seed, number_offset: plan.account_number_offset(), count, auto_debit: false };
+    let transfer_workload = Workload {
         seed: plan.seed,
         accounts: CUSTOMER_COUNT,
-        batch: 1,
-        ids: IdScheme::Time,
-        hot: AccountDistribution::Uniform,
-        kinds: TransferMix::Plain,
-        base: plan.account_number_offset(),
-        crossing: None,
-        refused_percent: 0,
-        fields: RecordFields::Zero,
+        batch_size: 1,
+        id_scheme: IdScheme::Time,
+        account_distribution: AccountDistribution::Uniform,
+        transfer_mix: TransferMix::Plain,
+        account_offset: plan.account_number_offset(),
+        cross_shard_mix: None,
+        rejected_percent: 0,
+        record_fields: RecordFields::Zero,
     };
     let network;
     let books: &dyn fen_connection::Connection = match &site {
         Deployment::InProcess(ledger, _) => ledger,
-        Deployment::Nodes { cluster, .. } | Deployment::External { cluster, .. } => {
+        Deployment::LocalNodes { cluster, .. } | Deployment::External { cluster, .. } => {
             let client = cluster.next_client().clone();
             network = Network::reach(1, || Ok::<_, LoadError>(client.clone()))?.with_sequential_commands();
             &network
@@ -133,7 +136,7 @@ pub(super) fn run(
     };
     let books = ConnectedLedger(books);
     let directory = site.data_dir().unwrap_or(Path::new(".")).join("files");
-    FileBench { plan, borrowers, customers, books: &books, site: &site, directory, reporter }
+    FileBench { plan, borrowers, transfer_workload, ledger: &books, deployment: &site, directory, progress }
         .run(&mut report)?;
     finalize_report(&mut report);
     measure_disk(&mut report, site, count);
@@ -146,105 +149,109 @@ struct GeneratedFile {
     name: &'static str,
     path: PathBuf,
     bytes: u64,
-    on: u64,
+    day_offset: u64,
 }
 
 impl FileBench<'_> {
     fn run(&self, report: &mut RunReport) -> LoadResult<()> {
-        let Self { plan, borrowers, reporter, .. } = self;
+        let Self { plan, borrowers, progress, .. } = self;
         self.open()?;
         let all = 0..borrowers.count;
-        let action = plan.file.borrower_action();
+        let action = plan.payment_file_kind.borrower_action();
         if action == BorrowerAction::Repay {
-            reporter.step("disburse", borrowers.count);
-            let disbursements = self.generate_file(FileKind::Csv, "pay-out", all, FILE_DISBURSEMENT_DAY)?;
-            report.warm_up = self.process_at_low_priority(&disbursements)?.progress.taken;
+            progress.step("disburse", borrowers.count);
+            let disbursements =
+                self.generate_file(FileKind::DisbursementCsv, "pay-out", all, FILE_DISBURSEMENT_DAY)?;
+            report.warm_up_transfers = self.process_at_low_priority(&disbursements)?.progress.taken;
             self.close(FIRST_DUE_DAY - 1)?;
         }
         let on = if action == BorrowerAction::Repay { FIRST_DUE_DAY } else { FILE_DISBURSEMENT_DAY };
-        let timed = self.generate_file(plan.file, "timed", 0..plan.loans, on)?;
-        let extra = self.generate_file(plan.file, "beside", plan.loans..borrowers.count, on)?;
+        let timed = self.generate_file(plan.payment_file_kind, "timed", 0..plan.loans, on)?;
+        let extra = self.generate_file(plan.payment_file_kind, "beside", plan.loans..borrowers.count, on)?;
 
         self.wait_until_idle();
-        reporter.step("online only", BASELINE_DURATION.as_secs());
+        progress.step("online only", BASELINE_DURATION.as_secs());
         let baseline_load = LoadConfig {
             duration_max: Some(plan.duration_max.unwrap_or(BASELINE_DURATION)),
             ..self.online_load(None, 0)
         };
-        let baseline = drive_load(self.site.target(), &baseline_load, &NoProgress)?;
+        let baseline = drive_load(self.deployment.target(), &baseline_load, &NoProgress)?;
 
-        reporter.step("file", plan.loans);
+        progress.step("file", plan.loans);
         reset_peak_resident_memory();
         let (client_memory_before, nodes_before, cpu_before) =
-            (read_resident_memory().current, self.site.resource_usage(), process_cpu());
+            (read_resident_memory().current, self.deployment.resource_usage(), process_cpu());
         let timed_result = self.process_at_low_priority(&timed)?;
-        let (client_memory, usage) = (read_resident_memory(), self.site.resource_usage());
+        let (client_memory, usage) = (read_resident_memory(), self.deployment.resource_usage());
         report.cpu_seconds = usage.cpu.saturating_sub(nodes_before.cpu).as_secs_f64();
-        (report.rss_bytes, report.rss_peak_bytes) = (usage.resident, usage.resident_peak);
-        if self.site.is_client_a_separate_process() {
+        (report.rss_bytes, report.rss_peak_bytes) = (usage.resident_bytes, usage.resident_peak_bytes);
+        if self.deployment.is_client_a_separate_process() {
             report.cpu_client_seconds = process_cpu().saturating_sub(cpu_before).as_secs_f64();
             report.cpu_seconds += report.cpu_client_seconds;
             report.rss_bytes += client_memory.current;
             report.rss_peak_bytes += client_memory.peak;
         }
-        (report.done, report.seconds) = (timed_result.progress.taken, timed_result.total.as_secs_f64());
-        report.per_second = rate_per_second(timed_result.progress.taken, timed_result.total);
+        (report.measured_transfers, report.elapsed_seconds) =
+            (timed_result.progress.taken, timed_result.total_time.as_secs_f64());
+        report.transfers_per_second = rate_per_second(timed_result.progress.taken, timed_result.total_time);
 
         self.wait_until_idle();
-        reporter.step("file and online", borrowers.count - plan.loans);
+        progress.step("file and online", borrowers.count - plan.loans);
         let stop = AtomicBool::new(false);
         let (concurrent, second) = std::thread::scope(|scope| {
             let (online, load) =
-                (self.site.target(), self.online_load(Some(&stop), next_unsent_batch(&baseline)));
+                (self.deployment.target(), self.online_load(Some(&stop), next_unsent_batch(&baseline)));
             let concurrent = scope.spawn(move || drive_load(online, &load, &NoProgress));
             let second = self.process_at_low_priority(&extra);
             stop.store(true, Ordering::Relaxed);
             let concurrent =
-                concurrent.join().map_err(|_| LoadError::Process("a client thread panicked".to_owned()));
+                concurrent.join().map_err(|_| LoadError::ChildProcess("a client thread panicked".to_owned()));
             Ok::<_, LoadError>((concurrent??, second?))
         })?;
         report.latency_ms = Some(concurrent.timing.latency_percentiles());
-        report.refused = concurrent.outcomes.counts_by_status();
-        report.file = Some(FileRun {
-            kind: plan.file.name().to_owned(),
+        report.rejections_by_status = concurrent.rejections.counts_by_status();
+        report.payment_file = Some(FileRun {
+            kind: plan.payment_file_kind.name().to_owned(),
             bytes: timed.bytes,
-            check_seconds: timed_result.check.as_secs_f64(),
+            validation_seconds: timed_result.validation_time.as_secs_f64(),
             memory_bytes: client_memory.peak.saturating_sub(client_memory_before),
-            refused: timed_result.progress.refused + second.progress.refused,
-            alone_ms: baseline.timing.latency_percentiles(),
-            beside_per_second: rate_per_second(second.progress.taken, second.total),
+            rejected_items: timed_result.progress.refused + second.progress.refused,
+            idle_transfer_latency_ms: baseline.timing.latency_percentiles(),
+            contended_items_per_second: rate_per_second(second.progress.taken, second.total_time),
         });
-        reporter.step("check", 1);
+        progress.step("check", 1);
         self.verify_results(report, [&baseline, &concurrent])
     }
 
     /// Checks that every item was accepted and that every balance matches the files.
     fn verify_results(&self, report: &mut RunReport, online: [&DriveResult; 2]) -> LoadResult<()> {
         let mut expected = ExpectedLoanTotals::new(self.borrowers);
-        expected.add_for_all_borrowers(BorrowerAction::Disburse { round: 0 });
-        if self.plan.file.borrower_action() == BorrowerAction::Repay {
+        expected.add_for_all_borrowers(BorrowerAction::Disburse { earlier_loan_count: 0 });
+        if self.plan.payment_file_kind.borrower_action() == BorrowerAction::Repay {
             expected.add_for_all_borrowers(BorrowerAction::Repay);
         }
-        report.faults = expected.find_mismatches(self.site.target())?;
-        let rejected = report.file.as_ref().map_or(0, |file| file.refused);
-        if rejected > 0 || report.done != self.plan.loans {
-            let (done, items) = (report.done, self.plan.loans);
+        report.verification_errors = expected.find_mismatches(self.deployment.target())?;
+        let rejected = report.payment_file.as_ref().map_or(0, |file| file.rejected_items);
+        if rejected > 0 || report.measured_transfers != self.plan.loans {
+            let (done, items) = (report.measured_transfers, self.plan.loans);
             report
-                .faults
+                .verification_errors
                 .push(format!("{rejected} items were rejected; {done} of {items} timed items were accepted"));
         }
-        if online.iter().any(|result| result.created == 0) {
-            report.faults.push("no single transfer succeeded while the file was processed".to_owned());
+        if online.iter().any(|result| result.created_transfer_count == 0) {
+            report
+                .verification_errors
+                .push("no single transfer succeeded while the file was processed".to_owned());
         }
         Ok(())
     }
 
     /// Creates the product and all accounts, and sets the business date.
     fn open(&self) -> LoadResult<()> {
-        self.site.target().loan(&LoanCommand::PutProduct(Box::new(self.borrowers.loan_product())))?;
-        open_accounts(self.site.target(), &self.customers, &NoProgress)?;
-        self.reporter.step("accounts", self.borrowers.count);
-        open_account_batches(self.site.target(), self.borrowers.account_batches(), self.reporter)?;
+        self.deployment.target().loan(&LoanCommand::PutProduct(Box::new(self.borrowers.loan_product())))?;
+        open_accounts(self.deployment.target(), &self.transfer_workload, &NoProgress)?;
+        self.progress.step("accounts", self.borrowers.count);
+        open_account_batches(self.deployment.target(), self.borrowers.account_batches(), self.progress)?;
         self.close(FILE_DISBURSEMENT_DAY - 1)
     }
 
@@ -252,28 +259,28 @@ impl FileBench<'_> {
     fn close(&self, through: u64) -> LoadResult<()> {
         let through = BusinessDate::new(day_from_march_offset(through).number());
         while self
-            .books
+            .ledger
             .business_date()
             .map_err(|error| payment_file_run_error(&error))?
             .is_none_or(|date| date <= through)
         {
-            self.site.target().loan(&LoanCommand::DayEnd { through, loans_max: 0 })?;
+            self.deployment.target().loan(&LoanCommand::DayEnd { through, loans_max: 0 })?;
         }
         Ok(())
     }
 
-    fn online_load<'a>(&'a self, stop: Option<&'a AtomicBool>, first: u64) -> LoadConfig<'a> {
+    fn online_load<'a>(&'a self, stop_flag: Option<&'a AtomicBool>, first_command: u64) -> LoadConfig<'a> {
         LoadConfig {
-            stream: &self.customers,
+            command_stream: &self.transfer_workload,
             clients: 1,
             in_flight: 1,
-            first,
-            end: u64::MAX,
+            first_command,
+            end_command: u64::MAX,
             stride: 1,
-            rate: Some(self.plan.rate.unwrap_or(ONLINE_TRANSFERS_PER_SECOND)),
+            commands_per_second: Some(self.plan.commands_per_second.unwrap_or(ONLINE_TRANSFERS_PER_SECOND)),
             duration_max: None,
-            stop,
-            reads: false,
+            stop_flag,
+            issues_reads: false,
         }
     }
 
@@ -283,26 +290,26 @@ impl FileBench<'_> {
         kind: FileKind,
         name: &'static str,
         numbers: Range<u64>,
-        on: u64,
+        day_offset: u64,
     ) -> LoadResult<GeneratedFile> {
         std::fs::create_dir_all(&self.directory).map_err(|error| file_error(&self.directory, error))?;
         let path = self.directory.join(name);
-        let bytes =
-            write_file(kind, &path, self.borrowers, numbers, on).map_err(|error| file_error(&path, error))?;
-        Ok(GeneratedFile { kind, name, path, bytes, on })
+        let bytes = write_file(kind, &path, self.borrowers, numbers, day_offset)
+            .map_err(|error| file_error(&path, error))?;
+        Ok(GeneratedFile { kind, name, path, bytes, day_offset })
     }
 
     /// Waits for the ledger to flush earlier writes.
     fn wait_until_idle(&self) {
-        self.reporter.step("quiet", IDLE_TIMEOUT.as_secs());
-        let (started, mut written) = (Instant::now(), self.site.resource_usage().written);
+        self.progress.step("quiet", IDLE_TIMEOUT.as_secs());
+        let (started, mut written) = (Instant::now(), self.deployment.resource_usage().bytes_written);
         while started.elapsed() < IDLE_TIMEOUT {
             std::thread::sleep(IDLE_INTERVAL);
-            let before = std::mem::replace(&mut written, self.site.resource_usage().written);
+            let before = std::mem::replace(&mut written, self.deployment.resource_usage().bytes_written);
             if written.saturating_sub(before) < IDLE_WRITTEN_BYTES_MAX {
                 return;
             }
-            self.reporter.done(IDLE_INTERVAL.as_secs());
+            self.progress.done(IDLE_INTERVAL.as_secs());
         }
     }
 
@@ -312,16 +319,22 @@ impl FileBench<'_> {
     }
 
     fn process_file(&self, generated: &GeneratedFile) -> LoadResult<FileResult> {
-        let GeneratedFile { kind, name, path, on, .. } = generated;
-        let (rules, store) = (&kind.payment_file_rules_text(), &self.directory.join("file-store"));
-        let file = FileSubmission { path, name, rules, today: day_from_march_offset(*on), store };
-        file.process_file(self.books, &|count| self.reporter.done(count))
+        let GeneratedFile { kind, name, path, day_offset, .. } = generated;
+        let (rules_toml, store_dir) = (&kind.payment_file_rules_text(), &self.directory.join("file-store"));
+        let file = FileSubmission {
+            path,
+            message_id: name,
+            rules_toml,
+            today: day_from_march_offset(*day_offset),
+            store_dir,
+        };
+        file.process_file(self.ledger, &|count| self.progress.done(count))
     }
 }
 
 /// Returns the number after the last single transfer of a run.
 fn next_unsent_batch(result: &DriveResult) -> u64 {
-    result.sent.iter().map(|sent| sent.end).max().unwrap_or(0)
+    result.sent_batches.iter().map(|sent| sent.end).max().unwrap_or(0)
 }
 
 fn file_error(path: &Path, error: io::Error) -> LoadError {
@@ -330,25 +343,25 @@ fn file_error(path: &Path, error: io::Error) -> LoadError {
 
 /// One borrower's item in a file.
 struct PaymentFileItem {
-    number: u64,
+    borrower_number: u64,
     account: String,
     loan: String,
     amount: String,
     periods: u16,
-    daily_rate: u64,
+    daily_rate_bps: u64,
 }
 
-fn payment_file_item(borrowers: Borrowers, action: BorrowerAction, number: u64) -> PaymentFileItem {
-    let terms = borrowers.first_loan_terms(number);
+fn payment_file_item(borrowers: Borrowers, action: BorrowerAction, borrower_number: u64) -> PaymentFileItem {
+    let terms = borrowers.first_loan_terms(borrower_number);
     let amount =
         if action == BorrowerAction::Repay { terms.first_instalment().total() } else { terms.principal };
     PaymentFileItem {
-        number,
-        account: format_id(borrowers.account_id(number).get()),
-        loan: format_id(borrowers.loan_id(number, 0)),
+        borrower_number,
+        account: format_id(borrowers.account_id(borrower_number).get()),
+        loan: format_id(borrowers.loan_id(borrower_number, 0)),
         amount: format_decimal(u128::from(amount), 2),
         periods: terms.periods,
-        daily_rate: terms.daily_rate,
+        daily_rate_bps: terms.daily_rate_bps,
     }
 }
 
@@ -361,22 +374,25 @@ fn write_file(
 ) -> io::Result<u64> {
     let mut out = BufWriter::with_capacity(1 << 20, File::create(path)?);
     let lines = |numbers: Range<u64>| {
-        numbers.map(move |number| payment_file_item(borrowers, kind.borrower_action(), number))
+        numbers
+            .map(move |borrower_number| payment_file_item(borrowers, kind.borrower_action(), borrower_number))
     };
     match kind {
-        FileKind::Csv => {
+        FileKind::DisbursementCsv => {
             writeln!(out, "id,credit_account,loan_id,amount,periods,daily_rate")?;
-            for PaymentFileItem { number, account, loan, amount, periods, daily_rate } in lines(numbers) {
-                writeln!(out, "P-{number},{account},{loan},{amount},{periods},0.0{daily_rate}")?;
+            for PaymentFileItem { borrower_number, account, loan, amount, periods, daily_rate_bps } in
+                lines(numbers)
+            {
+                writeln!(out, "P-{borrower_number},{account},{loan},{amount},{periods},0.0{daily_rate_bps}")?;
             }
         }
-        FileKind::Collection => {
+        FileKind::CollectionCsv => {
             writeln!(out, "id,debit_account,loan_id,amount")?;
-            for PaymentFileItem { number, account, loan, amount, .. } in lines(numbers) {
-                writeln!(out, "C-{number},{account},{loan},{amount}")?;
+            for PaymentFileItem { borrower_number, account, loan, amount, .. } in lines(numbers) {
+                writeln!(out, "C-{borrower_number},{account},{loan},{amount}")?;
             }
         }
-        FileKind::CreditTransfer | FileKind::DirectDebit => {
+        FileKind::DisbursementPain001 | FileKind::CollectionPain008 => {
             write_iso20022_pain_message(&mut out, kind, lines, numbers, on)?;
         }
     }
@@ -392,7 +408,7 @@ fn write_iso20022_pain_message<I: Iterator<Item = PaymentFileItem>>(
     numbers: Range<u64>,
     on: u64,
 ) -> io::Result<()> {
-    let is_debit = kind == FileKind::DirectDebit;
+    let is_debit = kind == FileKind::CollectionPain008;
     let (name, body) = if is_debit {
         ("pain.008.001.08", "CstmrDrctDbtInitn")
     } else {
@@ -420,23 +436,24 @@ fn write_iso20022_pain_message<I: Iterator<Item = PaymentFileItem>>(
              <DbtrAcct><Id><Othr><Id>9</Id></Othr></Id></DbtrAcct><DbtrAgt>{agent}</DbtrAgt>"
         )?;
     }
-    for PaymentFileItem { number, account, loan, amount, periods, daily_rate } in lines(numbers) {
+    for PaymentFileItem { borrower_number, account, loan, amount, periods, daily_rate_bps } in lines(numbers)
+    {
         let account = format!("<Id><Othr><Id>{account}</Id></Othr></Id>");
         if is_debit {
             writeln!(
                 out,
-                "<DrctDbtTxInf><PmtId><EndToEndId>C-{number}</EndToEndId></PmtId>\
-                 <InstdAmt Ccy=\"CNY\">{amount}</InstdAmt><DbtrAgt>{agent}</DbtrAgt><Dbtr><Nm>Borrower {number}</Nm></Dbtr>\
+                "<DrctDbtTxInf><PmtId><EndToEndId>C-{borrower_number}</EndToEndId></PmtId>\
+                 <InstdAmt Ccy=\"CNY\">{amount}</InstdAmt><DbtrAgt>{agent}</DbtrAgt><Dbtr><Nm>Borrower {borrower_number}</Nm></Dbtr>\
                  <DbtrAcct>{account}</DbtrAcct><RmtInf><Strd><CdtrRefInf><Ref>{loan}</Ref></CdtrRefInf></Strd></RmtInf>\
                  </DrctDbtTxInf>"
             )?;
         } else {
             writeln!(
                 out,
-                "<CdtTrfTxInf><PmtId><EndToEndId>P-{number}</EndToEndId></PmtId>\
-                 <Amt><InstdAmt Ccy=\"CNY\">{amount}</InstdAmt></Amt><CdtrAgt>{agent}</CdtrAgt><Cdtr><Nm>Borrower {number}</Nm></Cdtr>\
+                "<CdtTrfTxInf><PmtId><EndToEndId>P-{borrower_number}</EndToEndId></PmtId>\
+                 <Amt><InstdAmt Ccy=\"CNY\">{amount}</InstdAmt></Amt><CdtrAgt>{agent}</CdtrAgt><Cdtr><Nm>Borrower {borrower_number}</Nm></Cdtr>\
                  <CdtrAcct>{account}</CdtrAcct><RmtInf><Strd><CdtrRefInf><Ref>{loan}</Ref></CdtrRefInf>\
-                 <AddtlRmtInf>periods={periods} daily_rate=0.0{daily_rate}</AddtlRmtInf></Strd></RmtInf></CdtTrfTxInf>"
+                 <AddtlRmtInf>periods={periods} daily_rate=0.0{daily_rate_bps}</AddtlRmtInf></Strd></RmtInf></CdtTrfTxInf>"
             )?;
         }
     }
@@ -450,21 +467,26 @@ mod tests {
 
     #[test]
     fn small_payment_files_of_every_kind_pass_verification() {
-        for file in [FileKind::Csv, FileKind::CreditTransfer, FileKind::Collection, FileKind::DirectDebit] {
+        for payment_file_kind in [
+            FileKind::DisbursementCsv,
+            FileKind::DisbursementPain001,
+            FileKind::CollectionCsv,
+            FileKind::CollectionPain008,
+        ] {
             let data_dir = tempfile::Builder::new().prefix("fen-bench-").tempdir_in(".").unwrap();
             let data = Some(data_dir.path().to_owned());
             let seconds_max = Some(Duration::from_millis(50));
             let plan = BenchmarkPlan {
                 loans: 400,
-                data,
-                file,
+                data_dir: data,
+                payment_file_kind,
                 duration_max: seconds_max,
-                ..BenchmarkPlan::for_scenario(Scenario::Batch)
+                ..BenchmarkPlan::for_scenario(Scenario::PaymentFile)
             };
-            let host = RunHost { program: Path::new("fen"), external: None };
+            let host = RunHost { fen_binary: Path::new("fen"), external_cluster: None };
             let report = run(&plan, host, &NoProgress).unwrap();
-            assert_eq!(report.faults, Vec::<String>::new(), "{file:?}");
-            assert!(report.verified && report.done == 400, "{file:?}");
+            assert_eq!(report.verification_errors, Vec::<String>::new(), "{payment_file_kind:?}");
+            assert!(report.verified && report.measured_transfers == 400, "{payment_file_kind:?}");
             assert!(report.to_string().contains("online"), "{report}");
         }
     }

@@ -28,23 +28,23 @@ pub(super) struct ResponseGapTracker<'a> {
     last_response_us: AtomicU64,
     /// The longest gap between responses since the kill.
     longest_gap_us: AtomicU64,
-    done: AtomicU64,
-    half: u64,
-    reached: Mutex<Option<Sender<()>>>,
+    completed_count: AtomicU64,
+    halfway_count: u64,
+    halfway_signal: Mutex<Option<Sender<()>>>,
 }
 
 impl<'a> ResponseGapTracker<'a> {
-    /// Creates a tracker whose receiver is signalled once `half` items are done.
-    pub(super) fn new(half: u64, progress: &'a dyn ProgressWatch) -> (Self, Receiver<()>) {
+    /// Creates a tracker whose receiver is signalled once `halfway_count` items are done.
+    pub(super) fn new(halfway_count: u64, progress: &'a dyn ProgressWatch) -> (Self, Receiver<()>) {
         let (reached, receiver) = channel();
         let tracker = Self {
             progress,
             start: Instant::now(),
             last_response_us: AtomicU64::new(0),
             longest_gap_us: AtomicU64::new(0),
-            done: AtomicU64::new(0),
-            half,
-            reached: Mutex::new(Some(reached)),
+            completed_count: AtomicU64::new(0),
+            halfway_count,
+            halfway_signal: Mutex::new(Some(reached)),
         };
         (tracker, receiver)
     }
@@ -65,7 +65,9 @@ impl<'a> ResponseGapTracker<'a> {
 
     /// Wakes the thread that waits for the halfway point.
     pub(super) fn signal_halfway(&self) {
-        if let Some(sender) = self.reached.lock().unwrap_or_else(std::sync::PoisonError::into_inner).take() {
+        if let Some(sender) =
+            self.halfway_signal.lock().unwrap_or_else(std::sync::PoisonError::into_inner).take()
+        {
             // The receiver is gone if the run has failed.
             let _ignored = sender.send(());
         }
@@ -79,7 +81,7 @@ impl ProgressWatch for ResponseGapTracker<'_> {
 
     fn done(&self, count: u64) {
         self.progress.done(count);
-        if self.done.fetch_add(count, Ordering::Relaxed) + count >= self.half {
+        if self.completed_count.fetch_add(count, Ordering::Relaxed) + count >= self.halfway_count {
             self.signal_halfway();
         }
     }
@@ -109,18 +111,19 @@ pub(super) fn kill_mid_load(
         });
         let waited = halfway.recv();
         let killed = waited
-            .map_err(|_| LoadError::Process("the load ended before the kill".to_owned()))
+            .map_err(|_| LoadError::ChildProcess("the load ended before the kill".to_owned()))
             .and_then(|()| kill_leader_or_all_nodes(plan, processes, cluster, &tracker));
-        let result = driver.join().map_err(|_| LoadError::Process("a client thread panicked".to_owned()));
+        let result =
+            driver.join().map_err(|_| LoadError::ChildProcess("a client thread panicked".to_owned()));
         killed?;
         result?
     })?;
     // Verification queries every replica.
     (0..processes.node_count()).try_for_each(|index| processes.start_node(index))?;
     if plan.scenario == Scenario::Restart {
-        report.ready_ms = Some(tracker.gap_ms());
+        report.startup_ms = Some(tracker.gap_ms());
     } else {
-        report.gap_ms = Some(tracker.gap_ms());
+        report.failover_outage_ms = Some(tracker.gap_ms());
     }
     Ok(result)
 }
@@ -147,8 +150,9 @@ pub(super) fn kill_leader(
 ) -> LoadResult<usize> {
     let leader = cluster.wait_for_leader(FIRST_SHARD_GROUP)?;
     let index = (0..processes.node_count()).find(|index| processes.node_details(*index).0 == leader);
-    let index = index
-        .ok_or_else(|| LoadError::Process(format!("leader node {leader} was not started by this run")))?;
+    let index = index.ok_or_else(|| {
+        LoadError::ChildProcess(format!("leader node {leader} was not started by this run"))
+    })?;
     tracker.reset_longest_response_gap();
     processes.kill_node(index);
     Ok(index)

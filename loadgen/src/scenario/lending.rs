@@ -46,18 +46,18 @@ const CUSTOMER_COUNT: u64 = 1_000;
 /// The context of a loan scenario run.
 pub(super) struct LendingRun<'a> {
     pub(super) plan: &'a BenchmarkPlan,
-    pub(super) site: &'a Deployment,
+    pub(super) deployment: &'a Deployment,
     pub(super) borrowers: Borrowers,
     pub(super) progress: &'a dyn ProgressWatch,
 }
 
 /// The expected state, accumulated from the responses.
 pub(super) struct ExpectedLendingState {
-    borrowers: ExpectedLoanTotals,
+    loan_totals: ExpectedLoanTotals,
     /// The expected state of the background customer transfers.
-    customers: check::ExpectedLedger,
+    background_balances: check::ExpectedLedger,
     /// The number of the next background transfer.
-    next: u64,
+    next_background_transfer: u64,
 }
 
 /// Returns the workload of background transfers.
@@ -65,14 +65,14 @@ pub(super) fn background_workload(plan: &BenchmarkPlan) -> Workload {
     Workload {
         seed: plan.seed,
         accounts: CUSTOMER_COUNT,
-        batch: 1,
-        ids: IdScheme::Time,
-        hot: AccountDistribution::Uniform,
-        kinds: TransferMix::Plain,
-        base: plan.account_number_offset(),
-        crossing: None,
-        refused_percent: 0,
-        fields: RecordFields::Zero,
+        batch_size: 1,
+        id_scheme: IdScheme::Time,
+        account_distribution: AccountDistribution::Uniform,
+        transfer_mix: TransferMix::Plain,
+        account_offset: plan.account_number_offset(),
+        cross_shard_mix: None,
+        rejected_percent: 0,
+        record_fields: RecordFields::Zero,
     }
 }
 
@@ -80,19 +80,19 @@ impl LendingRun<'_> {
     /// Creates the product, the borrowers' accounts and all other accounts.
     fn open(&self) -> LoadResult<()> {
         let put = LoanCommand::PutProduct(Box::new(self.borrowers.loan_product()));
-        let LoanReply::Product(outcome) = self.site.target().loan(&put)? else {
-            return Err(LoadError::Process("unexpected response to a product command".to_owned()));
+        let LoanReply::Product(outcome) = self.deployment.target().loan(&put)? else {
+            return Err(LoadError::ChildProcess("unexpected response to a product command".to_owned()));
         };
         if outcome.status != ProductStatus::Created {
-            return Err(LoadError::Process(format!(
+            return Err(LoadError::ChildProcess(format!(
                 "creating the product returned status {}",
                 outcome.status.name()
             )));
         }
         let others = Workload { accounts: 2 * CUSTOMER_COUNT, ..background_workload(self.plan) };
-        open_accounts(self.site.target(), &others, &NoProgress)?;
+        open_accounts(self.deployment.target(), &others, &NoProgress)?;
         self.progress.step("accounts", self.plan.loans);
-        open_account_batches(self.site.target(), self.borrowers.account_batches(), self.progress)
+        open_account_batches(self.deployment.target(), self.borrowers.account_batches(), self.progress)
     }
 
     /// Returns the commands for an action by some borrowers on a business date, given in days since 1 March.
@@ -102,15 +102,15 @@ impl LendingRun<'_> {
         on: u64,
         selection: BorrowerRange,
     ) -> BorrowerCommands {
-        let batch = if action.is_loan_command() { self.plan.batch } else { events_per_batch_max() };
+        let batch_size = if action.is_loan_command() { self.plan.batch_size } else { events_per_batch_max() };
         let others = (self.plan.account_number_offset() + CUSTOMER_COUNT, CUSTOMER_COUNT);
         BorrowerCommands {
             borrowers: self.borrowers,
             action,
             range: selection,
             business_date: business_date(on),
-            batch,
-            counterparties: others,
+            batch_size,
+            counterparty_range: others,
         }
     }
 
@@ -122,25 +122,25 @@ impl LendingRun<'_> {
         progress: &dyn ProgressWatch,
     ) -> LoadResult<DriveResult> {
         let load = LoadConfig {
-            stream: commands,
+            command_stream: commands,
             clients: self.plan.clients,
             in_flight: self.plan.in_flight,
-            first: 0,
-            end: commands.batch_count(),
+            first_command: 0,
+            end_command: commands.batch_count(),
             stride: 1,
-            rate: self.plan.rate,
+            commands_per_second: self.plan.commands_per_second,
             duration_max: None,
-            stop: None,
-            reads: false,
+            stop_flag: None,
+            issues_reads: false,
         };
-        let result = drive_load(self.site.target(), &load, progress)?;
-        tally.borrowers.add_commands(commands, &result.outcomes);
+        let result = drive_load(self.deployment.target(), &load, progress)?;
+        tally.loan_totals.add_commands(commands, &result.rejections);
         Ok(result)
     }
 
     /// Closes business days up to and including `through`, given in days since 1 March.
     pub(super) fn close(&self, through: u64) -> LoadResult<DayEndStats> {
-        close_days(self.site.target(), business_date(through))
+        close_days(self.deployment.target(), business_date(through))
     }
 
     /// Runs `work` while customers pay each other `rate` times per second.
@@ -150,12 +150,12 @@ impl LendingRun<'_> {
         tally: &mut ExpectedLendingState,
         work: impl FnOnce(&mut ExpectedLendingState) -> LoadResult<T>,
     ) -> LoadResult<(T, DriveResult)> {
-        let (stream, first) = (tally.customers.workload(), tally.next);
+        let (stream, first) = (tally.background_balances.workload(), tally.next_background_transfer);
         let (output, background) =
-            with_background_load(self.site.target(), (&stream, first), rate, || work(tally))?;
+            with_background_load(self.deployment.target(), (&stream, first), rate, || work(tally))?;
         for batch in background.sent_batch_numbers() {
-            tally.customers.add_batch(batch, &background.outcomes);
-            tally.next = tally.next.max(batch + 1);
+            tally.background_balances.add_batch(batch, &background.rejections);
+            tally.next_background_transfer = tally.next_background_transfer.max(batch + 1);
         }
         Ok((output, background))
     }
@@ -167,18 +167,26 @@ impl LendingRun<'_> {
         tally: &mut ExpectedLendingState,
         report: &mut RunReport,
     ) -> LoadResult<()> {
-        let before = self.site.resource_usage().resident;
+        let before = self.deployment.resource_usage().resident_bytes;
         self.progress.step("disburse", self.plan.loans);
         for march_day in 0..DISBURSEMENT_SPREAD_DAYS {
             self.advance_to_business_date(march_day)?;
             let selection = BorrowerRange::disbursed_on_day(&self.borrowers, march_day);
             let disbursements = self.send(
-                &self.build_commands(BorrowerAction::Disburse { round: 0 }, march_day, selection),
+                &self.build_commands(
+                    BorrowerAction::Disburse { earlier_loan_count: 0 },
+                    march_day,
+                    selection,
+                ),
                 tally,
                 self.progress,
             )?;
-            report.warm_up += disbursements.created;
-            self.send(&self.build_commands(BorrowerAction::Spend, march_day, selection), tally, &NoProgress)?;
+            report.warm_up_transfers += disbursements.created_transfer_count;
+            self.send(
+                &self.build_commands(BorrowerAction::SpendLoan, march_day, selection),
+                tally,
+                &NoProgress,
+            )?;
         }
         self.close(DISBURSEMENT_SPREAD_DAYS)?;
         self.measure_memory(report, before);
@@ -191,10 +199,10 @@ impl LendingRun<'_> {
         report: &mut RunReport,
     ) -> LoadResult<()> {
         self.advance_to_business_date(DISBURSEMENT_DAY)?;
-        let before = self.site.resource_usage().resident;
+        let before = self.deployment.resource_usage().resident_bytes;
         self.progress.step("disburse", self.plan.loans);
         let commands = self.build_commands(
-            BorrowerAction::Disburse { round: 0 },
+            BorrowerAction::Disburse { earlier_loan_count: 0 },
             DISBURSEMENT_DAY,
             BorrowerRange::all(&self.borrowers),
         );
@@ -210,12 +218,13 @@ impl LendingRun<'_> {
         report: &mut RunReport,
         resident_before: u64,
     ) -> LoadResult<()> {
-        let wait = || wait_for_background_work(u32::from(self.plan.replicas), || self.site.resource_usage());
+        let wait =
+            || wait_for_background_work(u32::from(self.plan.replicas), || self.deployment.resource_usage());
         wait();
-        let meter = CpuMeter::start(self.site);
+        let meter = CpuMeter::start(self.deployment);
         let result = self.send(commands, tally, self.progress)?;
-        let at_last_response = self.site.resource_usage();
-        fill_report(report, &result, &meter, self.site);
+        let at_last_response = self.deployment.resource_usage();
+        fill_report(report, &result, &meter, self.deployment);
         self.measure_memory(report, resident_before);
         self.progress.step("background", 1);
         let (background, settled) = wait();
@@ -227,11 +236,12 @@ impl LendingRun<'_> {
 
     fn measure_repayments(&self, tally: &mut ExpectedLendingState, report: &mut RunReport) -> LoadResult<()> {
         self.advance_to_business_date(DISBURSEMENT_DAY)?;
-        let before = self.site.resource_usage().resident;
+        let before = self.deployment.resource_usage().resident_bytes;
         self.progress.step("disburse", self.plan.loans);
         let all = BorrowerRange::all(&self.borrowers);
-        let disbursements = self.build_commands(BorrowerAction::Disburse { round: 0 }, DISBURSEMENT_DAY, all);
-        report.warm_up = self.send(&disbursements, tally, self.progress)?.created;
+        let disbursements =
+            self.build_commands(BorrowerAction::Disburse { earlier_loan_count: 0 }, DISBURSEMENT_DAY, all);
+        report.warm_up_transfers = self.send(&disbursements, tally, self.progress)?.created_transfer_count;
         self.progress.step("day-ends", 1);
         let due_on = DISBURSEMENT_DAY + 31;
         self.close(due_on - 1)?;
@@ -247,13 +257,14 @@ impl LendingRun<'_> {
         report: &mut RunReport,
     ) -> LoadResult<()> {
         self.advance_to_business_date(DISBURSEMENT_DAY)?;
-        let before = self.site.resource_usage().resident;
+        let before = self.deployment.resource_usage().resident_bytes;
         self.progress.step("disburse", self.plan.loans);
         let commands =
             |action| self.build_commands(action, DISBURSEMENT_DAY, BorrowerRange::all(&self.borrowers));
-        report.warm_up =
-            self.send(&commands(BorrowerAction::Disburse { round: 0 }), tally, self.progress)?.created;
-        self.send(&commands(BorrowerAction::Spend), tally, &NoProgress)?;
+        report.warm_up_transfers = self
+            .send(&commands(BorrowerAction::Disburse { earlier_loan_count: 0 }), tally, self.progress)?
+            .created_transfer_count;
+        self.send(&commands(BorrowerAction::SpendLoan), tally, &NoProgress)?;
         self.close(DISBURSEMENT_DAY + DISBURSEMENT_SPREAD_DAYS - 1)?;
         self.measure_memory(report, before);
         Ok(())
@@ -261,7 +272,7 @@ impl LendingRun<'_> {
 
     fn close_days(&self, tally: &mut ExpectedLendingState, report: &mut RunReport) -> LoadResult<()> {
         // The April days to close, and the number of March days whose loans are then collected.
-        let (days, collected_days) = if self.plan.all_due {
+        let (days, collected_days) = if self.plan.all_loans_due_same_day {
             self.disburse_for_one_due_date(tally, report)?;
             // One day-end makes the instalments due, and the next collects them.
             (DISBURSEMENT_DAY..=DISBURSEMENT_DAY + 1, DISBURSEMENT_SPREAD_DAYS)
@@ -270,7 +281,7 @@ impl LendingRun<'_> {
             (1..=TIMED_DAY_END_COUNT, TIMED_DAY_END_COUNT)
         };
         self.progress.step("day-ends", days.end() + 1 - days.start());
-        let meter = CpuMeter::start(self.site);
+        let meter = CpuMeter::start(self.deployment);
         let (closed, background) =
             self.with_background_transfers(BACKGROUND_TRANSFERS_PER_SECOND, tally, |_| {
                 let close = |april_day| {
@@ -281,11 +292,11 @@ impl LendingRun<'_> {
                 days.map(close).collect::<LoadResult<Vec<DayEndStats>>>()
             })?;
         (report.cpu_seconds, report.cpu_client_seconds) =
-            meter.total_and_client_seconds(self.site, &background);
+            meter.total_and_client_seconds(self.deployment, &background);
         tally.record_collected_instalments(collected_days);
         summarize_day_ends(report, &closed);
         report.latency_ms = Some(background.timing.latency_percentiles());
-        report.refused = background.outcomes.counts_by_status();
+        report.rejections_by_status = background.rejections.counts_by_status();
         add_time_series_to_report(report, &background.timing);
         Ok(())
     }
@@ -300,9 +311,9 @@ impl LendingRun<'_> {
     }
 
     fn measure_memory(&self, report: &mut RunReport, before: u64) {
-        let usage = self.site.resource_usage();
-        (report.rss_bytes, report.rss_peak_bytes) = (usage.resident, usage.resident_peak);
-        let growth_bytes = usage.resident.saturating_sub(report.rss_empty_bytes.min(before));
+        let usage = self.deployment.resource_usage();
+        (report.rss_bytes, report.rss_peak_bytes) = (usage.resident_bytes, usage.resident_peak_bytes);
+        let growth_bytes = usage.resident_bytes.saturating_sub(report.rss_empty_bytes.min(before));
         report.rss_bytes_per_account =
             round_to_tenth(ratio_or_zero(to_f64(growth_bytes), to_f64(self.plan.loans)));
     }
@@ -312,36 +323,36 @@ impl ExpectedLendingState {
     /// Records that `days` days of April are closed. Day-end makes the day's final collection attempt, so
     /// instalments due on the last closed day are included.
     pub(super) fn record_collected_instalments(&mut self, days: u64) {
-        (0..days).for_each(|march_day| self.borrowers.add_collected_instalments(march_day));
+        (0..days).for_each(|march_day| self.loan_totals.add_collected_instalments(march_day));
     }
 }
 
 /// Runs `work` while customers pay each other `rate` times per second, starting with payment number `first`.
 pub(super) fn with_background_load<T>(
     target: &dyn Target,
-    (stream, first): (&Workload, u64),
+    (command_stream, first_command): (&Workload, u64),
     rate: u64,
     work: impl FnOnce() -> LoadResult<T>,
 ) -> LoadResult<(T, DriveResult)> {
     let stop = AtomicBool::new(false);
     let load = LoadConfig {
-        stream,
+        command_stream,
         clients: 1,
         in_flight: 1,
-        first,
-        end: u64::MAX,
+        first_command,
+        end_command: u64::MAX,
         stride: 1,
-        rate: Some(rate),
+        commands_per_second: Some(rate),
         duration_max: None,
-        stop: Some(&stop),
-        reads: false,
+        stop_flag: Some(&stop),
+        issues_reads: false,
     };
     std::thread::scope(|scope| {
         let background = scope.spawn(|| drive_load(target, &load, &NoProgress));
         let output = work();
         stop.store(true, Ordering::Relaxed);
         let background =
-            background.join().map_err(|_| LoadError::Process("a client thread panicked".to_owned()));
+            background.join().map_err(|_| LoadError::ChildProcess("a client thread panicked".to_owned()));
         Ok((output?, background??))
     })
 }
@@ -352,15 +363,18 @@ pub(crate) fn close_days(target: &dyn Target, through: BusinessDate) -> LoadResu
     let (started, mut closed) = (Instant::now(), DayEndStats::default());
     loop {
         let LoanReply::DayEnd(DayEndReply { outcome, is_done, loans, .. }) = target.loan(&command)? else {
-            return Err(LoadError::Process("unexpected response to a day-end command".to_owned()));
+            return Err(LoadError::ChildProcess("unexpected response to a day-end command".to_owned()));
         };
         // An earlier attempt may have closed the day, and its response been lost in a failover.
         let is_closed = outcome.status == LoanStatus::DayAlreadyClosed;
         if outcome.status != LoanStatus::Created && !is_closed {
-            return Err(LoadError::Process(format!("day-end returned status {}", outcome.status.name())));
+            return Err(LoadError::ChildProcess(format!(
+                "day-end returned status {}",
+                outcome.status.name()
+            )));
         }
-        closed.loans += u64::from(loans);
-        closed.chunks += 1;
+        closed.loans_changed += u64::from(loans);
+        closed.command_count += 1;
         if is_done || is_closed {
             closed.elapsed = started.elapsed();
             return Ok(closed);
@@ -375,23 +389,23 @@ pub(crate) fn business_date(march_day: u64) -> BusinessDate {
 
 /// Measures CPU time from a starting point.
 pub(super) struct CpuMeter {
-    ledger: Duration,
-    client: Duration,
+    ledger_cpu_at_start: Duration,
+    client_cpu_at_start: Duration,
 }
 
 impl CpuMeter {
     /// Starts measuring now.
     pub(super) fn start(site: &Deployment) -> Self {
-        Self { ledger: site.resource_usage().cpu, client: process_cpu() }
+        Self { ledger_cpu_at_start: site.resource_usage().cpu, client_cpu_at_start: process_cpu() }
     }
 
     /// Returns the total CPU seconds and the clients' share of them.
     pub(super) fn total_and_client_seconds(&self, site: &Deployment, result: &DriveResult) -> (f64, f64) {
-        let ledger = site.resource_usage().cpu.saturating_sub(self.ledger).as_secs_f64();
+        let ledger = site.resource_usage().cpu.saturating_sub(self.ledger_cpu_at_start).as_secs_f64();
         if !site.is_client_a_separate_process() {
             return (ledger, result.client_cpu.as_secs_f64());
         }
-        let client = process_cpu().saturating_sub(self.client).as_secs_f64();
+        let client = process_cpu().saturating_sub(self.client_cpu_at_start).as_secs_f64();
         (ledger + client, client)
     }
 }
@@ -400,39 +414,39 @@ impl CpuMeter {
 #[derive(Clone, Copy, Default, Debug)]
 pub(crate) struct DayEndStats {
     pub(super) elapsed: Duration,
-    pub(super) loans: u64,
-    pub(super) chunks: u64,
+    pub(super) loans_changed: u64,
+    pub(super) command_count: u64,
 }
 
 fn fill_report(report: &mut RunReport, result: &DriveResult, meter: &CpuMeter, site: &Deployment) {
     (report.cpu_seconds, report.cpu_client_seconds) = meter.total_and_client_seconds(site, result);
-    report.done = result.created;
-    report.seconds = result.elapsed.as_secs_f64();
-    report.per_second = rate_per_second(result.created, result.elapsed);
+    report.measured_transfers = result.created_transfer_count;
+    report.elapsed_seconds = result.elapsed.as_secs_f64();
+    report.transfers_per_second = rate_per_second(result.created_transfer_count, result.elapsed);
     report.latency_ms = Some(result.timing.latency_percentiles());
-    report.refused = result.outcomes.counts_by_status();
+    report.rejections_by_status = result.rejections.counts_by_status();
     add_time_series_to_report(report, &result.timing);
 }
 
 pub(super) fn add_time_series_to_report(report: &mut RunReport, timing: &ResponseTimings) {
     report.per_second_series = timing.per_second();
-    report.slices = timing.slices().to_vec();
+    report.time_series = timing.slices().to_vec();
 }
 
 /// Adds the day-end statistics to the report.
 pub(super) fn summarize_day_ends(report: &mut RunReport, closed: &[DayEndStats]) {
     let elapsed: Duration = closed.iter().map(|day| day.elapsed).sum();
-    report.done = closed.iter().map(|day| day.loans).sum();
-    report.seconds = elapsed.as_secs_f64();
-    report.per_second = rate_per_second(report.done, elapsed);
+    report.measured_transfers = closed.iter().map(|day| day.loans_changed).sum();
+    report.elapsed_seconds = elapsed.as_secs_f64();
+    report.transfers_per_second = rate_per_second(report.measured_transfers, elapsed);
     let mut durations: Vec<Duration> = closed.iter().map(|day| day.elapsed).collect();
     durations.sort_unstable();
     let milliseconds =
         |elapsed: Option<&Duration>| elapsed.map_or(0.0, |elapsed| elapsed.as_secs_f64() * 1_000.0);
     report.day_end = Some(DayEnd {
         days: u64::try_from(closed.len()).unwrap_or(0),
-        loans: report.done,
-        chunks: closed.iter().map(|day| day.chunks).sum(),
+        loans_changed: report.measured_transfers,
+        command_count: closed.iter().map(|day| day.command_count).sum(),
         median_ms: milliseconds(durations.get(durations.len() / 2)),
         max_ms: milliseconds(durations.last()),
     });
@@ -452,30 +466,40 @@ mod tests {
         let data = Some(data_dir.path().to_owned());
         let plan = BenchmarkPlan {
             loans: 300,
-            all_due: true,
-            data,
+            all_loans_due_same_day: true,
+            data_dir: data,
             ..BenchmarkPlan::for_scenario(Scenario::DayEnd)
         };
-        let report = run(&plan, RunHost { program: Path::new("fen"), external: None }, &NoProgress).unwrap();
-        assert_eq!(report.faults, Vec::<String>::new());
-        assert_eq!(report.day_end.map(|closed| (closed.days, closed.loans)), Some((2, 600)));
+        let report =
+            run(&plan, RunHost { fen_binary: Path::new("fen"), external_cluster: None }, &NoProgress)
+                .unwrap();
+        assert_eq!(report.verification_errors, Vec::<String>::new());
+        assert_eq!(report.day_end.map(|closed| (closed.days, closed.loans_changed)), Some((2, 600)));
     }
 
     #[test]
     fn small_loan_benchmarks_pass_verification() {
-        for scenario in [Scenario::Disburse, Scenario::Repay, Scenario::DayEnd, Scenario::Shenzhen] {
+        for scenario in [Scenario::Disburse, Scenario::Repay, Scenario::DayEnd, Scenario::CityMonth] {
             let data_dir = tempfile::Builder::new().prefix("fen-bench-").tempdir_in(".").unwrap();
             let data = Some(data_dir.path().to_owned());
-            let plan =
-                BenchmarkPlan { loans: 500, clients: 2, data, ..BenchmarkPlan::for_scenario(scenario) };
-            let host = RunHost { program: Path::new("fen"), external: None };
+            let plan = BenchmarkPlan {
+                loans: 500,
+                clients: 2,
+                data_dir: data,
+                ..BenchmarkPlan::for_scenario(scenario)
+            };
+            let host = RunHost { fen_binary: Path::new("fen"), external_cluster: None };
             let report = run(&plan, host, &NoProgress).unwrap();
-            assert_eq!(report.faults, Vec::<String>::new(), "{scenario:?}");
-            assert!(report.verified && report.done > 0, "{scenario:?}");
-            assert!(report.refused.is_empty(), "{scenario:?}: {:?}", report.refused);
-            let closes = matches!(scenario, Scenario::DayEnd | Scenario::Shenzhen);
+            assert_eq!(report.verification_errors, Vec::<String>::new(), "{scenario:?}");
+            assert!(report.verified && report.measured_transfers > 0, "{scenario:?}");
+            assert!(
+                report.rejections_by_status.is_empty(),
+                "{scenario:?}: {:?}",
+                report.rejections_by_status
+            );
+            let closes = matches!(scenario, Scenario::DayEnd | Scenario::CityMonth);
             assert_eq!(report.day_end.is_some(), closes);
-            assert_eq!(report.phases.is_empty(), scenario != Scenario::Shenzhen);
+            assert_eq!(report.phases.is_empty(), scenario != Scenario::CityMonth);
         }
     }
 }

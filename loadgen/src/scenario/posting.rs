@@ -29,36 +29,40 @@ pub(super) fn run(
     let mut report = site.initial_report(plan)?;
     let workload = plan.workload();
 
-    report.rss_empty_bytes = site.resource_usage().resident;
-    if plan.balances == BalanceRule::OverdraftLimit {
+    report.rss_empty_bytes = site.resource_usage().resident_bytes;
+    if plan.balance_rule == BalanceRule::OverdraftLimit {
         open_accounts_with_limits(site.target(), &workload, progress)?;
-        report.setting.push_str("; every debit is checked against a balance limit");
+        report.setup_description.push_str("; every debit is checked against a balance limit");
     } else {
         open_accounts(site.target(), &workload, progress)?;
     }
     if site.data_dir().is_some() {
-        let growth_bytes = site.resource_usage().resident.saturating_sub(report.rss_empty_bytes);
+        let growth_bytes = site.resource_usage().resident_bytes.saturating_sub(report.rss_empty_bytes);
         let records = to_f64(plan.accounts) * f64::from(plan.replicas);
         report.rss_bytes_per_account = round_to_tenth(ratio_or_zero(to_f64(growth_bytes), records));
     }
     let duration_max = plan.fixed_duration().map(|duration| duration / 10).or(plan.duration_max);
-    let warm_up = LoadConfig { end: plan.warm_up_batches(), duration_max, ..load(plan, &workload) };
+    let warm_up = LoadConfig { end_command: plan.warm_up_batches(), duration_max, ..load(plan, &workload) };
     // The number of transfers in a run of fixed duration is not known in advance.
     let total = if plan.fixed_duration().is_some() { 0 } else { plan.transfers };
     progress.step("warm-up", total / 10);
     let warm_up = drive_load(site.target(), &warm_up, progress)?;
-    let first = warm_up.sent_batch_numbers().count() as u64;
-    let load = LoadConfig { first, end: first + plan.batch_count(), ..load(plan, &workload) };
+    let first_command = warm_up.sent_batch_numbers().count() as u64;
+    let load = LoadConfig {
+        first_command,
+        end_command: first_command + plan.batch_count(),
+        ..load(plan, &workload)
+    };
 
     progress.step(plan.scenario.name(), total);
     let (before, client_before, sent_before) = (site.resource_usage(), process_cpu(), loopback_bytes());
     let result = match (&site, plan.scenario) {
-        (Deployment::Nodes { processes, cluster, .. }, Scenario::Failover | Scenario::Restart) => {
+        (Deployment::LocalNodes { processes, cluster, .. }, Scenario::Failover | Scenario::Restart) => {
             let mut processes = processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
             kill::kill_mid_load(plan, &mut processes, cluster, &load, &mut report, progress)?
         }
-        (site, _) if plan.processes > 1 => {
-            clients::drive_with_processes(host.program, site, plan, &load, progress)?
+        (site, _) if plan.client_processes > 1 => {
+            clients::drive_with_processes(host.fen_binary, site, plan, &load, progress)?
         }
         (site, _) => drive_load(site.target(), &load, progress)?,
     };
@@ -72,19 +76,19 @@ pub(super) fn run(
     report.cpu_background_seconds = settled.cpu.saturating_sub(usage.cpu).as_secs_f64();
     report.background_seconds = background.as_secs_f64();
     if site.is_client_a_separate_process() {
-        let clients = if plan.processes > 1 { own_cpu + result.client_cpu } else { own_cpu };
+        let clients = if plan.client_processes > 1 { own_cpu + result.client_cpu } else { own_cpu };
         report.cpu_client_seconds = clients.as_secs_f64();
         report.cpu_seconds += report.cpu_client_seconds;
-        report.network_bytes_per_record =
-            sent.map(|sent| round_to_tenth(ratio_or_zero(to_f64(sent), to_f64(result.created))));
+        report.network_bytes_per_record = sent
+            .map(|sent| round_to_tenth(ratio_or_zero(to_f64(sent), to_f64(result.created_transfer_count))));
     }
-    (report.rss_bytes, report.rss_peak_bytes) = (usage.resident, usage.resident_peak);
+    (report.rss_bytes, report.rss_peak_bytes) = (usage.resident_bytes, usage.resident_peak_bytes);
 
     progress.step("check", 1);
     let expected = build_expected_state(&workload, &[&warm_up, &result]);
     let expected =
         if site.data_dir().is_some() { expected } else { expected.allow_other_clients_transfers() };
-    report.faults = expected.find_mismatches(site.target())?;
+    report.verification_errors = expected.find_mismatches(site.target())?;
     finalize_report(&mut report);
     measure_disk(&mut report, site, expected.created());
     Ok(report)
@@ -92,31 +96,31 @@ pub(super) fn run(
 
 fn load<'a>(plan: &BenchmarkPlan, workload: &'a Workload) -> LoadConfig<'a> {
     LoadConfig {
-        stream: workload,
+        command_stream: workload,
         clients: plan.clients,
         in_flight: plan.in_flight,
-        first: 0,
-        end: 0,
+        first_command: 0,
+        end_command: 0,
         stride: 1,
-        rate: plan.rate,
+        commands_per_second: plan.commands_per_second,
         duration_max: plan.duration_max,
-        stop: None,
-        reads: plan.scenario == Scenario::Mixed,
+        stop_flag: None,
+        issues_reads: plan.scenario == Scenario::Mixed,
     }
 }
 
 pub(super) fn fill_report(report: &mut RunReport, warm_up: &DriveResult, result: &DriveResult) {
-    report.warm_up = warm_up.created;
-    report.done = result.created;
-    report.seconds = result.elapsed.as_secs_f64();
-    report.per_second = rate_per_second(result.created, result.elapsed);
+    report.warm_up_transfers = warm_up.created_transfer_count;
+    report.measured_transfers = result.created_transfer_count;
+    report.elapsed_seconds = result.elapsed.as_secs_f64();
+    report.transfers_per_second = rate_per_second(result.created_transfer_count, result.elapsed);
     report.latency_ms = Some(result.timing.latency_percentiles());
-    report.reads = result.reads.response_count();
-    report.read_latency_ms = (report.reads > 0).then(|| result.reads.latency_percentiles());
+    report.reads = result.read_timing.response_count();
+    report.read_latency_ms = (report.reads > 0).then(|| result.read_timing.latency_percentiles());
     report.cpu_client_seconds = result.client_cpu.as_secs_f64();
-    report.refused = result.outcomes.counts_by_status();
+    report.rejections_by_status = result.rejections.counts_by_status();
     report.per_second_series = result.timing.per_second();
-    report.slices = result.timing.slices().to_vec();
+    report.time_series = result.timing.slices().to_vec();
 }
 
 /// Returns the expected ledger state, derived from the responses.
@@ -124,7 +128,7 @@ fn build_expected_state(workload: &Workload, runs: &[&DriveResult]) -> ExpectedL
     let mut expected = ExpectedLedger::new(*workload);
     for result in runs {
         for batch in result.sent_batch_numbers() {
-            expected.add_batch(batch, &result.outcomes);
+            expected.add_batch(batch, &result.rejections);
         }
     }
     expected
@@ -140,7 +144,7 @@ mod tests {
     fn small_transfer_benchmarks_pass_verification() {
         let runs = [
             (Scenario::Transfers, 2, 100_000),
-            (Scenario::Singles, 8, 200),
+            (Scenario::SingleTransfers, 8, 200),
             (Scenario::Mixed, 2, 100_000),
             (Scenario::Receivables, 2, 20_000),
         ];
@@ -151,25 +155,30 @@ mod tests {
                 transfers,
                 clients,
                 rejected_percent: if scenario == Scenario::Transfers { 3 } else { 0 },
-                balances: if scenario == Scenario::Mixed {
+                balance_rule: if scenario == Scenario::Mixed {
                     BalanceRule::OverdraftLimit
                 } else {
                     BalanceRule::Unlimited
                 },
-                data: Some(data_dir.path().to_owned()),
+                data_dir: Some(data_dir.path().to_owned()),
                 ..BenchmarkPlan::for_scenario(scenario)
             };
-            let host = RunHost { program: Path::new("fen"), external: None };
+            let host = RunHost { fen_binary: Path::new("fen"), external_cluster: None };
             let report = crate::scenario::run(&plan, host, &NoProgress).unwrap();
-            assert_eq!(report.faults, Vec::<String>::new());
-            assert!(report.verified && report.done > 0 && report.disk_bytes > 0);
+            assert_eq!(report.verification_errors, Vec::<String>::new());
+            assert!(report.verified && report.measured_transfers > 0 && report.disk_bytes > 0);
             assert_eq!(
-                report.per_second.is_none(),
+                report.transfers_per_second.is_none(),
                 cfg!(debug_assertions),
                 "a debug build reports no throughput"
             );
             let has_rejections = matches!(scenario, Scenario::Transfers | Scenario::Mixed);
-            assert_eq!(report.refused.is_empty(), !has_rejections, "{:?}", report.refused);
+            assert_eq!(
+                report.rejections_by_status.is_empty(),
+                !has_rejections,
+                "{:?}",
+                report.rejections_by_status
+            );
             assert_eq!(report.reads > 0, scenario == Scenario::Mixed);
         }
     }

@@ -23,40 +23,41 @@ pub(super) fn run(
     plan.validate()?;
     let site = Deployment::open(plan, host)?;
     let mut report = site.initial_report(plan)?;
-    report.rss_empty_bytes = site.resource_usage().resident;
+    report.rss_empty_bytes = site.resource_usage().resident_bytes;
     open_accounts(site.target(), &plan.workload(), progress)?;
     let assignments = AssignmentStream {
         seed: plan.seed,
-        base: plan.account_number_offset(),
+        number_offset: plan.account_number_offset(),
         accounts: plan.accounts,
-        batch: plan.batch,
+        batch_size: plan.batch_size,
     };
     progress.step("confirm", assignments.receivable_count());
     for body in assignments.confirm_receivable_batches() {
         let mut rejected = Vec::new();
         assignments.check_reply(&site.target().submit(body)?.wait()?, &mut rejected)?;
         if let Some((_, status)) = rejected.first() {
-            return Err(LoadError::Process(format!("confirming a receivable returned status {status}")));
+            return Err(LoadError::ChildProcess(format!("confirming a receivable returned status {status}")));
         }
     }
 
-    let load = |first, end| LoadConfig {
-        stream: &assignments,
+    let load = |first_command, end_command| LoadConfig {
+        command_stream: &assignments,
         clients: plan.clients,
         in_flight: plan.in_flight,
-        first,
-        end,
+        first_command,
+        end_command,
         stride: 1,
-        rate: plan.rate,
+        commands_per_second: plan.commands_per_second,
         duration_max: plan.duration_max,
-        stop: None,
-        reads: false,
+        stop_flag: None,
+        issues_reads: false,
     };
-    let first = plan.warm_up_batches();
-    let warm_up = drive_load(site.target(), &load(0, first), &NoProgress)?;
+    let first_command = plan.warm_up_batches();
+    let warm_up = drive_load(site.target(), &load(0, first_command), &NoProgress)?;
     progress.step(plan.scenario.name(), plan.transfers);
     let (before, client_before) = (site.resource_usage(), process_cpu());
-    let result = drive_load(site.target(), &load(first, first + plan.batch_count()), progress)?;
+    let result =
+        drive_load(site.target(), &load(first_command, first_command + plan.batch_count()), progress)?;
     let usage = site.resource_usage();
     posting::fill_report(&mut report, &warm_up, &result);
     report.cpu_seconds = usage.cpu.saturating_sub(before.cpu).as_secs_f64();
@@ -64,16 +65,16 @@ pub(super) fn run(
         report.cpu_client_seconds = process_cpu().saturating_sub(client_before).as_secs_f64();
         report.cpu_seconds += report.cpu_client_seconds;
     }
-    (report.rss_bytes, report.rss_peak_bytes) = (usage.resident, usage.resident_peak);
+    (report.rss_bytes, report.rss_peak_bytes) = (usage.resident_bytes, usage.resident_peak_bytes);
 
     progress.step("check", 1);
     let mut expected = ExpectedHoldings::new(assignments);
     for run in [&warm_up, &result] {
-        run.sent_batch_numbers().for_each(|batch| expected.add_batch(batch, &run.outcomes));
+        run.sent_batch_numbers().for_each(|batch| expected.add_batch(batch, &run.rejections));
     }
-    site.target().audit(&mut report.faults)?;
-    report.faults.extend(expected.find_mismatches(site.target())?);
+    site.target().audit(&mut report.verification_errors)?;
+    report.verification_errors.extend(expected.find_mismatches(site.target())?);
     finalize_report(&mut report);
-    measure_disk(&mut report, site, warm_up.created + result.created);
+    measure_disk(&mut report, site, warm_up.created_transfer_count + result.created_transfer_count);
     Ok(report)
 }

@@ -28,7 +28,7 @@ const SETUP_DESCRIPTION: &str = "client and ledger in one process, which is kill
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RestartRole {
     /// Sends batches until it is killed.
-    Load,
+    SendLoad,
     /// Opens the directory and serves one query.
     Reopen,
 }
@@ -36,7 +36,7 @@ pub enum RestartRole {
 /// Builds the command that runs `program` in one role of the plan on a directory.
 fn build_role_command(program: &Path, plan: &BenchmarkPlan, part: RestartRole, data_dir: &Path) -> Command {
     let part = match part {
-        RestartRole::Load => "load",
+        RestartRole::SendLoad => "load",
         RestartRole::Reopen => "reopen",
     };
     let mut command = Command::new(program);
@@ -44,7 +44,7 @@ fn build_role_command(program: &Path, plan: &BenchmarkPlan, part: RestartRole, d
     let numbers = [
         ("--accounts", plan.accounts),
         ("--transfers", plan.transfers),
-        ("--batch", u64::from(plan.batch)),
+        ("--batch", u64::from(plan.batch_size)),
         ("--clients", u64::from(plan.clients)),
         ("--in-flight", u64::from(plan.in_flight)),
         ("--rejected", u64::from(plan.rejected_percent)),
@@ -53,7 +53,14 @@ fn build_role_command(program: &Path, plan: &BenchmarkPlan, part: RestartRole, d
     for (name, number) in numbers {
         command.args([name, &number.to_string()]);
     }
-    command.args(["--ids", plan.ids.name(), "--hot", plan.hot.name(), "--fields", plan.fields.name()]);
+    command.args([
+        "--ids",
+        plan.id_scheme.name(),
+        "--hot",
+        plan.account_distribution.name(),
+        "--fields",
+        plan.record_fields.name(),
+    ]);
     command
 }
 
@@ -63,7 +70,7 @@ fn build_role_command(program: &Path, plan: &BenchmarkPlan, part: RestartRole, d
 /// Returns an error if the ledger fails.
 pub fn run_role(part: RestartRole, plan: &BenchmarkPlan, data_dir: &Path) -> LoadResult<()> {
     match part {
-        RestartRole::Load => send_batches_until_killed(plan, data_dir),
+        RestartRole::SendLoad => send_batches_until_killed(plan, data_dir),
         RestartRole::Reopen => reopen_and_report(plan, data_dir),
     }
 }
@@ -86,16 +93,16 @@ fn send_batches_until_killed(plan: &BenchmarkPlan, data_dir: &Path) -> LoadResul
     let ledger = Ledger::open(data_dir)?;
     open_accounts(&ledger, &plan.workload(), &NoProgress)?;
     let load = LoadConfig {
-        stream: &plan.workload(),
+        command_stream: &plan.workload(),
         clients: plan.clients,
         in_flight: plan.in_flight,
-        first: 0,
-        end: plan.batch_count() * 2 + 64,
+        first_command: 0,
+        end_command: plan.batch_count() * 2 + 64,
         stride: 1,
-        rate: None,
+        commands_per_second: None,
         duration_max: None,
-        stop: None,
-        reads: false,
+        stop_flag: None,
+        issues_reads: false,
     };
     drive_load(&ledger, &load, &StdoutAckWriter).map(|_| ())
 }
@@ -107,31 +114,32 @@ fn reopen_and_report(plan: &BenchmarkPlan, data_dir: &Path) -> LoadResult<()> {
     let account = if found[0].is_some() { "found" } else { "missing" };
     let line = format!("ready {account} {} {}", recovery.replayed_entries, read_resident_memory().current);
     writeln!(std::io::stdout(), "{line}")
-        .map_err(|error| LoadError::Process(format!("cannot write to the supervisor process: {error}")))
+        .map_err(|error| LoadError::ChildProcess(format!("cannot write to the supervisor process: {error}")))
 }
 
 /// A child process that is killed on drop.
 struct RoleProcess {
     child: Child,
-    lines: std::io::Lines<BufReader<ChildStdout>>,
+    stdout_lines: std::io::Lines<BufReader<ChildStdout>>,
 }
 
 impl RoleProcess {
     fn start(mut command: Command) -> LoadResult<Self> {
-        let error =
-            |error: std::io::Error| LoadError::Process(format!("cannot start the child process: {error}"));
+        let error = |error: std::io::Error| {
+            LoadError::ChildProcess(format!("cannot start the child process: {error}"))
+        };
         let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().map_err(error)?;
         let Some(output) = child.stdout.take() else {
-            return Err(LoadError::Process("the child process has no standard output".to_owned()));
+            return Err(LoadError::ChildProcess("the child process has no standard output".to_owned()));
         };
-        Ok(Self { child, lines: BufReader::new(output).lines() })
+        Ok(Self { child, stdout_lines: BufReader::new(output).lines() })
     }
 
     fn read_line(&mut self) -> LoadResult<Option<String>> {
-        self.lines
+        self.stdout_lines
             .next()
             .transpose()
-            .map_err(|error| LoadError::Process(format!("cannot read from the child process: {error}")))
+            .map_err(|error| LoadError::ChildProcess(format!("cannot read from the child process: {error}")))
     }
 
     fn kill(&mut self) {
@@ -153,7 +161,7 @@ struct AcknowledgedBatches {
     /// Time from the first acknowledgement to the kill.
     elapsed: Duration,
     /// Transfers acknowledged in that time.
-    done: u64,
+    acknowledged_transfers: u64,
 }
 
 /// Runs the load until enough batches are acknowledged, kills it, and reads its remaining output.
@@ -168,19 +176,19 @@ fn load_and_kill(
     let target_batches = usize::try_from(plan.batch_count()).unwrap_or(usize::MAX);
     while batches.len() < target_batches {
         let Some(line) = process.read_line()? else {
-            return Err(LoadError::Process("the load ended before the kill".to_owned()));
+            return Err(LoadError::ChildProcess("the load ended before the kill".to_owned()));
         };
         first.get_or_insert_with(Instant::now);
         batches.extend(line.parse::<u64>());
-        progress.done(u64::from(plan.batch));
+        progress.done(u64::from(plan.batch_size));
     }
     let elapsed = first.map_or(Duration::ZERO, |first| first.elapsed());
-    let done = (plan.batch_count() - 1) * u64::from(plan.batch);
+    let acknowledged_transfers = (plan.batch_count() - 1) * u64::from(plan.batch_size);
     process.kill();
     while let Some(line) = process.read_line()? {
         batches.extend(line.parse::<u64>());
     }
-    Ok(AcknowledgedBatches { batches, elapsed, done })
+    Ok(AcknowledgedBatches { batches, elapsed, acknowledged_transfers })
 }
 
 /// Runs the scenario.
@@ -194,24 +202,25 @@ pub(super) fn run(
     progress: &dyn ProgressWatch,
 ) -> LoadResult<RunReport> {
     plan.validate()?;
-    let data_dir = RunDir::open(plan.data.as_deref())?;
+    let data_dir = RunDir::open(plan.data_dir.as_deref())?;
     let mut report = plan.initial_report(data_dir.path());
-    SETUP_DESCRIPTION.clone_into(&mut report.setting);
-    let load = RoleProcess::start(build_role_command(program, plan, RestartRole::Load, data_dir.path()))?;
+    SETUP_DESCRIPTION.clone_into(&mut report.setup_description);
+    let load = RoleProcess::start(build_role_command(program, plan, RestartRole::SendLoad, data_dir.path()))?;
     let acknowledged = load_and_kill(plan, load, progress)?;
-    report.done = u64::try_from(acknowledged.batches.len()).unwrap_or(0) * u64::from(plan.batch);
-    report.seconds = acknowledged.elapsed.as_secs_f64();
+    report.measured_transfers =
+        u64::try_from(acknowledged.batches.len()).unwrap_or(0) * u64::from(plan.batch_size);
+    report.elapsed_seconds = acknowledged.elapsed.as_secs_f64();
 
     progress.step("restart", 1);
     let started = Instant::now();
     let mut reopened =
         RoleProcess::start(build_role_command(program, plan, RestartRole::Reopen, data_dir.path()))?;
     let line = reopened.read_line()?.unwrap_or_default();
-    report.ready_ms = Some(started.elapsed().as_secs_f64() * 1_000.0);
+    report.startup_ms = Some(started.elapsed().as_secs_f64() * 1_000.0);
     let _status = reopened.child.wait();
     let fields: Vec<&str> = line.split(' ').collect();
     let ["ready", "found", replayed, resident] = fields[..] else {
-        return Err(LoadError::Process(format!("the ledger did not reopen: {line}")));
+        return Err(LoadError::ChildProcess(format!("the ledger did not reopen: {line}")));
     };
     report.replayed_entries = replayed.parse().ok();
     report.rss_bytes = resident.parse().unwrap_or(0);
@@ -220,10 +229,10 @@ pub(super) fn run(
     progress.step("check", 1);
     let ledger = Ledger::open(data_dir.path())?;
     let expected = build_expected_state(plan, &acknowledged.batches, &ledger)?;
-    report.faults = expected.find_mismatches(&ledger)?;
-    report.verified = report.faults.is_empty();
-    let rate = rate_per_second(acknowledged.done, acknowledged.elapsed);
-    report.per_second = rate.filter(|_| report.verified);
+    report.verification_errors = expected.find_mismatches(&ledger)?;
+    report.verified = report.verification_errors.is_empty();
+    let rate = rate_per_second(acknowledged.acknowledged_transfers, acknowledged.elapsed);
+    report.transfers_per_second = rate.filter(|_| report.verified);
     drop(ledger);
     measure_directory(&mut report, data_dir.path(), expected.created());
     Ok(report)

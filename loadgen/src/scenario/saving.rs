@@ -51,18 +51,18 @@ const INTEREST_DAYS_BY_DEPOSIT: [u64; 2] = [90, 45];
 #[derive(Clone, Copy)]
 struct Savers {
     seed: u64,
-    base: u64,
+    number_offset: u64,
     count: u64,
 }
 
 impl Savers {
     fn id(&self, number: u64) -> AccountId {
-        account_id(self.base + FIRST_SAVER_ACCOUNT_NUMBER + number)
+        account_id(self.number_offset + FIRST_SAVER_ACCOUNT_NUMBER + number)
     }
 
     /// Returns the account that funds the deposits.
     fn funding_account(&self) -> Account {
-        build_account(self.base + FIRST_SAVER_ACCOUNT_NUMBER - 1)
+        build_account(self.number_offset + FIRST_SAVER_ACCOUNT_NUMBER - 1)
     }
 
     /// Returns a saver's first and second deposit.
@@ -80,7 +80,9 @@ impl Savers {
     fn account_batches(self) -> impl Iterator<Item = Vec<Account>> {
         (0..self.count).step_by(EVENTS_MAX).map(move |from| {
             let numbers = from..(from + EVENTS_MAX as u64).min(self.count);
-            numbers.map(|number| build_account(self.base + FIRST_SAVER_ACCOUNT_NUMBER + number)).collect()
+            numbers
+                .map(|number| build_account(self.number_offset + FIRST_SAVER_ACCOUNT_NUMBER + number))
+                .collect()
         })
     }
 }
@@ -90,16 +92,16 @@ impl Savers {
 struct SaverCommands {
     savers: Savers,
     /// Which deposit is made, or `None` for opening the deposit agreement.
-    round: Option<usize>,
+    deposit_index: Option<usize>,
 }
 
 impl SaverCommands {
     fn batch_size(&self) -> u64 {
-        if self.round.is_some() { EVENTS_MAX as u64 } else { AGREEMENT_OPERATIONS_MAX as u64 }
+        if self.deposit_index.is_some() { EVENTS_MAX as u64 } else { AGREEMENT_OPERATIONS_MAX as u64 }
     }
 
     fn deposit_transfer(&self, number: u64, round: usize) -> Transfer {
-        let id = (1 + round as u128) << 96 | u128::from(self.savers.base + number + 1);
+        let id = (1 + round as u128) << 96 | u128::from(self.savers.number_offset + number + 1);
         Transfer {
             id: TransferId::new(id),
             debit_account_id: self.savers.funding_account().id,
@@ -124,7 +126,7 @@ impl SaverCommands {
 impl CommandStream for SaverCommands {
     fn body(&self, batch: u64) -> Body {
         let numbers = batch * self.batch_size()..((batch + 1) * self.batch_size()).min(self.savers.count);
-        if let Some(round) = self.round {
+        if let Some(round) = self.deposit_index {
             return Body::Transfers(numbers.map(|number| self.deposit_transfer(number, round)).collect());
         }
         let orders = numbers.map(|number| self.open_deposit_command(number)).collect();
@@ -138,7 +140,7 @@ impl CommandStream for SaverCommands {
             }));
         }
         let Reply::Agreements(outcomes) = reply else {
-            return Err(LoadError::Process("unexpected response to a savings command".to_owned()));
+            return Err(LoadError::ChildProcess("unexpected response to a savings command".to_owned()));
         };
         Ok(collect_rejections(outcomes.iter(), rejected, |outcome| {
             (outcome.status != AgreementStatus::Created).then(|| outcome.status.name())
@@ -177,11 +179,14 @@ fn put_product(target: &dyn Target, changes: &[(&str, &str)]) -> LoadResult<Dura
     let body = AgreementCommand::PutProduct(Box::new(deposit_product(changes))).encode();
     let started = Instant::now();
     let Reply::Agreements(outcomes) = target.submit(Body::Agreements(body))?.wait()? else {
-        return Err(LoadError::Process("unexpected response to a product command".to_owned()));
+        return Err(LoadError::ChildProcess("unexpected response to a product command".to_owned()));
     };
     let status = outcomes[0].status;
     if status != AgreementStatus::Created {
-        return Err(LoadError::Process(format!("creating the product returned status {}", status.name())));
+        return Err(LoadError::ChildProcess(format!(
+            "creating the product returned status {}",
+            status.name()
+        )));
     }
     Ok(started.elapsed())
 }
@@ -197,17 +202,18 @@ pub(super) fn run(
     progress: &dyn ProgressWatch,
 ) -> LoadResult<RunReport> {
     plan.validate()?;
-    if host.external.is_some() {
+    if host.external_cluster.is_some() {
         let message =
             "the interest scenario closes business days, so it needs its own ledger: omit --endpoint";
-        return Err(LoadError::Parameter(message.to_owned()));
+        return Err(LoadError::InvalidParameter(message.to_owned()));
     }
     let site = Deployment::open(plan, host)?;
     let mut report = site.initial_report(plan)?;
-    report.rss_empty_bytes = site.resource_usage().resident;
-    let savers = Savers { seed: plan.seed, base: plan.account_number_offset(), count: plan.accounts };
+    report.rss_empty_bytes = site.resource_usage().resident_bytes;
+    let savers =
+        Savers { seed: plan.seed, number_offset: plan.account_number_offset(), count: plan.accounts };
     run_until_quarter_end(plan, &site, savers, progress)?;
-    let growth_bytes = site.resource_usage().resident.saturating_sub(report.rss_empty_bytes);
+    let growth_bytes = site.resource_usage().resident_bytes.saturating_sub(report.rss_empty_bytes);
     report.rss_bytes_per_account = round_to_tenth(ratio_or_zero(to_f64(growth_bytes), to_f64(savers.count)));
 
     let (target, stream) = (site.target(), background_workload(plan));
@@ -221,22 +227,22 @@ pub(super) fn run(
     (report.cpu_seconds, report.cpu_client_seconds) = meter.total_and_client_seconds(&site, &background);
     let rate_cut_time = put_product(target, &[("2026-04-01", "7.3"), ("2026-04-02", "1")])?;
     let ordinary_day = close_days(target, parse_business_date("2026-04-01"))?;
-    report.done = savers.count;
-    report.seconds = closed.elapsed.as_secs_f64();
-    report.per_second = rate_per_second(savers.count, closed.elapsed);
+    report.measured_transfers = savers.count;
+    report.elapsed_seconds = closed.elapsed.as_secs_f64();
+    report.transfers_per_second = rate_per_second(savers.count, closed.elapsed);
     report.latency_ms = Some(background.timing.latency_percentiles());
-    report.refused = background.outcomes.counts_by_status();
+    report.rejections_by_status = background.rejections.counts_by_status();
     add_time_series_to_report(&mut report, &background.timing);
     let usage = site.resource_usage();
-    (report.rss_bytes, report.rss_peak_bytes) = (usage.resident, usage.resident_peak);
+    (report.rss_bytes, report.rss_peak_bytes) = (usage.resident_bytes, usage.resident_peak_bytes);
     report.phases = build_report_phases(savers.count, &closed, &ordinary_day, rate_rise_time + rate_cut_time);
 
     progress.step("check", savers.count);
     let mut tally = check::ExpectedLedger::new(stream);
-    background.sent_batch_numbers().for_each(|batch| tally.add_batch(batch, &background.outcomes));
-    report.faults = tally.check_accounts(target)?;
-    report.faults.extend(find_balance_mismatches(target, savers, progress)?);
-    target.audit(&mut report.faults)?;
+    background.sent_batch_numbers().for_each(|batch| tally.add_batch(batch, &background.rejections));
+    report.verification_errors = tally.check_accounts(target)?;
+    report.verification_errors.extend(find_balance_mismatches(target, savers, progress)?);
+    target.audit(&mut report.verification_errors)?;
     finalize_report(&mut report);
     measure_disk(&mut report, site, savers.count);
     Ok(report)
@@ -250,7 +256,7 @@ fn build_report_phases(
 ) -> Vec<Phase> {
     let phase = |name: &str, done, elapsed: Duration| Phase {
         name: name.to_owned(),
-        done,
+        completed_operations: done,
         seconds: elapsed.as_secs_f64(),
         per_second: None,
         latency_ms: None,
@@ -281,26 +287,26 @@ fn run_until_quarter_end(
         progress,
     )?;
     put_product(target, &[])?;
-    let run_step = |round| -> LoadResult<()> {
-        let step = SaverCommands { savers, round };
+    let run_step = |deposit_index| -> LoadResult<()> {
+        let step = SaverCommands { savers, deposit_index };
         let load = LoadConfig {
-            stream: &step,
+            command_stream: &step,
             clients: plan.clients,
             in_flight: plan.in_flight,
-            first: 0,
-            end: savers.count.div_ceil(step.batch_size()),
+            first_command: 0,
+            end_command: savers.count.div_ceil(step.batch_size()),
             stride: 1,
-            rate: None,
+            commands_per_second: None,
             duration_max: None,
-            stop: None,
-            reads: false,
+            stop_flag: None,
+            issues_reads: false,
         };
-        progress.step(if round.is_some() { "savings" } else { "deposits" }, savers.count);
-        let rejected = drive_load(target, &load, progress)?.outcomes.counts_by_status();
+        progress.step(if deposit_index.is_some() { "savings" } else { "deposits" }, savers.count);
+        let rejected = drive_load(target, &load, progress)?.rejections.counts_by_status();
         if rejected.is_empty() {
             Ok(())
         } else {
-            Err(LoadError::Process(format!("setup commands were rejected: {rejected:?}")))
+            Err(LoadError::ChildProcess(format!("setup commands were rejected: {rejected:?}")))
         }
     };
     run_step(None)?;
@@ -347,13 +353,15 @@ mod tests {
         let plan = BenchmarkPlan {
             accounts: 20_000,
             clients: 2,
-            data,
-            ..BenchmarkPlan::for_scenario(Scenario::Interest)
+            data_dir: data,
+            ..BenchmarkPlan::for_scenario(Scenario::InterestPosting)
         };
-        let host = RunHost { program: Path::new("fen"), external: None };
+        let host = RunHost { fen_binary: Path::new("fen"), external_cluster: None };
         let report = run(&plan, host, &NoProgress).unwrap();
-        assert_eq!(report.faults, Vec::<String>::new());
-        assert!(report.verified && report.done == 20_000 && report.refused.is_empty());
+        assert_eq!(report.verification_errors, Vec::<String>::new());
+        assert!(
+            report.verified && report.measured_transfers == 20_000 && report.rejections_by_status.is_empty()
+        );
         assert_eq!(report.phases.len(), 3);
     }
 }

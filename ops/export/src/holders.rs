@@ -59,7 +59,7 @@ pub const CUSTOMER_COLUMNS: [&str; 16] = [
 ];
 
 fn malformed_account(detail: &dyn std::fmt::Display) -> ExportError {
-    ExportError::Value(format!(
+    ExportError::UnrepresentableValue(format!(
         "cannot read an account: {detail}; is the cluster running a different release?"
     ))
 }
@@ -86,10 +86,10 @@ fn deposit_row(
         TableCell::Text(account.id.to_string()),
         TableCell::Integer(account.ledger.get()),
         TableCell::Integer(account.code.get().into()),
-        TableCell::Day(business_date),
+        TableCell::Date(business_date),
         TableCell::Text(deposit.product_id.clone()),
         TableCell::Integer(deposit.product_version),
-        TableCell::Day(opened_on),
+        TableCell::Date(opened_on),
         text(&deposit.matures_on),
         text(&deposit.next_posting_on),
         TableCell::Integer(u32::from(deposit.renews)),
@@ -105,9 +105,9 @@ fn deposit_row(
 /// The totals of a customer's accounts with one code and currency.
 #[derive(Default)]
 struct CustomerTotals {
-    accounts: u32,
+    account_count: u32,
     balance: i128,
-    reserved: u128,
+    reserved_amount: u128,
 }
 
 impl ExportSelection {
@@ -147,9 +147,9 @@ impl ExportSelection {
                 let id = account.id.get();
                 let customer = if id >> 64 == 0 { id } else { id >> 64 };
                 let sum = sums.entry((customer, account.ledger.get(), account.code.get())).or_default();
-                sum.accounts += 1;
+                sum.account_count += 1;
                 sum.balance = sum.balance.saturating_add(credits_minus_debits(account));
-                sum.reserved = sum.reserved.saturating_add(account.debits_pending.get());
+                sum.reserved_amount = sum.reserved_amount.saturating_add(account.debits_pending.get());
                 if let Some(record) = agreement.and_then(|agreement| agreement.customer) {
                     records.insert(customer, record);
                 }
@@ -169,11 +169,11 @@ impl ExportSelection {
                 TableCell::Text(customer.to_string()),
                 TableCell::Integer(*ledger),
                 TableCell::Integer(u32::from(*code)),
-                TableCell::Day(business_date),
-                TableCell::Integer(sum.accounts),
+                TableCell::Date(business_date),
+                TableCell::Integer(sum.account_count),
                 credit_balance,
                 overdrawn,
-                TableCell::Amount(sum.reserved),
+                TableCell::Amount(sum.reserved_amount),
                 text(|record| record.state.clone()),
                 TableCell::Integer(record.map_or(0, |record| record.level.into())),
                 limit(|record| record.day_max),
@@ -183,7 +183,7 @@ impl ExportSelection {
                 TableCell::Integer(u32::from(record.is_some_and(|record| record.shares_facts))),
                 text(|record| record.reference.clone()),
             ])?;
-            written.records += 1;
+            written.records_written += 1;
         }
         Ok(written)
     }
@@ -197,8 +197,9 @@ impl ExportSelection {
         let connection = self.open_connection()?;
         self.check_as_of_is_business_date(connection.as_ref())?;
         let business_date = connection.day_end_status()?.business_date.map(crate::to_calendar_day);
-        let business_date = business_date
-            .ok_or_else(|| ExportError::Value("the ledger has no business date yet".to_owned()))?;
+        let business_date = business_date.ok_or_else(|| {
+            ExportError::UnrepresentableValue("the ledger has no business date yet".to_owned())
+        })?;
         Ok((connection, business_date))
     }
 
@@ -221,7 +222,7 @@ impl ExportSelection {
             let mut is_exportable = self.exportable_accounts(connection, &ids)?.into_iter();
             page.retain(|_| is_exportable.next().unwrap_or_default());
             if !page.is_empty() {
-                written.records += visit(&page)?;
+                written.records_written += visit(&page)?;
             }
             after = next;
             if after.is_none() {

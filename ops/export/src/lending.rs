@@ -39,7 +39,7 @@ pub enum ColumnKind {
     /// An integer.
     Integer,
     /// A date.
-    Day,
+    Date,
 }
 
 /// A cell of a table.
@@ -51,8 +51,8 @@ pub enum TableCell {
     Amount(u128),
     /// See [`ColumnKind::Integer`].
     Integer(u32),
-    /// See [`ColumnKind::Day`].
-    Day(Day),
+    /// See [`ColumnKind::Date`].
+    Date(Day),
 }
 
 impl std::fmt::Display for TableCell {
@@ -61,7 +61,7 @@ impl std::fmt::Display for TableCell {
             Self::Text(text) => f.write_str(text),
             Self::Amount(amount) => amount.fmt(f),
             Self::Integer(number) => number.fmt(f),
-            Self::Day(day) => day.fmt(f),
+            Self::Date(day) => day.fmt(f),
         }
     }
 }
@@ -135,12 +135,14 @@ struct FirstDisbursement {
 }
 
 fn malformed_loan(detail: &str) -> ExportError {
-    ExportError::Value(format!("cannot read a loan: {detail}; is the cluster running a different release?"))
+    ExportError::UnrepresentableValue(format!(
+        "cannot read a loan: {detail}; is the cluster running a different release?"
+    ))
 }
 
 fn parse_day_cell(text: &str) -> Result<TableCell, ExportError> {
     Day::parse(text)
-        .map(TableCell::Day)
+        .map(TableCell::Date)
         .ok_or_else(|| malformed_loan(&format!("'{text}' is not a valid date")))
 }
 
@@ -171,8 +173,8 @@ fn loan_row(loan: &LoanResponse, first_draw: FirstDisbursement) -> Result<Vec<Ta
         TableCell::Integer(loan.product_version),
         TableCell::Integer(first_draw.ledger),
         parse_day_cell(&loan.as_of)?,
-        TableCell::Day(first_draw.date),
-        last.map_or(Ok(TableCell::Day(first_draw.date)), |last| parse_day_cell(last))?,
+        TableCell::Date(first_draw.date),
+        last.map_or(Ok(TableCell::Date(first_draw.date)), |last| parse_day_cell(last))?,
         text(&loan.state),
         amount_cell(loan.drawn)?,
     ];
@@ -275,7 +277,8 @@ impl ExportSelection {
                 let is_selected = self.account.is_empty()
                     || self.account.iter().any(|account| account.to_string() == details.account_id);
                 if is_selected {
-                    written.records += u64::try_from(visit(details, **first_draw)?).unwrap_or(u64::MAX);
+                    written.records_written +=
+                        u64::try_from(visit(details, **first_draw)?).unwrap_or(u64::MAX);
                 }
             }
         }
@@ -366,6 +369,6 @@ pub fn cell_kinds(cells: &[TableCell]) -> impl Iterator<Item = ColumnKind> + '_ 
         TableCell::Text(_) => ColumnKind::Text,
         TableCell::Amount(_) => ColumnKind::Amount,
         TableCell::Integer(_) => ColumnKind::Integer,
-        TableCell::Day(_) => ColumnKind::Day,
+        TableCell::Date(_) => ColumnKind::Date,
     })
 }

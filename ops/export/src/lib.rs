@@ -110,9 +110,9 @@ enum PeriodBound {
 #[derive(Debug, thiserror::Error)]
 enum DateError {
     #[error("invalid date '{text}': use YYYY-MM-DD")]
-    Date { text: String },
+    InvalidDate { text: String },
     #[error("{text:?} is not a date (2026-03-31) or a timestamp")]
-    PeriodBound { text: String },
+    InvalidPeriodBound { text: String },
 }
 
 impl std::str::FromStr for PeriodBound {
@@ -122,12 +122,14 @@ impl std::str::FromStr for PeriodBound {
         if let Ok(nanoseconds) = text.parse::<u64>() {
             return Ok(Self::Timestamp(Timestamp::new(nanoseconds)));
         }
-        Day::parse(text).map(Self::Date).ok_or_else(|| DateError::PeriodBound { text: text.to_owned() })
+        Day::parse(text)
+            .map(Self::Date)
+            .ok_or_else(|| DateError::InvalidPeriodBound { text: text.to_owned() })
     }
 }
 
 fn parse_date(text: &str) -> Result<Day, DateError> {
-    Day::parse(text).ok_or_else(|| DateError::Date { text: text.to_owned() })
+    Day::parse(text).ok_or_else(|| DateError::InvalidDate { text: text.to_owned() })
 }
 
 /// An error that prevents an export.
@@ -138,19 +140,19 @@ pub enum ExportError {
     Usage(String),
     /// A file or ledger cannot be opened, read or written.
     #[error("{0}")]
-    Unreachable(String),
+    FileOrLedgerAccess(String),
     /// A value cannot be represented in the format.
     #[error("{0}")]
-    Value(String),
+    UnrepresentableValue(String),
 }
 
 impl ExportError {
     /// Returns the process exit code.
     pub fn exit_code(&self) -> u8 {
         match self {
-            Self::Value(_) => 1,
+            Self::UnrepresentableValue(_) => 1,
             Self::Usage(_) => 2,
-            Self::Unreachable(_) => 3,
+            Self::FileOrLedgerAccess(_) => 3,
         }
     }
 }
@@ -158,28 +160,30 @@ impl ExportError {
 impl From<ConnectionError> for ExportError {
     fn from(error: ConnectionError) -> Self {
         match error {
-            ConnectionError::Rejected(rejected) => Self::Value(rejected.message),
-            ConnectionError::Config(reason) | ConnectionError::Cursor(reason) => Self::Usage(reason),
+            ConnectionError::Rejected(rejected) => Self::UnrepresentableValue(rejected.message),
+            ConnectionError::InvalidConfig(reason) | ConnectionError::InvalidCursor(reason) => {
+                Self::Usage(reason)
+            }
             ConnectionError::Unreachable(reason)
             | ConnectionError::Unavailable { message: reason, .. }
-            | ConnectionError::DiskFull(reason) => Self::Unreachable(reason),
-            ConnectionError::Ledger(error) => Self::Unreachable(error.to_string()),
+            | ConnectionError::DiskFull(reason) => Self::FileOrLedgerAccess(reason),
+            ConnectionError::Ledger(error) => Self::FileOrLedgerAccess(error.to_string()),
         }
     }
 }
 
 /// Builds the error for a failed file operation.
 pub fn file_error(path: &Path, error: &dyn std::fmt::Display) -> ExportError {
-    ExportError::Unreachable(format!("{}: {error}", path.display()))
+    ExportError::FileOrLedgerAccess(format!("{}: {error}", path.display()))
 }
 
 /// A summary of an export.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct ExportSummary {
     /// The number of records written.
-    pub records: u64,
+    pub records_written: u64,
     /// The number of history segments that could not be read.
-    pub corrupt: u64,
+    pub corrupt_segment_count: u64,
 }
 
 impl ExportSelection {
@@ -244,7 +248,8 @@ impl ExportSelection {
         let token = Token::from_environment().map_err(ExportError::Usage)?;
         let security = directory
             .map(|directory| ClientSecurity::load(directory, fen_net::SHARED_NODE_DNS_NAME, token.is_some()));
-        let security = security.transpose().map_err(|error| ExportError::Unreachable(error.to_string()))?;
+        let security =
+            security.transpose().map_err(|error| ExportError::FileOrLedgerAccess(error.to_string()))?;
         let options = ClientOptions { patience: PAGE_TIMEOUT, attempt: ATTEMPT_TIMEOUT, security };
         let connect = || Client::with_token(token.clone(), &self.books.endpoint, options.clone());
         let network =
@@ -272,10 +277,10 @@ impl ExportSelection {
             let page = connection.export(request.clone(), after)?;
             for (shard, line) in &page.lines {
                 visit(*shard, line)?;
-                written.records += 1;
+                written.records_written += 1;
             }
             page.errors.iter().for_each(|error| written.report_corruption(error));
-            after = page.next;
+            after = page.next_cursor;
             if after.is_none() {
                 return Ok(written);
             }
@@ -326,7 +331,7 @@ impl ExportSelection {
                     && (accounts.is_empty() || accounts.contains(&account.id));
                 if is_selected {
                     visit(0, account, limit)?;
-                    written.records += 1;
+                    written.records_written += 1;
                 }
             }
             after = next;
@@ -349,7 +354,7 @@ impl ExportSelection {
             return Err(ExportError::Usage(message.to_owned()));
         };
         let found = fen_ledger::as_of::accounts_as_of(&ledger, BusinessDate::new(day.number()));
-        let found = found.map_err(|error| ExportError::Unreachable(error.to_string()))?;
+        let found = found.map_err(|error| ExportError::FileOrLedgerAccess(error.to_string()))?;
         let is_selected = |account: &&Account| {
             (self.ledger.is_empty() || self.ledger.contains(&account.ledger.get()))
                 && (self.account.is_empty() || self.account.contains(&account.id.get()))
@@ -359,7 +364,7 @@ impl ExportSelection {
             let ids = accounts.iter().map(|account| account.id);
             for (account, position) in accounts.iter().zip(connection.positions(ids.collect())?) {
                 visit(0, account, position.map_or(Amount::ZERO, |position| position.limit))?;
-                written.records += 1;
+                written.records_written += 1;
             }
         }
         Ok(written)
@@ -404,7 +409,7 @@ impl ExportSelection {
 impl ExportSummary {
     pub(crate) fn report_corruption(&mut self, error: &dyn std::fmt::Display) {
         eprintln!("fen: {error}");
-        self.corrupt += 1;
+        self.corrupt_segment_count += 1;
     }
 }
 

@@ -71,14 +71,14 @@ fn write(ledger: &Ledger, out: &mut dyn Write, destination: &Path) -> Result<Exp
             let mut line = String::new();
             write_non_monetary_record(&mut line, &record);
             emit(&(line + "\n"))?;
-            written.records += 1;
+            written.records_written += 1;
         }
         if page.is_end {
             break;
         }
         request.from = page.next;
     }
-    for ids in loans.list.chunks(LOANS_PER_LOOKUP) {
+    for ids in loans.ids_in_opening_order.chunks(LOANS_PER_LOOKUP) {
         for loan in ledger.lookup_loans(ids).map_err(|error| ledger_error(&error))?.iter().flatten() {
             let loan = serde_json::to_string(&LoanResponse::from(loan)).expect("a loan always serialises");
             emit(&format!("{{\"loan\":{loan}}}\n"))?;
@@ -90,8 +90,8 @@ fn write(ledger: &Ledger, out: &mut dyn Write, destination: &Path) -> Result<Exp
 /// The loans seen so far, in order of opening.
 #[derive(Default)]
 struct SeenLoans {
-    seen: HashSet<LoanId>,
-    list: Vec<LoanId>,
+    ids: HashSet<LoanId>,
+    ids_in_opening_order: Vec<LoanId>,
 }
 
 impl SeenLoans {
@@ -99,8 +99,8 @@ impl SeenLoans {
         let Ok(Applied::Loans(LoanCommand::Orders(events))) = record.applied() else { return };
         for event in events {
             let is_opening = matches!(event.act, LoanAction::OpenLine(_) | LoanAction::Disburse(_));
-            if is_opening && self.seen.insert(event.loan_id) {
-                self.list.push(event.loan_id);
+            if is_opening && self.ids.insert(event.loan_id) {
+                self.ids_in_opening_order.push(event.loan_id);
             }
         }
     }
@@ -153,5 +153,5 @@ fn to_command_record(event: LoanOrder, posting: &Transfer) -> NonMoneyRecord {
 }
 
 fn ledger_error(error: &fen_ledger::LedgerError) -> ExportError {
-    ExportError::Unreachable(error.to_string())
+    ExportError::FileOrLedgerAccess(error.to_string())
 }

@@ -128,7 +128,12 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 person: grant.person.clone(),
             };
             let done = format!("{} now has the role {}", grant.principal, role_name(grant.role));
-            execute_and_print(&grant.reach, &AccessControlRequest::Order(access_command), &done, json)
+            execute_and_print(
+                &grant.reach,
+                &AccessControlRequest::GrantOrRevokeRole(access_command),
+                &done,
+                json,
+            )
         }
         Command::Revoke(revoke) => {
             let access_command =
@@ -136,12 +141,17 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let role =
                 revoke.role.map_or("any role".to_owned(), |role| format!("the role {}", role_name(role)));
             let done = format!("{} no longer has {role}", revoke.principal);
-            execute_and_print(&revoke.reach, &AccessControlRequest::Order(access_command), &done, json)
+            execute_and_print(
+                &revoke.reach,
+                &AccessControlRequest::GrantOrRevokeRole(access_command),
+                &done,
+                json,
+            )
         }
         Command::List(arguments) => list_grants(arguments, json),
         Command::Close(close) => execute_and_print(
             &close.reach,
-            &AccessControlRequest::Close,
+            &AccessControlRequest::EnforceGrants,
             "roles are now enforced: anything not granted is rejected",
             json,
         ),
@@ -156,11 +166,13 @@ impl Grant {
             (Some(_), _) => Err(Failure::usage(format!("{option}: an amount needs exactly one currency"))
                 .with_help("specify one --ledger; each currency needs its own role")),
         };
-        let up_to = parse_amount("--up-to", &self.up_to)?;
-        let prompted = if up_to.is_some() && self.per_day.is_none() { prompt_daily_limit()? } else { None };
-        let per_day = parse_amount("--per-day", if prompted.is_some() { &prompted } else { &self.per_day })?;
+        let amount_limit = parse_amount("--up-to", &self.up_to)?;
+        let prompted =
+            if amount_limit.is_some() && self.per_day.is_none() { prompt_daily_limit()? } else { None };
+        let daily_limit =
+            parse_amount("--per-day", if prompted.is_some() { &prompted } else { &self.per_day })?;
         let products = self.product.iter().map(u128::to_string).collect();
-        Ok(Scope { ledgers: self.ledger.iter().copied().collect(), products, up_to, per_day })
+        Ok(Scope { ledgers: self.ledger.iter().copied().collect(), products, amount_limit, daily_limit })
     }
 }
 
@@ -213,7 +225,7 @@ pub(crate) fn execute_and_print(
     } else {
         format!("{done}\n")
     })?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Returns the end of a day, in milliseconds since 1970.
@@ -223,14 +235,16 @@ fn end_of_day_ms(day: Day) -> u64 {
 
 fn list_grants(arguments: &ListGrantsArguments, json: bool) -> Result<Exit, Failure> {
     let reply = block_on(async {
-        send_request(&arguments.reach.create_client()?, &AccessControlRequest::List).await
+        send_request(&arguments.reach.create_client()?, &AccessControlRequest::ListGrants).await
     })?;
-    let AccessReply::List { mode, you, mut grants } = reply else { return Err(unexpected_reply()) };
+    let AccessReply::GrantList { mode, caller: you, mut grants } = reply else {
+        return Err(unexpected_reply());
+    };
     let at = arguments.as_of.map_or(u64::MAX, end_of_day_ms);
     grants.retain(|grant| grant.was_active_at(at));
     if json {
         print_stdout(&format!("{}\n", serde_json::json!({"mode": mode, "you": you, "grants": grants})))?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     }
     let you = you.map_or("anonymous".to_owned(), |you| you.to_string());
     let mode_description = match mode.as_str() {
@@ -245,7 +259,7 @@ fn list_grants(arguments: &ListGrantsArguments, json: bool) -> Result<Exit, Fail
         "{mode_description}\nyou are {you}\n{}",
         render_table(&columns, grants.iter().map(grant_row))
     ))?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 fn grant_row(grant: &Given) -> Vec<String> {
@@ -260,10 +274,10 @@ fn grant_row(grant: &Given) -> Vec<String> {
         role_name(grant.role),
         all(ledgers.join(" ")),
         all(products.join(" ")),
-        grant.scope.up_to.map_or(String::new(), |amount| unsigned_money(ledger, amount)),
-        grant.scope.per_day.map_or(String::new(), |amount| unsigned_money(ledger, amount)),
+        grant.scope.amount_limit.map_or(String::new(), |amount| unsigned_money(ledger, amount)),
+        grant.scope.daily_limit.map_or(String::new(), |amount| unsigned_money(ledger, amount)),
         format_timestamp(grant.granted_at).split('T').next().unwrap_or_default().to_owned(),
         name(&grant.granted_by),
-        name(&grant.released_by),
+        name(&grant.approved_by),
     ]
 }

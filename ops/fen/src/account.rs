@@ -74,9 +74,10 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if json {
         let mut out = String::from("{\"position\":");
         position.append_json(&mut out);
-        write!(out, ",\"opened_by\":{}", json!(callers.account)).expect("writing to a string cannot fail");
+        write!(out, ",\"opened_by\":{}", json!(callers.account_opened_by))
+            .expect("writing to a string cannot fail");
         out.push_str(",\"entries\":[");
-        for (index, (entry, requested_by)) in entries.iter().zip(&callers.entries).enumerate() {
+        for (index, (entry, requested_by)) in entries.iter().zip(&callers.entries_requested_by).enumerate() {
             out.push_str(if index > 0 { "," } else { "" });
             entry.append_json(&mut out);
             // Reopen the JSON object to add one more field.
@@ -87,13 +88,13 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     } else {
         print_stdout(&render(&position, &entries, &callers))?;
     }
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// The callers who opened an account and requested its entries. `None` where no caller was recorded.
 struct AccountAndEntryRequesters {
-    account: Option<String>,
-    entries: Vec<Option<String>>,
+    account_opened_by: Option<String>,
+    entries_requested_by: Vec<Option<String>>,
 }
 
 impl AccountAndEntryRequesters {
@@ -107,15 +108,19 @@ impl AccountAndEntryRequesters {
         let mut entry_callers = or_empty(requested_by)?;
         entry_callers.resize(entries.len(), None);
         Ok(Self {
-            account: or_empty(connection.opened_by(vec![account]))?.pop().flatten(),
-            entries: entry_callers,
+            account_opened_by: or_empty(connection.opened_by(vec![account]))?.pop().flatten(),
+            entries_requested_by: entry_callers,
         })
     }
 
     /// Returns whether any caller is named. On a standalone ledger, there usually is none.
     fn has_named_requester(&self) -> bool {
         let is_name = |caller: &str| !caller.is_empty() && caller != LOCAL_CALLER_NAME;
-        self.entries.iter().chain([&self.account]).flatten().any(|caller| is_name(caller))
+        self.entries_requested_by
+            .iter()
+            .chain([&self.account_opened_by])
+            .flatten()
+            .any(|caller| is_name(caller))
     }
 }
 
@@ -135,7 +140,7 @@ fn render(position: &Position, entries: &[Transfer], callers: &AccountAndEntryRe
     if show_callers {
         out += &translate_line!(
             "cli-account-opened-by-requester",
-            requester = statement::format_requester(callers.account.as_deref())
+            requester = statement::format_requester(callers.account_opened_by.as_deref())
         );
     }
     out.push('\n');
@@ -164,7 +169,7 @@ fn render(position: &Position, entries: &[Transfer], callers: &AccountAndEntryRe
     if show_callers {
         columns.push(Column::Text(text!("cli-common-requested-by")));
     }
-    let rows = entries.iter().zip(&callers.entries).map(|(entry, requested_by)| {
+    let rows = entries.iter().zip(&callers.entries_requested_by).map(|(entry, requested_by)| {
         let is_debit = entry.debit_account_id == account.id;
         let other = if is_debit { entry.credit_account_id } else { entry.debit_account_id };
         let amount = money(entry.amount.get());

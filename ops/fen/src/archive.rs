@@ -93,7 +93,7 @@ fn archive_cluster_segments(
     }
     print_stdout(&out)?;
     let all_succeeded = replicas.iter().all(|replica| replica.fault.is_empty());
-    Ok(if all_succeeded { Exit::Done } else { Exit::Rejected })
+    Ok(if all_succeeded { Exit::Success } else { Exit::Rejected })
 }
 
 fn archive_local_segments(arguments: &Arguments, data: &Path, json: bool) -> Result<Exit, Failure> {
@@ -118,7 +118,7 @@ fn archive_local_segments(arguments: &Arguments, data: &Path, json: bool) -> Res
     let segments = plural(u64::from(moved), "segment", "segments");
     let message = format!("{} {segments} moved\n", count(moved));
     print_stdout(&if json { format!("{}\n", serde_json::json!({ "moved": moved })) } else { message })?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Makes `archive` a symbolic link to `to`, unless it already is.

@@ -22,20 +22,20 @@ pub(crate) enum ArgumentError {
     #[error("{}", translate!("cli-batch-expected-day-week-or-month-or-multiple"))]
     StandingOrderPeriod,
     #[error("{}", translate!("cli-account-is-not-iso-4217-code-such", code, listed_on = Currency::ISO_4217_LIST_DATE))]
-    AccountCurrency { code: String },
+    UnknownAccountCurrency { code: String },
     #[error(
         "{}",
         translate!("cli-account-was-replaced-by", currency, successor, currency_to_use = successor)
     )]
     ReplacedCurrency { currency: Currency, successor: Currency },
     #[error("{}", translate!("cli-collections-unknown-currency", code))]
-    CollectionsCurrency { code: String },
+    UnknownCollectionsCurrency { code: String },
     #[error("{}", translate!("cli-microfinance-invalid-percent", text))]
     Percent { text: String },
     #[error("{}", translate!("cli-receivable-is-not-rate-like-3-6", text))]
     Rate { text: String },
     #[error("{}", translate!("cli-gl-invalid-margin-use-percentage-like-0-5", text))]
-    Margin { text: String },
+    InvalidExchangeMargin { text: String },
     #[error("{}", translate!("cli-voucher-invalid-line", text))]
     VoucherLine { text: String },
     #[error("{}", translate!("cli-microfinance-invalid-kind", text))]
@@ -43,9 +43,9 @@ pub(crate) enum ArgumentError {
     #[error("{}", translate!("cli-document-is-not-supported-document-language", text))]
     Language { text: String },
     #[error("{}", translate!("cli-customer-is-not-known-encoding", name))]
-    Encoding { name: String },
+    UnknownTextEncoding { name: String },
     #[error("'{text}' is not an operation; valid operations are {}", operation_names())]
-    Operation { text: String },
+    UnknownOperation { text: String },
     #[error("must be a number from 1 to {max}")]
     BatchSize { max: usize },
 }

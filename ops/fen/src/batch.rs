@@ -209,7 +209,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             } else {
                 output::format_files_table(&entries, now)
             })?;
-            Ok(Exit::Done)
+            Ok(Exit::Success)
         }
         Command::Result(arguments) => run_result_command(arguments),
         Command::Release(arguments) => {
@@ -229,14 +229,14 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let entry = bank.payment_files().send_command(&command).map_err(payment_files_failure)?;
             // If the file is stored locally, release its reservations and collect the results so far.
             if bank.payment_files().is_stored_locally(&entry) {
-                return resume_file(&bank, &entry, json).map(|_rejected_items| Exit::Done);
+                return resume_file(&bank, &entry, json).map(|_rejected_items| Exit::Success);
             }
             print_stdout(&if json {
                 output::format_json_lines(std::slice::from_ref(&entry))
             } else {
                 output::format_files_table(&[entry], None)
             })?;
-            Ok(Exit::Done)
+            Ok(Exit::Success)
         }
         Command::Run(arguments) => run_due_files_command(arguments, json),
         Command::Statement(arguments) => statement::run(arguments),
@@ -275,7 +275,7 @@ fn progress_bar_for(path: &Path) -> ProgressBar {
 /// Displays the progress of an operation on a file.
 fn show_progress(bar: &ProgressBar, step: FileProgressEvent<'_>) {
     match step {
-        FileProgressEvent::Read(bytes) => bar.inc(bytes),
+        FileProgressEvent::BytesRead(bytes) => bar.inc(bytes),
         FileProgressEvent::Progress(file, progress) => {
             bar.set_position(progress.position);
             bar.set_message(output::format_amount_paid(file, progress));
@@ -330,11 +330,11 @@ fn batch_status_failure(status: BatchStatus) -> Failure {
 fn file_failure(name: &Path, error: PaymentFilesError) -> Failure {
     match error {
         PaymentFilesError::Store(error) => file_store_failure(name, error),
-        PaymentFilesError::Repeats(repeats) => {
+        PaymentFilesError::DuplicatePayments(repeats) => {
             file_store_failure(name, FileStoreError::Rejected(submit::duplicate_payments_error(&repeats)))
         }
         PaymentFilesError::Rejected(status) => batch_status_failure(status),
-        PaymentFilesError::Unknown => unknown_payment_file_failure(&name.display().to_string()),
+        PaymentFilesError::FileNotFound => unknown_payment_file_failure(&name.display().to_string()),
         // The caller is not authorised, and nothing was executed.
         PaymentFilesError::Ledger(LedgerError::Rejected(rejected)) => {
             Failure::rejected(rejected.message).with_code(rejected.code)
@@ -342,7 +342,7 @@ fn file_failure(name: &Path, error: PaymentFilesError) -> Failure {
         PaymentFilesError::Ledger(error) => {
             Failure::unreachable(error.to_string()).with_help(text!("cli-batch-completed-work-is-saved-run"))
         }
-        PaymentFilesError::Stopped(error) => Failure::unreachable(translate!(
+        PaymentFilesError::RunInterrupted(error) => Failure::unreachable(translate!(
             "cli-batch-name-was-interrupted-error",
             name = name.display(),
             error
@@ -427,7 +427,7 @@ fn execute_file(
             } else {
                 output::format_files_table(&[current], None)
             })?;
-            return Ok(Exit::Done);
+            return Ok(Exit::Success);
         }
         outcome => outcome.map_err(|error| registered_file_failure(entry, error))?,
     };
@@ -435,17 +435,17 @@ fn execute_file(
     let text = if json {
         output::format_file_run_json(&current, outcome.as_ref(), seconds, moved)
     } else {
-        output::format_file_run_summary(&current, outcome.as_ref(), seconds, &bank.arguments)
+        output::format_file_run_summary(&current, outcome.as_ref(), seconds, &bank.ledger_cli_arguments)
     };
     print_stdout(&text)?;
-    Ok(if current.progress.refused > 0 { Exit::Rejected } else { Exit::Done })
+    Ok(if current.progress.refused > 0 { Exit::Rejected } else { Exit::Success })
 }
 
 fn run_result_command(arguments: &BatchResultArguments) -> Result<Exit, Failure> {
     let bank = arguments.location.open_existing()?;
     let entry = find_batch_entry(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
     write_result(&bank, &entry, arguments.format, arguments.out.as_deref())?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 fn write_result(
@@ -496,11 +496,11 @@ pub(crate) fn execute_due_payment_files(
     rules: &LoadedRules,
     json: bool,
 ) -> Result<(Exit, Option<BusinessDate>), Failure> {
-    let mut exit = Exit::Done;
+    let mut exit = Exit::Success;
     let next_on = bank.payment_files().for_each_due_file(rules, |due| {
         let entry = match due {
             DuePaymentWork::File(entry) => entry,
-            DuePaymentWork::Unauthorised(error) => {
+            DuePaymentWork::UnauthorisedInstructions(error) => {
                 eprintln!("{}", translate!("cli-batch-due-standing-instructions-were-skipped", error));
                 eprintln!("  {}", text!("cli-batch-user-with-releaser-role-can-execute-them"));
                 exit = Exit::Rejected;
@@ -520,7 +520,7 @@ pub(crate) fn execute_due_payment_files(
             );
             Exit::Rejected
         });
-        exit = if file_exit == Exit::Done { exit } else { file_exit };
+        exit = if file_exit == Exit::Success { exit } else { file_exit };
     });
     Ok((exit, next_on.map_err(payment_files_failure)?))
 }

@@ -246,18 +246,18 @@ impl Arguments {
     fn selected_scenario(&self) -> Result<Scenario, Failure> {
         match self.scenario {
             ScenarioName::Transfers => Ok(Scenario::Transfers),
-            ScenarioName::Singles => Ok(Scenario::Singles),
+            ScenarioName::Singles => Ok(Scenario::SingleTransfers),
             ScenarioName::Mixed => Ok(Scenario::Mixed),
             ScenarioName::Restart => Ok(Scenario::Restart),
             ScenarioName::Disburse => Ok(Scenario::Disburse),
             ScenarioName::Repay => Ok(Scenario::Repay),
             ScenarioName::DayEnd => Ok(Scenario::DayEnd),
-            ScenarioName::Interest => Ok(Scenario::Interest),
-            ScenarioName::Batch => Ok(Scenario::Batch),
+            ScenarioName::Interest => Ok(Scenario::InterestPosting),
+            ScenarioName::Batch => Ok(Scenario::PaymentFile),
             ScenarioName::Failover => Ok(Scenario::Failover),
-            ScenarioName::Shenzhen => Ok(Scenario::Shenzhen),
+            ScenarioName::Shenzhen => Ok(Scenario::CityMonth),
             ScenarioName::Receivables => Ok(Scenario::Receivables),
-            ScenarioName::Decisions => Ok(Scenario::Decisions),
+            ScenarioName::Decisions => Ok(Scenario::LoanDecisions),
             ScenarioName::Scale | ScenarioName::Aging | ScenarioName::Overload | ScenarioName::Compare => {
                 Err(Failure::usage("not a single-run scenario"))
             }
@@ -285,47 +285,50 @@ impl Arguments {
                 (false, true) => LedgerHosting::Servers,
                 (false, false) => LedgerHosting::Embedded,
             },
-            own_connections: self
-                .connections
-                .map_or(defaults.own_connections && all_clients <= DEDICATED_CONNECTIONS_MAX, |name| {
-                    name == ConnectionSharing::Own
-                }),
-            fields: if self.fields == Some(TransferFieldsMode::Zero) {
+            has_connection_per_client: self.connections.map_or(
+                defaults.has_connection_per_client && all_clients <= DEDICATED_CONNECTIONS_MAX,
+                |name| name == ConnectionSharing::Own,
+            ),
+            record_fields: if self.fields == Some(TransferFieldsMode::Zero) {
                 RecordFields::Zero
             } else {
-                defaults.fields
+                defaults.record_fields
             },
-            all_due: self.all_due,
-            balances: if self.balance_limits { BalanceRule::OverdraftLimit } else { BalanceRule::Unlimited },
+            all_loans_due_same_day: self.all_due,
+            balance_rule: if self.balance_limits {
+                BalanceRule::OverdraftLimit
+            } else {
+                BalanceRule::Unlimited
+            },
             replicas: self.replicas.unwrap_or(defaults.replicas),
             shards: self.shards.unwrap_or(defaults.shards),
             accounts: self.accounts.unwrap_or(defaults.accounts),
             loans: self.loans.unwrap_or(defaults.loans),
             transfers: self.transfers.unwrap_or(defaults.transfers),
-            batch: self.batch.unwrap_or(defaults.batch),
+            batch_size: self.batch.unwrap_or(defaults.batch_size),
             clients: self.clients.unwrap_or(defaults.clients),
             in_flight: self.in_flight.unwrap_or(defaults.in_flight),
-            ids: match self.ids {
+            id_scheme: match self.ids {
                 TransferIdScheme::Time => IdScheme::Time,
                 TransferIdScheme::Random => IdScheme::Random,
             },
-            hot: match self.hot {
+            account_distribution: match self.hot {
                 AccountSelectionMode::Uniform => AccountDistribution::Uniform,
                 AccountSelectionMode::Zipf => AccountDistribution::Zipf,
             },
-            processes: self.processes,
+            client_processes: self.processes,
             cross_shard_percent: self.cross_shard,
             rejected_percent: self.rejected,
-            rate,
-            file: match self.kind {
-                PaymentFileKind::Csv => FileKind::Csv,
-                PaymentFileKind::CreditTransfer => FileKind::CreditTransfer,
-                PaymentFileKind::Collection => FileKind::Collection,
-                PaymentFileKind::DirectDebit => FileKind::DirectDebit,
+            commands_per_second: rate,
+            payment_file_kind: match self.kind {
+                PaymentFileKind::Csv => FileKind::DisbursementCsv,
+                PaymentFileKind::CreditTransfer => FileKind::DisbursementPain001,
+                PaymentFileKind::Collection => FileKind::CollectionCsv,
+                PaymentFileKind::DirectDebit => FileKind::CollectionPain008,
             },
             duration_max: self.seconds.map(Duration::from_secs),
             seed: self.seed,
-            data: self.data.clone(),
+            data_dir: self.data.clone(),
             ..defaults
         };
         let plan = match self.duration {
@@ -348,7 +351,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
     if arguments.part == Some(BenchProcessRole::Client) {
         return clients::run_client(&connect_for_task)
-            .map(|()| Exit::Done)
+            .map(|()| Exit::Success)
             .map_err(|error| load_error_to_failure(&error));
     }
     if arguments.scenario == ScenarioName::Aging {
@@ -367,22 +370,23 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
     let plan = arguments.build_plan()?;
     if let (Some(part), Some(data)) = (arguments.part, &arguments.data) {
-        let part = if part == BenchProcessRole::Load { RestartRole::Load } else { RestartRole::Reopen };
+        let part = if part == BenchProcessRole::Load { RestartRole::SendLoad } else { RestartRole::Reopen };
         return restart::run_role(part, &plan, data)
-            .map(|()| Exit::Done)
+            .map(|()| Exit::Success)
             .map_err(|error| load_error_to_failure(&error));
     }
     let bar = StepProgress::default();
     let certificates = arguments.certificates.as_deref();
     let client = || connect(&arguments.endpoint, certificates);
-    let external = ExternalCluster { addresses: &arguments.endpoint, certificates, client: &client };
-    let external = (!arguments.endpoint.is_empty()).then_some(external);
-    let report = scenario::run(&plan, RunHost { program: &program, external }, &bar);
+    let external_cluster =
+        ExternalCluster { addresses: &arguments.endpoint, certificates, client_factory: &client };
+    let external_cluster = (!arguments.endpoint.is_empty()).then_some(external_cluster);
+    let report = scenario::run(&plan, RunHost { fen_binary: &program, external_cluster }, &bar);
     bar.clear_progress_bar();
     let report = report.map_err(|error| load_error_to_failure(&error))?;
     write_html_report(arguments.report.as_deref(), || html::render_report_page(&report))?;
     print_stdout(&format_report(&report, json)?)?;
-    Ok(if report.verified { Exit::Done } else { Exit::Rejected })
+    Ok(if report.verified { Exit::Success } else { Exit::Rejected })
 }
 
 fn write_html_report(path: Option<&Path>, page: impl FnOnce() -> String) -> Result<(), Failure> {
@@ -403,7 +407,7 @@ fn compare_two_reports(arguments: &Arguments) -> Result<Exit, Failure> {
     compare::check_comparable(&first, &second).map_err(|error| load_error_to_failure(&error))?;
     write_html_report(arguments.report.as_deref(), || html::comparison_page(&first, &second))?;
     print_stdout(&compare::format_comparison(&first, &second))?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 fn format_report(report: &RunReport, json: bool) -> Result<String, Failure> {
@@ -420,7 +424,7 @@ fn format_report(report: &RunReport, json: bool) -> Result<String, Failure> {
 fn connect(addresses: &[String], certificates: Option<&Path>) -> Result<Client, LoadError> {
     let reach = ClusterArgs::new(addresses.to_vec(), certificates.map(Path::to_path_buf));
     let options =
-        reach.options_for_long_job().map_err(|failure| LoadError::Parameter(failure.to_string()))?;
+        reach.options_for_long_job().map_err(|failure| LoadError::InvalidParameter(failure.to_string()))?;
     Ok(Client::new(addresses, options)?)
 }
 
@@ -431,14 +435,14 @@ fn connect_for_task(task: &ClientTask) -> Result<Client, LoadError> {
 /// Converts a load generator error to a command failure.
 pub(crate) fn load_error_to_failure(error: &LoadError) -> Failure {
     match error {
-        LoadError::Parameter(message) => Failure::usage(message.clone()),
+        LoadError::InvalidParameter(message) => Failure::usage(message.clone()),
         LoadError::Ledger(_)
         | LoadError::Client(_)
         | LoadError::Connection(_)
-        | LoadError::Cluster(_)
+        | LoadError::ClusterStartup(_)
         | LoadError::DataDir { .. }
-        | LoadError::Process(_)
-        | LoadError::Accounts(_)
+        | LoadError::ChildProcess(_)
+        | LoadError::AccountCreation(_)
         | LoadError::File { .. } => Failure::unreachable(error.to_string()),
     }
 }

@@ -381,7 +381,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Command::Switchover(options) => sites::switchover::run(options, json)?,
         Command::Fence(options) => return sites::fence::run(options, json),
     }
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Transfers a group's leadership to a node. Returns whether the node was already the leader.

@@ -52,12 +52,13 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         let connection = ClusterArgs::new(arguments.endpoint.clone(), arguments.certificates.clone());
         print_url(&block_on(async { login_link(&connection.create_client()?).await })?)?;
     }
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Requests a login link to a cluster's console for the holder of the client certificate.
 pub(crate) async fn login_link(client: &Client) -> Result<String, Failure> {
-    let AccessReply::Link { url } = send_request(client, &AccessControlRequest::Link).await? else {
+    let AccessReply::LoginLink { url } = send_request(client, &AccessControlRequest::CreateLoginLink).await?
+    else {
         return Err(unexpected_reply());
     };
     Ok(url)

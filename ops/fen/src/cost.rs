@@ -71,23 +71,29 @@ const PAYMENTS_PER_DAY: [u64; 3] = [1_000_000, 10_000_000, 100_000_000];
 #[derive(Serialize)]
 struct LendingCost {
     open_loans_per_account: f64,
-    per_account: ExtraAccountResources,
+    #[serde(rename = "per_account")]
+    extra_resources_per_account: ExtraAccountResources,
     cost: Cost,
-    reference_yuan: f64,
+    #[serde(rename = "reference_yuan")]
+    reference_yuan_per_account: f64,
 }
 
 #[derive(Serialize)]
 struct CostJson<'a> {
     cost: &'a Cost,
     #[serde(skip_serializing_if = "Option::is_none")]
-    with_loans: Option<&'a LendingCost>,
+    #[serde(rename = "with_loans")]
+    cost_with_loans: Option<&'a LendingCost>,
     capacity: &'a Capacity,
-    scales: &'a [CostAtBankSize],
-    room: &'a [Sizing],
+    #[serde(rename = "scales")]
+    costs_by_bank_size: &'a [CostAtBankSize],
+    #[serde(rename = "room")]
+    sizing_plans: &'a [Sizing],
     prices: &'a Prices,
     assumptions: &'a [InputSensitivity],
     commit: &'a str,
-    not_counted: [&'static str; 8],
+    #[serde(rename = "not_counted")]
+    excluded_costs: [&'static str; 8],
 }
 
 /// Runs the command.
@@ -114,14 +120,14 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if json {
         let output = CostJson {
             cost: &cost,
-            with_loans: with_loans.as_ref(),
+            cost_with_loans: with_loans.as_ref(),
             capacity: &capacity,
-            scales: &scales,
-            room: &plans,
+            costs_by_bank_size: &scales,
+            sizing_plans: &plans,
             prices: &prices,
             assumptions: &assumptions,
             commit,
-            not_counted: EXCLUDED_COSTS,
+            excluded_costs: EXCLUDED_COSTS,
         };
         let line = serde_json::to_string(&output)
             .map_err(|error| Failure::rejected(format!("cannot serialise the cost as JSON: {error}")))?;
@@ -135,7 +141,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         page.push_str(&format_assumptions(&assumptions));
         print_stdout(&page)?;
     }
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 fn lending_cost(
@@ -147,18 +153,18 @@ fn lending_cost(
     let open_loans_per_account = f64::from(arguments.open_loans) / 100.0;
     let load = AgingReport::read(path)
         .and_then(|report| report.extra_resources_per_account(open_loans_per_account, &prices.usage));
-    let per_account = load.map_err(|error| load_error_to_failure(&error))?;
-    let cost = calculate_cost_with_load(capacity, prices, &per_account);
+    let extra_resources_per_account = load.map_err(|error| load_error_to_failure(&error))?;
+    let cost = calculate_cost_with_load(capacity, prices, &extra_resources_per_account);
     Ok(Some(LendingCost {
         open_loans_per_account,
-        per_account,
+        extra_resources_per_account,
         cost,
-        reference_yuan: REFERENCE_YUAN_PER_ACCOUNT_YEAR,
+        reference_yuan_per_account: REFERENCE_YUAN_PER_ACCOUNT_YEAR,
     }))
 }
 
 fn format_lending_cost(prices: &Prices, lending: &LendingCost) -> String {
-    let (usage, load, cost) = (&prices.usage, &lending.per_account, &lending.cost);
+    let (usage, load, cost) = (&prices.usage, &lending.extra_resources_per_account, &lending.cost);
     let lines = [
         format!("\nWith microloans: {} yuan per account and year", format_yuan(cost.yuan_per_account_year)),
         format!(
@@ -240,29 +246,29 @@ fn format_summary(prices: &Prices, cost: &Cost, commit: &str) -> String {
 
 /// Formats the capacity model, one line per metric.
 fn format_capacity_model(capacity: &Capacity) -> String {
-    let (shards_min, shards_max) = capacity.shards;
+    let (shards_min, shards_max) = capacity.shard_count_range;
     let mut out = format!(
         "\nResource usage per replica, from {} runs with {shards_min} to {shards_max} shards and {} \
          to {} accounts\n",
-        capacity.runs, capacity.accounts.0, capacity.accounts.1
+        capacity.runs, capacity.account_count_range.0, capacity.account_count_range.1
     );
     let line = |name: &str, line: LinearShardCost, unit: f64| {
-        let deviation = format!("{:.0} %", line.farthest * 100.0);
+        let deviation = format!("{:.0} %", line.fit_error_max * 100.0);
         vec![
             name.to_owned(),
-            format_axis_label(line.base * unit),
-            format_axis_label(line.each_shard * unit),
+            format_axis_label(line.fixed_cost * unit),
+            format_axis_label(line.cost_per_shard * unit),
             deviation,
         ]
     };
     let mean = |name: &str, mean: MeanMetric| {
-        let range = format!("{} to {}", format_axis_label(mean.least), format_axis_label(mean.most));
+        let range = format!("{} to {}", format_axis_label(mean.min), format_axis_label(mean.max));
         vec![name.to_owned(), format_axis_label(mean.mean), "-".to_owned(), range]
     };
     let rows = [
         line("CPU us per transfer", capacity.cpu_per_transfer, 1e6),
-        line("memory MiB per node under load", capacity.memory_of_node, 1.0 / 1_048_576.0),
-        line("disk MiB for a node's log", capacity.disk_of_node, 1.0 / 1_048_576.0),
+        line("memory MiB per node under load", capacity.base_memory_per_node, 1.0 / 1_048_576.0),
+        line("disk MiB for a node's log", capacity.base_disk_per_node, 1.0 / 1_048_576.0),
         mean("memory bytes per account", capacity.memory_per_account),
         mean("disk bytes per transfer", capacity.disk_per_transfer),
         mean("network bytes per transfer, all replicas", capacity.network_per_transfer),
@@ -293,7 +299,7 @@ fn format_bottlenecks_by_bank_size(scales: &[CostAtBankSize]) -> String {
             format_axis_label(scale.nodes),
             format_axis_label(scale.nodes_per_million),
             format_axis_label(scale.shards),
-            format!("{}, needs {:.2} nodes", scale.first, scale.nodes_for_first),
+            format!("{}, needs {:.2} nodes", scale.bottleneck_resource, scale.nodes_for_bottleneck),
             format_yuan(scale.yuan_per_account_year),
         ]
     });
@@ -324,12 +330,16 @@ fn format_capacity_plan(plans: &[Sizing]) -> String {
     let rows = plans.iter().map(|plan| {
         let values = [
             plan.payments_per_day,
-            plan.processors,
+            plan.peak_cpus,
             plan.memory_gibibytes,
             plan.disk_gigabytes_per_day,
             plan.nodes,
         ];
-        values.map(format_axis_label).into_iter().chain(format_days_and_end_date(plan.disk_days)).collect()
+        values
+            .map(format_axis_label)
+            .into_iter()
+            .chain(format_days_and_end_date(plan.days_until_disk_full))
+            .collect()
     });
     format!("\nCapacity planning, all replicas\n{}", print::render_table(&columns, rows))
 }
@@ -337,7 +347,11 @@ fn format_capacity_plan(plans: &[Sizing]) -> String {
 fn format_assumptions(assumptions: &[InputSensitivity]) -> String {
     let columns = [Column::Text("assumption"), Column::Number("value"), Column::Number("yuan, if doubled")];
     let rows = assumptions.iter().map(|assumption| {
-        vec![assumption.name.to_owned(), format_axis_label(assumption.value), format_yuan(assumption.doubled)]
+        vec![
+            assumption.name.to_owned(),
+            format_axis_label(assumption.value),
+            format_yuan(assumption.cost_if_doubled),
+        ]
     });
     let mut out = "\nAssumptions, and the result if each were doubled\n".to_owned();
     out.push_str(&print::render_table(&columns, rows));

@@ -246,8 +246,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         return Err(Failure::not_found(translate!("cli-customer-customer-does-not-exist", customer))
             .with_help(text!("cli-customer-fen-search-accounts-lists-accounts")));
     }
-    let mut rules = fetch_account_agreements(connection.as_ref(), &accounts)?;
-    if let Some(record) = arguments.changes.apply_to(find_customer_record(&rules), &accounts)? {
+    let mut account_agreements = fetch_account_agreements(connection.as_ref(), &accounts)?;
+    if let Some(record) = arguments.changes.apply_to(find_customer_record(&account_agreements), &accounts)? {
         if arguments.changes.state.as_deref() == Some("closed") {
             // A closed customer can neither pay nor be paid, so any balance or debt would remain forever.
             if let Some(unsettled_item) =
@@ -258,7 +258,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             }
         }
         store_record(connection.as_ref(), &accounts, &record)?;
-        rules = fetch_account_agreements(connection.as_ref(), &accounts)?;
+        account_agreements = fetch_account_agreements(connection.as_ref(), &accounts)?;
     }
     let deposits =
         connection.run_report(report_query::Deposits(accounts.iter().map(|account| account.id).collect()))?;
@@ -271,9 +271,10 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let ids: Vec<AccountId> = accounts.iter().map(|account| account.id).collect();
     let (takings_loans, details) =
         (takings::takings_loans_of_accounts(connection.as_ref(), &ids)?, details.unwrap_or_default());
-    let report = CustomerReport { customer, details, accounts, rules, deposits, loans, takings_loans };
+    let report =
+        CustomerReport { customer, details, accounts, account_agreements, deposits, loans, takings_loans };
     print_stdout(&if json { report.to_json()? } else { report.to_text() })?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 fn parse_json(text: &str) -> Result<Value, Failure> {
@@ -288,7 +289,7 @@ struct CustomerReport {
     details: CustomerDetails,
     accounts: Vec<Account>,
     /// The agreements on each account.
-    rules: Vec<Option<AgreementsResponse>>,
+    account_agreements: Vec<Option<AgreementsResponse>>,
     deposits: Vec<DepositResponse>,
     /// The loans, each with its ledger code.
     loans: Vec<(u32, LoanResponse)>,
@@ -297,7 +298,7 @@ struct CustomerReport {
 
 impl CustomerReport {
     fn to_json(&self) -> Result<String, Failure> {
-        let accounts = self.accounts.iter().zip(&self.rules).map(|(account, rules)| {
+        let accounts = self.accounts.iter().zip(&self.account_agreements).map(|(account, rules)| {
             let mut text = String::new();
             account.append_json(&mut text);
             let mut output = parse_json(&text)?;
@@ -310,7 +311,7 @@ impl CustomerReport {
         let loans: Vec<&LoanResponse> = self.loans.iter().map(|(_, loan)| loan).collect();
         let mut output = json!({"customer": self.customer.to_string(), "accounts": accounts, "loans": loans,
             "deposits": self.deposits});
-        if let Some(record) = find_customer_record(&self.rules) {
+        if let Some(record) = find_customer_record(&self.account_agreements) {
             output["record"] = json!(record);
         }
         if !self.takings_loans.is_empty() {
@@ -339,7 +340,7 @@ impl CustomerReport {
 
     /// Formats the customer's status and limits. Empty if there is no record.
     fn format_status_and_limits(&self) -> String {
-        let Some(record) = find_customer_record(&self.rules) else { return String::new() };
+        let Some(record) = find_customer_record(&self.account_agreements) else { return String::new() };
         let ledger = record.ledger;
         let money = |minor: Option<MinorUnits<u128>>| {
             Some(format!("{} {}", print::unsigned_money(ledger, minor?.0), print::currency(ledger)))
@@ -402,7 +403,7 @@ impl CustomerReport {
             Column::Number(text!("cli-common-reserved")),
             Column::Number(text!("cli-customer-held")),
         ];
-        let rows = accounts.iter().zip(&self.rules).map(|(account, rules)| {
+        let rows = accounts.iter().zip(&self.account_agreements).map(|(account, rules)| {
             let ledger = account.ledger.get();
             vec![
                 print::format_id(account.id.get()),

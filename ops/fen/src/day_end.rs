@@ -92,7 +92,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             } else {
                 format_status(&status)
             })?;
-            Ok(Exit::Done)
+            Ok(Exit::Success)
         }
     }
 }
@@ -103,7 +103,7 @@ fn close_business_days(
     through: Option<Day>,
     json: bool,
 ) -> Result<Exit, Failure> {
-    let status = bank.books.day_end_status()?;
+    let status = bank.ledger.day_end_status()?;
     let through = match (through, status.business_date) {
         (Some(day), _) if day.number() <= 0 => {
             return Err(Failure::rejected(translate!("cli-day-end-is-before-1970-01-02", day))
@@ -129,7 +129,7 @@ fn close_business_days(
     let mut totals = (0_u64, 0_u64);
     let files =
         |_: &mut _| Ok::<_, Failure>(progress.suspend(|| execute_due_payment_files(bank, rules, json))?.1);
-    let last = close_days(&*bank.books, through, &mut totals, files, |(loans, chunks), chunk| {
+    let last = close_days(&*bank.ledger, through, &mut totals, files, |(loans, chunks), chunk| {
         *loans += u64::from(chunk.loans);
         *chunks += 1;
         progress.set_position(days(chunk.business_date));
@@ -154,7 +154,7 @@ fn close_business_days(
     } else {
         return Err(day_end_failure(through, &last));
     }
-    Ok(if is_day_closed(&last) { Exit::Done } else { Exit::Rejected })
+    Ok(if is_day_closed(&last) { Exit::Success } else { Exit::Rejected })
 }
 
 /// Returns whether the day was closed.

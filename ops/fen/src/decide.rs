@@ -63,13 +63,15 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let line_decider =
         CreditApplicationDecider::open(&arguments.policy, books.as_deref(), arguments.disburse, json)?;
     line_decider.check_disbursable()?;
-    let mut reader = FeatureReader::new(line_decider.credit.decider().schema());
+    let mut reader = FeatureReader::new(line_decider.decision_service.decider().schema());
     let mut scratch = ScorerScratch::default();
-    let case_context =
-        ParseContext { policy: line_decider.credit.decider().policy(), decided_at: &|_| now_unix_seconds() };
+    let case_context = ParseContext {
+        policy: line_decider.decision_service.decider().policy(),
+        decided_at: &|_| now_unix_seconds(),
+    };
     for_each_line(&mut |line, number| {
         let case = line.and_then(|line| case::parse_application(line, number, &mut reader, &case_context));
-        let case = case.and_then(|case| match line_decider.credit.missing_field(&case) {
+        let case = case.and_then(|case| match line_decider.decision_service.missing_field(&case) {
             Some((field, reason)) => Err(ApplicationLineErrors::new(number, field, reason)),
             None => Ok(case),
         });
@@ -92,9 +94,11 @@ pub(crate) fn decide_one_application(
     line: &str,
 ) -> Result<String, Failure> {
     let line_decider = CreditApplicationDecider::open(policy, Some(books), None, false)?;
-    let mut reader = FeatureReader::new(line_decider.credit.decider().schema());
-    let case_context =
-        ParseContext { policy: line_decider.credit.decider().policy(), decided_at: &|_| now_unix_seconds() };
+    let mut reader = FeatureReader::new(line_decider.decision_service.decider().schema());
+    let case_context = ParseContext {
+        policy: line_decider.decision_service.decider().policy(),
+        decided_at: &|_| now_unix_seconds(),
+    };
     let case = case::parse_application(line.as_bytes(), 1, &mut reader, &case_context);
     let case = case.map_err(|errors| Failure::rejected(errors.to_message()))?;
     let output_text = line_decider.decide_application(&case, 1, &mut ScorerScratch::default())?;
@@ -129,7 +133,7 @@ pub(crate) fn for_each_line(handler: &mut LineHandler) -> Result<Exit, Failure> 
     // Accept a byte order mark or UTF-16, as written by Windows and spreadsheets.
     let mut input = BufReader::new(TextReader::interactive(std::io::stdin().lock(), None));
     let mut output = fen_export::lock_stdout();
-    let (mut buffer, mut exit) = (Vec::new(), Exit::Done);
+    let (mut buffer, mut exit) = (Vec::new(), Exit::Success);
     for number in 1_u64.. {
         let line = match next_line(&mut input, &mut buffer, LINE_SIZE_MAX).map_err(read_error)? {
             ReadLineOutcome::End => break,
@@ -152,8 +156,8 @@ pub(crate) fn for_each_line(handler: &mut LineHandler) -> Result<Exit, Failure> 
 
 /// Decides input lines and formats the results.
 struct CreditApplicationDecider<'b> {
-    credit: credit::DecisionService<'b>,
-    json: bool,
+    decision_service: credit::DecisionService<'b>,
+    is_json_output: bool,
 }
 
 impl<'b> CreditApplicationDecider<'b> {
@@ -163,25 +167,26 @@ impl<'b> CreditApplicationDecider<'b> {
         policy: &Path,
         books: Option<&'b dyn Connection>,
         disburse: Option<u128>,
-        json: bool,
+        is_json_output: bool,
     ) -> Result<Self, Failure> {
         let decider = open_policy(policy).map_err(|error| file_failure(policy, &error))?;
-        if books.is_none() && decider.policy().sandbox.is_some() {
+        if books.is_none() && decider.policy().trial_limits.is_some() {
             let reason = "the policy has a sandbox, whose usage the ledger tracks: --data or --endpoint";
             return Err(Failure::usage(reason));
         }
         let recorder = books.map(|books| DecisionRecorder { connection: books, product: disburse });
         let dir = policy.parent().unwrap_or(Path::new(""));
-        Ok(Self { credit: credit::DecisionService::new(decider, dir, recorder), json })
+        Ok(Self { decision_service: credit::DecisionService::new(decider, dir, recorder), is_json_output })
     }
 
     /// Rejects a product under which no loan could be disbursed.
     fn check_disbursable(&self) -> Result<(), Failure> {
-        let Some(DecisionRecorder { connection: books, product: Some(product) }) = self.credit.recorder()
+        let Some(DecisionRecorder { connection: books, product: Some(product) }) =
+            self.decision_service.recorder()
         else {
             return Ok(());
         };
-        disburse::check_disbursement_product(books, product, self.credit.decider())
+        disburse::check_disbursement_product(books, product, self.decision_service.decider())
     }
 
     /// Returns the output for a case and whether its decision was fully carried out, or the reason why the
@@ -192,17 +197,17 @@ impl<'b> CreditApplicationDecider<'b> {
         number: u64,
         scratch: &mut ScorerScratch,
     ) -> Result<Result<(String, bool), ApplicationLineErrors>, Failure> {
-        let (decision, recorded) = match self.credit.decide(case, scratch) {
+        let (decision, recorded) = match self.decision_service.decide(case, scratch) {
             Ok(decided) => decided,
             Err(CommandError::Ledger(ConnectionError::Rejected(rejected))) => {
                 return Ok(Err(ApplicationLineErrors::new(number, "", rejected.message)));
             }
             Err(error) => return Err(error.into()),
         };
-        let output_text = if self.json {
+        let output_text = if self.is_json_output {
             serialize_json_line(&DecisionJson::new(&decision, case, &recorded))?
         } else {
-            output::format_decision(&decision, case, number, self.credit.decider(), &recorded)
+            output::format_decision(&decision, case, number, self.decision_service.decider(), &recorded)
         };
         Ok(Ok((output_text, recorded.is_fully_executed())))
     }

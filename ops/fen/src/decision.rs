@@ -96,7 +96,7 @@ fn show_decision(arguments: &ShowDecisionArguments, json: bool) -> Result<Exit, 
     };
     if json {
         print_stdout(&serialize_json_line(&found)?)?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     }
     let StoredDecision { decision, cause, score, model, policy, features, hash, .. } = &found;
     print_stdout(&format!(
@@ -105,7 +105,7 @@ fn show_decision(arguments: &ShowDecisionArguments, json: bool) -> Result<Exit, 
         arguments.case,
         decision_date_text(&found)
     ))?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 fn withdraw_consent(arguments: &WithdrawConsentArguments, json: bool) -> Result<Exit, Failure> {
@@ -118,10 +118,13 @@ fn withdraw_consent(arguments: &WithdrawConsentArguments, json: bool) -> Result<
 #[derive(Serialize)]
 struct DecisionCheckJson<'a> {
     id: &'a str,
-    is_repeated: bool,
+    #[serde(rename = "is_repeated")]
+    is_reproduced: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
-    differs: Option<&'static str>,
-    recorded: Option<&'a StoredDecision>,
+    #[serde(rename = "differs")]
+    first_difference: Option<&'static str>,
+    #[serde(rename = "recorded")]
+    recorded_decision: Option<&'a StoredDecision>,
     hash: String,
 }
 
@@ -173,23 +176,29 @@ fn reproduce_decision(
     let id = case.id.as_deref().unwrap_or_default();
     let found = recorder.find_decision(id)?;
     let request = DecisionRequest {
-        subject: case.subject(),
+        applicant_id: case.subject(),
         amount: case.amount,
-        shared: &case.shared,
+        consented_records: &case.consented_records,
         ..DecisionRequest::new(&case.features)
     };
     let request = found.as_ref().map_or(request, |recorded| recorded.original_request(&request));
     let decision = decider.decide(&request, scratch);
-    let differs = match &found {
+    let first_difference = match &found {
         None => Some("no decision is recorded for this case"),
         Some(recorded) => first_difference(recorded, &decision),
     };
-    let is_repeated = differs.is_none();
+    let is_reproduced = first_difference.is_none();
     let output = if json {
         let hash = decision.hash().to_string();
-        serialize_json_line(&DecisionCheckJson { id, is_repeated, differs, recorded: found.as_ref(), hash })?
+        serialize_json_line(&DecisionCheckJson {
+            id,
+            is_reproduced,
+            first_difference,
+            recorded_decision: found.as_ref(),
+            hash,
+        })?
     } else {
-        match (differs, &found) {
+        match (first_difference, &found) {
             (None, Some(recorded)) => {
                 let StoredDecision { decision, score, .. } = recorded;
                 format!("{id}: as recorded on {}: {decision}, score {score}\n", decision_date_text(recorded))
@@ -197,7 +206,7 @@ fn reproduce_decision(
             (description, _) => format!("{id}: not reproduced: {}\n", description.unwrap_or_default()),
         }
     };
-    Ok((output, is_repeated))
+    Ok((output, is_reproduced))
 }
 
 fn decision_date_text(recorded: &StoredDecision) -> &str {
@@ -207,9 +216,9 @@ fn decision_date_text(recorded: &StoredDecision) -> &str {
 /// Returns the first difference between a decision and its record.
 fn first_difference(recorded: &StoredDecision, decision: &Decision) -> Option<&'static str> {
     let parts = [
-        ("it was decided with a different policy", &recorded.policy, decision.policy.to_string()),
-        ("it was decided with a different model", &recorded.model, decision.model.to_string()),
-        ("it was decided from different features", &recorded.features, decision.features.to_string()),
+        ("it was decided with a different policy", &recorded.policy, decision.policy_hash.to_string()),
+        ("it was decided with a different model", &recorded.model, decision.model_hash.to_string()),
+        ("it was decided from different features", &recorded.features, decision.features_hash.to_string()),
         ("the result differs", &recorded.hash, decision.hash().to_string()),
     ];
     parts.into_iter().find(|(_, recorded, actual)| *recorded != actual).map(|(description, _, _)| description)

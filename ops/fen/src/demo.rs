@@ -42,16 +42,24 @@ pub(crate) struct Arguments {
 /// The tour's machine-readable results.
 #[derive(serde::Serialize)]
 struct DemoReport {
-    acknowledged: u64,
-    lost: u64,
-    doubled: u64,
-    reopened_ms: f64,
+    #[serde(rename = "acknowledged")]
+    acknowledged_transfers: u64,
+    #[serde(rename = "lost")]
+    lost_transfers: u64,
+    #[serde(rename = "doubled")]
+    duplicated_transfers: u64,
+    #[serde(rename = "reopened_ms")]
+    reopen_duration_ms: f64,
     transfers: u64,
-    per_second: f64,
+    #[serde(rename = "per_second")]
+    transfers_per_second: f64,
     cluster_acknowledged: u64,
-    cluster_lost: u64,
-    cluster_doubled: u64,
-    cluster_faults: Vec<String>,
+    #[serde(rename = "cluster_lost")]
+    cluster_lost_transfers: u64,
+    #[serde(rename = "cluster_doubled")]
+    cluster_duplicate_transfers: u64,
+    #[serde(rename = "cluster_faults")]
+    cluster_errors: Vec<String>,
     verified: bool,
     digest: String,
     seconds: f64,
@@ -100,8 +108,15 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         block_on(keep_nodes_running(sample_bank::start(&bank_dir)?, &bank_dir, json))?;
     }
     let passed = tour.verified
-        && [tour.lost, tour.doubled, tour.cluster_lost, tour.cluster_doubled].iter().all(|count| *count == 0);
-    Ok(if passed { Exit::Done } else { Exit::Rejected })
+        && [
+            tour.lost_transfers,
+            tour.duplicated_transfers,
+            tour.cluster_lost_transfers,
+            tour.cluster_duplicate_transfers,
+        ]
+        .iter()
+        .all(|count| *count == 0);
+    Ok(if passed { Exit::Success } else { Exit::Rejected })
 }
 
 /// Keeps the nodes running until Ctrl-C, so that the user can open the console link.
@@ -138,9 +153,9 @@ fn print_conclusion(
     let finding = VerifyReport {
         audit: &audit,
         notes: &[],
-        skipped: &[],
+        skipped_commands: &[],
         digest: &digest,
-        seconds: started.elapsed().as_secs_f64(),
+        elapsed_seconds: started.elapsed().as_secs_f64(),
     };
     let conclusion = if finding.has_passed() {
         "every balance is the sum of its entries"
@@ -155,16 +170,16 @@ fn print_conclusion(
         next_steps(started)
     ))?;
     Ok(DemoReport {
-        acknowledged: crash.acknowledged,
-        lost: crash.lost,
-        doubled: crash.doubled,
-        reopened_ms: crash.reopened_ms,
+        acknowledged_transfers: crash.acknowledged_transfers,
+        lost_transfers: crash.lost_transfers,
+        duplicated_transfers: crash.duplicated_transfers,
+        reopen_duration_ms: crash.reopen_duration_ms,
         transfers: load.transfers,
-        per_second: load.per_second(),
-        cluster_acknowledged: cluster_run.acknowledged,
-        cluster_lost: cluster_run.lost,
-        cluster_doubled: cluster_run.duplicated,
-        cluster_faults: cluster_run.errors.clone(),
+        transfers_per_second: load.per_second(),
+        cluster_acknowledged: cluster_run.acknowledged_transfers,
+        cluster_lost_transfers: cluster_run.lost_transfers,
+        cluster_duplicate_transfers: cluster_run.duplicated_transfers,
+        cluster_errors: cluster_run.errors.clone(),
         verified: finding.has_passed() && cluster_run.is_verified,
         digest: digest.clone(),
         seconds: started.elapsed().as_secs_f64(),

@@ -271,7 +271,7 @@ fn register_deposit_products(
         let outcome = require_success(CommandOutcome::from(&outcome))?;
         print_outcome(&outcome, &[], &translate!("cli-deposit-file-is-active", file = file.display()), json)?;
     }
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Changes a transfer's value date, with the correction to the interest that is already posted.
@@ -308,7 +308,7 @@ fn show_deposit(account: u128, connection: &dyn Connection, json: bool) -> Resul
     };
     if json {
         print_stdout(&to_json_line(&deposit)?)?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     }
     let ledger = connection.account(id)?.map_or(0, |account| account.ledger.get());
     let money = |minor: MinorUnits| Some(print::money(ledger, minor.0));
@@ -345,5 +345,5 @@ fn show_deposit(account: u128, connection: &dyn Connection, json: bool) -> Resul
     ];
     let rows = fields.into_iter().filter_map(|(name, value)| Some(vec![name.to_owned(), value?]));
     print_stdout(&(head + &print::render_table(&[Column::Text(""), Column::Number("")], rows)))?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }

@@ -57,9 +57,14 @@ pub(crate) struct Arguments {
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let &Arguments { nodes, port, plaintext: is_plaintext, .. } = arguments;
     let is_new = !arguments.data.join("node-1.toml").exists();
-    let files = LocalClusterLayout { nodes, port, is_plaintext, hosts: NodeIpAssignment::Loopback }
-        .ensure_config_files(&arguments.data)
-        .map_err(local_cluster_failure)?;
+    let files = LocalClusterLayout {
+        node_count: nodes,
+        first_client_port: port,
+        is_plaintext,
+        ip_assignment: NodeIpAssignment::Loopback,
+    }
+    .ensure_config_files(&arguments.data)
+    .map_err(local_cluster_failure)?;
     let program = std::env::current_exe()
         .map_err(|error| Failure::unreachable(format!("cannot locate this executable: {error}")))?;
     if !is_plaintext {
@@ -104,7 +109,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
         ))?;
         supervise_nodes(&mut cluster).await
     }))?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Returns a login link to the first node's console, for the holder of the client certificate in a directory.

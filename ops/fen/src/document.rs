@@ -200,7 +200,7 @@ fn document_failure(error: DocumentError) -> Failure {
 
 /// The context for generating documents.
 struct DocumentContext {
-    books: Arc<dyn Connection>,
+    ledger: Arc<dyn Connection>,
     customers: Arc<dyn CustomerFile>,
     folder: PathBuf,
     settings: DocumentSettings,
@@ -217,16 +217,16 @@ impl DocumentContext {
             language: options.language.unwrap_or_else(|| settings.default_language()),
             fonts: Fonts::new(&settings),
             folder: bank.directory().to_owned(),
-            books: bank.books,
+            ledger: bank.ledger,
             settings,
         })
     }
 
     fn document_source(&self) -> DocumentSource<'_> {
         DocumentSource {
-            connection: self.books.as_ref(),
+            connection: self.ledger.as_ref(),
             customers: Some(self.customers.as_ref()),
-            files: Some(&self.folder),
+            payment_files_dir: Some(&self.folder),
             settings: &self.settings,
             language: self.language,
         }
@@ -315,7 +315,7 @@ fn write_document(
     let bytes = context.render(&document, format).map_err(document_failure)?;
     if is_stdout {
         DocumentContext::write(&bytes, None)?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     }
     let default_path = || PathBuf::from(format!("{}.{}", document.file_name, format.extension()));
     let path = to.out.clone().unwrap_or_else(default_path);
@@ -325,12 +325,12 @@ fn write_document(
     } else {
         format!("{}\n", path.display())
     })?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Checks that the period has ended. Statements are sent only once, so they must be final.
 fn require_period_ended(context: &DocumentContext, last: Option<Day>) -> Result<(), Failure> {
-    let today = context.books.day_end_status()?.business_date.unwrap_or_else(calendar::today);
+    let today = context.ledger.day_end_status()?.business_date.unwrap_or_else(calendar::today);
     match last.filter(|last| last.number() >= today.get()) {
         None => Ok(()),
         Some(last) => Err(Failure::rejected(translate!("cli-document-is-not-closed-yet", last))
@@ -383,7 +383,7 @@ fn write_statements(
         Ok(())
     };
     loop {
-        let (accounts, next) = context.books.find_accounts(search.clone(), Period::All, after)?;
+        let (accounts, next) = context.ledger.find_accounts(search.clone(), Period::All, after)?;
         for Account { id, .. } in accounts {
             let document = match context.document_source().build_statement(id, days) {
                 Ok(document) => document,
@@ -435,7 +435,7 @@ fn write_statements(
         report["failed"] = json!(failed);
     }
     print_stdout(&if json { format!("{report}\n") } else { format!("{summary}\n") })?;
-    Ok(if failed.is_empty() { Exit::Done } else { Exit::Rejected })
+    Ok(if failed.is_empty() { Exit::Success } else { Exit::Rejected })
 }
 
 /// Runs the command.

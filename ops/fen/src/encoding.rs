@@ -6,7 +6,7 @@ use std::fmt::Display;
 
 /// Parses the value of `--encoding`.
 pub(crate) fn parse_encoding(name: &str) -> Result<TextEncoding, ArgumentError> {
-    TextEncoding::from_label(name).ok_or_else(|| ArgumentError::Encoding { name: name.to_owned() })
+    TextEncoding::from_label(name).ok_or_else(|| ArgumentError::UnknownTextEncoding { name: name.to_owned() })
 }
 
 /// Appends the remedy to the message of an encoding error.

@@ -35,9 +35,11 @@ pub(crate) fn open(directory: &Path) -> Result<Ledger, Failure> {
 /// this repeats the failed step to get a typed error.
 fn unusable_directory(path: &Path) -> Option<String> {
     match RealDisk::open(path).err()? {
-        OpenError::Locked { directory, holder } => {
-            Some(translate!("cli-common-directory-is-locked", path = directory.display(), process = holder))
-        }
+        OpenError::Locked { directory, holder_pid } => Some(translate!(
+            "cli-common-directory-is-locked",
+            path = directory.display(),
+            process = holder_pid
+        )),
         OpenError::NotADirectory { directory } => {
             Some(translate!("cli-common-is-not-directory", path = directory.display()))
         }
@@ -85,9 +87,9 @@ fn require_ledger(directory: &Path) -> Result<(), Failure> {
 /// Converts a CA error to a command failure.
 pub(crate) fn ca_failure(error: CertificateError) -> Failure {
     match error {
-        CertificateError::Rejected(reason) => Failure::rejected(reason),
+        CertificateError::InvalidRequest(reason) => Failure::rejected(reason),
         CertificateError::File { .. } => Failure::unreachable(error.to_string()),
-        CertificateError::Authority(error) => Failure::rejected(error),
+        CertificateError::CertificateAuthority(error) => Failure::rejected(error),
     }
 }
 
@@ -122,13 +124,18 @@ impl From<ConnectionError> for Failure {
             ConnectionError::Rejected(rejected) => {
                 Self::rejected(i18n::render_rejected_request(rejected.code.name(), &rejected.message))
             }
-            ConnectionError::Cursor(reason) => Self::usage(format!("--after: {reason}"))
+            ConnectionError::InvalidCursor(reason) => Self::usage(format!("--after: {reason}"))
                 .with_help(text!("cli-common-pass-cursor-that-previous-page-printed")),
-            ConnectionError::Config(reason) => Self::usage(reason),
+            ConnectionError::InvalidConfig(reason) => Self::usage(reason),
             ConnectionError::DiskFull(reason) => crate::connect::disk_full_failure(reason),
             ConnectionError::Unreachable(reason) => crate::connect::unreachable_failure(reason),
-            ConnectionError::Unavailable { nodes, seconds, cause, .. } => {
-                let message = translate!("cli-connect-no-node-responded", nodes, seconds, reason = cause);
+            ConnectionError::Unavailable { tried_addresses, elapsed_seconds, last_error, .. } => {
+                let message = translate!(
+                    "cli-connect-no-node-responded",
+                    tried_addresses,
+                    elapsed_seconds,
+                    reason = last_error
+                );
                 crate::connect::unreachable_failure(message)
             }
             ConnectionError::Ledger(error) => ledger_failure(&error),
@@ -160,7 +167,7 @@ impl From<CommandError> for Failure {
     fn from(error: CommandError) -> Self {
         match error {
             CommandError::Ledger(error) => error.into(),
-            CommandError::Field { .. } => Self::rejected(error.to_string()),
+            CommandError::InvalidField { .. } => Self::rejected(error.to_string()),
             CommandError::InvalidResponse(_) => Self::unreachable(error.to_string()),
         }
     }

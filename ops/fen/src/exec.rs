@@ -172,8 +172,8 @@ fn execute(books: &dyn Connection, line: &str, command: ExecCommand) -> LineResu
             error @ (LedgerError::DiskFull(_) | LedgerError::TooLarge { .. } | LedgerError::Unreadable(_)),
         ) => error.to_string(),
         ConnectionError::Ledger(error) => return Err(ledger_stopped_failure(&error)),
-        error @ (ConnectionError::Cursor(_)
-        | ConnectionError::Config(_)
+        error @ (ConnectionError::InvalidCursor(_)
+        | ConnectionError::InvalidConfig(_)
         | ConnectionError::DiskFull(_)
         | ConnectionError::Unavailable { .. }
         | ConnectionError::Unreachable(_)) => return Err(error.into()),
@@ -236,7 +236,7 @@ fn run_session(
     handle: &mut dyn FnMut(&str, LineRequest<'_>) -> LineResult,
 ) -> Result<Exit, Failure> {
     let stdout_failure = |error| Failure::unreachable(format!("cannot write standard output: {error}"));
-    let mut exit = Exit::Done;
+    let mut exit = Exit::Success;
     let mut buffer = Vec::new();
     // An empty line in a file gets a reply only once a later line shows that it is not trailing.
     let mut empty = Vec::new();
@@ -302,7 +302,7 @@ fn parse_line(line: &[u8], clock: ClockMode) -> Result<(&str, LineRequest<'_>), 
         return Ok((text, LineRequest::Decision(fields)));
     }
     let command = parse_command(&json)?;
-    if clock == ClockMode::Wall && matches!(command, ExecCommand::Tick(_)) {
+    if clock == ClockMode::Wall && matches!(command, ExecCommand::AdvanceClock(_)) {
         return Err(FieldPath::Root
             .field("op")
             .field_error("tick moves the clock of an in-memory ledger only; omit --data and --endpoint"));

@@ -8,7 +8,7 @@ use std::process::ExitCode;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Exit {
     /// The command succeeded and found no problems.
-    Done,
+    Success,
     /// The input was rejected, or a problem was found.
     Rejected,
     /// The command was invoked incorrectly.
@@ -21,7 +21,7 @@ impl Exit {
     /// Returns the process exit code.
     pub(crate) fn code(self) -> u8 {
         match self {
-            Self::Done => 0,
+            Self::Success => 0,
             Self::Rejected => 1,
             Self::Usage => 2,
             Self::Unreachable => 3,
@@ -52,18 +52,18 @@ const COMMANDS_WITH_ONLY_LEDGER_ARGS: [&str; 10] = [
 /// A command failure: what went wrong and where, and the remedy.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Failure {
-    exit: Exit,
+    exit_code: Exit,
     message: String,
     help: Option<String>,
     /// The code, if a request to the ledger failed or a record does not exist.
-    code: Option<ErrorCode>,
+    error_code: Option<ErrorCode>,
     /// The stable name of the status, if the ledger rejected an event.
-    status: Option<Box<str>>,
+    rejection_status: Option<Box<str>>,
 }
 
 impl Failure {
-    fn new(exit: Exit, message: String) -> Self {
-        Self { exit, message, help: None, code: None, status: None }
+    fn new(exit_code: Exit, message: String) -> Self {
+        Self { exit_code, message, help: None, error_code: None, rejection_status: None }
     }
 
     /// Creates a failure for invalid or rejected input.
@@ -108,36 +108,36 @@ impl Failure {
     /// Adds the code of the failed request.
     #[must_use]
     pub(crate) fn with_code(self, code: ErrorCode) -> Self {
-        Self { code: Some(code), ..self }
+        Self { error_code: Some(code), ..self }
     }
 
     /// Adds the name of the status that rejected an event. A status such as `product_not_found` also sets the
     /// code, so that a missing record has the same code whether the command or the ledger detects it.
     #[must_use]
     pub(crate) fn with_status(self, status: &str) -> Self {
-        let code = if status.ends_with("not_found") { Some(ErrorCode::NotFound) } else { self.code };
-        Self { code, status: Some(status.into()), ..self }
+        let error_code =
+            if status.ends_with("not_found") { Some(ErrorCode::NotFound) } else { self.error_code };
+        Self { error_code, rejection_status: Some(status.into()), ..self }
     }
 
     /// Returns the error code, or `None` if only the exit code classifies the failure.
     pub(crate) fn code(&self) -> Option<ErrorCode> {
-        self.code
+        self.error_code
     }
 
     /// Returns the line that `FEN_JSON_ERRORS` adds to standard error. Without an error code, the exit code is
     /// named.
     pub(crate) fn to_json(&self) -> serde_json::Value {
-        let by_exit = match self.exit {
-            Exit::Done | Exit::Rejected => "rejected",
+        let by_exit = match self.exit_code {
+            Exit::Success | Exit::Rejected => "rejected",
             Exit::Usage => "usage",
             Exit::Unreachable => "unreachable",
         };
-        let mut error =
-            serde_json::json!({"code": self.code.map_or(by_exit, ErrorCode::name), "reason": self.message});
-        if let Some((name, value)) = self.code.and_then(ErrorCode::field) {
+        let mut error = serde_json::json!({"code": self.error_code.map_or(by_exit, ErrorCode::name), "reason": self.message});
+        if let Some((name, value)) = self.error_code.and_then(ErrorCode::field) {
             error[name] = value.into();
         }
-        if let Some(status) = self.status.as_deref() {
+        if let Some(status) = self.rejection_status.as_deref() {
             error["status"] = status.into();
         }
         if let Some(help) = &self.help {
@@ -148,7 +148,7 @@ impl Failure {
 
     /// Returns the exit code for this failure.
     pub(crate) fn exit(&self) -> Exit {
-        self.exit
+        self.exit_code
     }
 }
 

@@ -75,18 +75,18 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let written =
         write(&arguments.selection, arguments.out.as_deref()).map_err(|error| export_failure(&error))?;
     if let Some(path) = &arguments.out {
-        let records = plural(written.records, "row", "rows");
-        let message = format!("{}: {} {records}\n", path.display(), count(written.records));
-        let object = serde_json::json!({ "records": written.records, "damaged": written.corrupt });
+        let records = plural(written.records_written, "row", "rows");
+        let message = format!("{}: {} {records}\n", path.display(), count(written.records_written));
+        let object = serde_json::json!({ "records": written.records_written, "damaged": written.corrupt_segment_count });
         print_stdout(&if json { format!("{object}\n") } else { message })?;
     }
-    Ok(if written.corrupt == 0 { Exit::Done } else { Exit::Rejected })
+    Ok(if written.corrupt_segment_count == 0 { Exit::Success } else { Exit::Rejected })
 }
 
 fn export_failure(error: &ExportError) -> Failure {
     match error {
         ExportError::Usage(message) => Failure::usage(message),
-        ExportError::Unreachable(message) => Failure::unreachable(message),
-        ExportError::Value(message) => Failure::rejected(message),
+        ExportError::FileOrLedgerAccess(message) => Failure::unreachable(message),
+        ExportError::UnrepresentableValue(message) => Failure::rejected(message),
     }
 }

@@ -77,7 +77,7 @@ fn run_local(arguments: &Arguments, data: &Path) -> Result<Exit, Failure> {
         product: arguments.product,
     };
     let mut remaining = arguments.limit.unwrap_or(u64::MAX);
-    let (mut exit, mut has_retried) = (Exit::Done, false);
+    let (mut exit, mut has_retried) = (Exit::Success, false);
     loop {
         // Reopened on each iteration, so that other processes can write in between.
         match open_existing(data) {
@@ -108,7 +108,7 @@ fn run_local(arguments: &Arguments, data: &Path) -> Result<Exit, Failure> {
 
 /// Prints all available changes from a position on.
 fn print_changes(ledger: &Ledger, request: &mut FeedRequest, remaining: &mut u64) -> Result<Exit, Failure> {
-    let mut exit = Exit::Done;
+    let mut exit = Exit::Success;
     while *remaining > 0 {
         request.limit = u32::try_from(*remaining).unwrap_or(CHANGES_PER_PAGE).min(CHANGES_PER_PAGE);
         let page = ledger.feed(request).map_err(|error| ledger_failure(&error))?;
@@ -150,7 +150,7 @@ async fn run_on_cluster(arguments: &Arguments, reach: &ClusterArgs) -> Result<Ex
     };
     let mut feed = reach.create_client()?.feed(request);
     let mut remaining = arguments.limit.unwrap_or(u64::MAX);
-    let mut exit = Exit::Done;
+    let mut exit = Exit::Success;
     while remaining > 0 {
         let Some(page) = feed.page().await.map_err(client_failure)? else { break };
         let mut out = String::new();

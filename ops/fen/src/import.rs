@@ -187,18 +187,18 @@ fn import_files(arguments: &Arguments, original_name: Option<&Path>, json: bool)
     let files: Vec<String> = arguments.files.iter().map(|path| path.display().to_string()).collect();
     let options = PostingOptions {
         data_directory: arguments.books.data.as_deref(),
-        report: arguments.report.as_deref(),
+        report_path: arguments.report.as_deref(),
         batch_size: arguments.batch,
     };
     let outcome = checked.post(&ledger, options, &progress)?;
     let summary = MappedImportSummary {
         file: &files.join(", "),
-        location: location.as_deref(),
+        ledger_location: location.as_deref(),
         outcome: &outcome,
-        seconds: started_at.elapsed().as_secs_f64(),
+        elapsed_seconds: started_at.elapsed().as_secs_f64(),
     };
     let text = if json { summary.to_json()? + "\n" } else { summary.to_text() };
     crate::exit::print_stdout(&text)?;
-    let is_complete = outcome.posted.rejected == 0 && outcome.posted.duplicates == 0;
-    Ok(if is_complete { Exit::Done } else { Exit::Rejected })
+    let is_complete = outcome.posting_counts.rejected == 0 && outcome.posting_counts.duplicates == 0;
+    Ok(if is_complete { Exit::Success } else { Exit::Rejected })
 }

@@ -80,12 +80,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
             )
         });
         print_stdout(&(render_interest_table(&earned, currency) + &detail_tables.collect::<String>()))?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     }
     let detail: Vec<Value> =
         details.iter().map(|detail| interest_breakdown::as_json(detail, currency)).collect();
     print_stdout(&json_line(&earned, currency, arguments.breakdown.then_some(detail)))?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 fn calculate_interest_breakdown(

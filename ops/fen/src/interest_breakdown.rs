@@ -58,7 +58,7 @@ impl InterestArguments {
             let output = json!({"account_id": self.account.to_string(), "currency": report.currency.code(),
                 "product_id": report.product_id, "day_count": report.terms.day_count.name(), "postings": postings});
             print_stdout(&format!("{output}\n"))?;
-            return Ok(Exit::Done);
+            return Ok(Exit::Success);
         }
         let mut out = translate_line!(
             "cli-interest-breakdown-account-in-product-day-count",
@@ -81,7 +81,7 @@ impl InterestArguments {
             }
         }
         print_stdout(&out)?;
-        Ok(Exit::Done)
+        Ok(Exit::Success)
     }
 
     /// Returns the postings for the requested dates. Without dates, returns the last posting and the interest

@@ -96,7 +96,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let Some(loan) = connection.loan(loan)? else {
         let found = takings::find_takings_loan(connection.as_ref(), loan)?.ok_or_else(|| not_found(loan))?;
         print_stdout(&if json { to_json_line(&found)? } else { format_takings_loan(&found) })?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     };
     if json {
         print_stdout(&to_json_line(&loan)?)?;
@@ -106,7 +106,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         let account = connection.account(AccountId::new(account))?;
         print_stdout(&format_loan(&loan, account.map_or(0, |account| account.ledger.get())))?;
     }
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 fn list_account_loans(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
@@ -114,14 +114,14 @@ fn list_account_loans(account: u128, connection: &dyn Connection, json: bool) ->
     let loans = connection.run_report(report_query::AccountLoans(AccountId::new(account)))?;
     if json {
         print_stdout(&to_json_line(&loans)?)?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     }
     let from_takings =
         format_takings_loans(&takings::takings_loans_of_accounts(connection, &[AccountId::new(account)])?);
     if loans.is_empty() {
         let none = translate_line!("cli-loan-account-has-no-loans", account = print::format_id(account));
         print_stdout(if from_takings.is_empty() { &none } else { &from_takings })?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     }
     let rows = loans.into_iter().flatten().map(|loan| {
         let money = |minor: MinorUnits| print::money(ledger, minor.0);
@@ -148,7 +148,7 @@ fn list_account_loans(account: u128, connection: &dyn Connection, json: bool) ->
     ];
     let separator = if from_takings.is_empty() { "" } else { "\n" };
     print_stdout(&(print::render_table(&columns, rows) + separator + &from_takings))?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Explains why a command for loans with instalments has not found its loan.

@@ -47,7 +47,7 @@ pub(crate) fn enable_ledger_warning_log() {
 #[derive(Default)]
 pub(crate) struct TraceGuard {
     #[cfg(feature = "traces")]
-    _sender: Option<sent::TracerProviderGuard>,
+    _provider_guard: Option<sent::TracerProviderGuard>,
 }
 
 /// Whether the node is shutting down gracefully. The Raft library's tasks then see each other exit and log
@@ -155,7 +155,7 @@ mod sent {
     #[derive(Debug)]
     struct ErrorLoggingSpanExporter {
         exporter: opentelemetry_otlp::SpanExporter,
-        repeats: ErrorRateLimiter,
+        error_rate_limiter: ErrorRateLimiter,
     }
 
     #[derive(Default)]
@@ -171,7 +171,7 @@ mod sent {
         async fn export(&self, batch: Vec<SpanData>) -> OTelSdkResult {
             let result = self.exporter.export(batch).await;
             if let Err(error) = &result
-                && let Some(times) = self.repeats.0.record_occurrence(String::new())
+                && let Some(times) = self.error_rate_limiter.0.record_occurrence(String::new())
             {
                 tracing::warn!(fault = %error, times, "dropping traces: export to the collector failed");
             }
@@ -207,7 +207,10 @@ mod sent {
             KeyValue::new("service.version", env!("CARGO_PKG_VERSION")),
         ];
         let provider = SdkTracerProvider::builder()
-            .with_batch_exporter(ErrorLoggingSpanExporter { exporter, repeats: ErrorRateLimiter::default() })
+            .with_batch_exporter(ErrorLoggingSpanExporter {
+                exporter,
+                error_rate_limiter: ErrorRateLimiter::default(),
+            })
             .with_resource(Resource::builder().with_service_name("fen").with_attributes(attributes).build())
             .build();
         opentelemetry::global::set_text_map_propagator(TraceContextPropagator::new());
@@ -219,7 +222,7 @@ mod sent {
             .with_tracked_inactivity(false);
         Ok((
             Some(layer.with_filter(spans).boxed()),
-            TraceGuard { _sender: Some(TracerProviderGuard(provider)) },
+            TraceGuard { _provider_guard: Some(TracerProviderGuard(provider)) },
         ))
     }
 }

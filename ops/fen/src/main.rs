@@ -237,7 +237,7 @@ fn main() -> ExitCode {
     }
     match fen_api::error::with_error_code_scope_blocking(|| run(&fen)) {
         Ok(exit) => exit.into(),
-        Err(_broken_pipe) if fen_export::is_pipe_closed() => Exit::Done.into(),
+        Err(_broken_pipe) if fen_export::is_pipe_closed() => Exit::Success.into(),
         Err(failure) => {
             let failure = failure.with_ledger_arguments(&ledger_arguments());
             eprintln!("fen: {failure}");

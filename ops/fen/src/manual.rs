@@ -36,7 +36,7 @@ pub(crate) fn print_shell_completions(arguments: &CompletionsArguments) -> Resul
     let mut script = Vec::new();
     clap_complete::generate(arguments.shell, &mut Cli::command(), "fen", &mut script);
     print_stdout(&String::from_utf8_lossy(&script))?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Runs `fen manual`.
@@ -46,5 +46,5 @@ pub(crate) fn write_man_pages(arguments: &ManualArguments) -> Result<Exit, Failu
         std::fs::create_dir_all(folder).and_then(|()| clap_mangen::generate_to(Cli::command(), folder));
     written
         .map_err(|error| Failure::unreachable(format!("{} cannot be written: {error}", folder.display())))?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }

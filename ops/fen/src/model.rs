@@ -97,13 +97,13 @@ fn check_model(arguments: &CheckModelArguments, json: bool) -> Result<Exit, Fail
     } else {
         print_stdout(&format_model_summary(&model, saved_path.as_deref()))?;
     }
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 fn feature_kind_name(feature: &Feature) -> &'static str {
     match feature.kind {
         FeatureKind::Number => "number",
-        FeatureKind::Code => "code",
+        FeatureKind::CategoryCode => "code",
         FeatureKind::OneOf(_) => "one_of",
     }
 }
@@ -127,7 +127,7 @@ fn format_model_summary(model: &Model, saved_path: Option<&Path>) -> String {
     let rows = features.iter().take(LISTED_FEATURES_MAX).map(|feature| {
         let values = match (&feature.kind, feature.training_range) {
             (FeatureKind::OneOf(values), _) => abbreviate_list(values),
-            (FeatureKind::Code, _) => "category code".to_owned(),
+            (FeatureKind::CategoryCode, _) => "category code".to_owned(),
             (FeatureKind::Number, Some((low, high))) => format!("{low} to {high} in training"),
             (FeatureKind::Number, None) => "number".to_owned(),
         };

@@ -66,7 +66,7 @@ pub(crate) fn print_outcome(
         };
         print_stdout(&format!("{duplicate_note}{message}\n"))?;
     }
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Formats the next step as a command that can be pasted.

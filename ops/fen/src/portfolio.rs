@@ -56,7 +56,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         let model_texts = models.iter().map(|model| format!("\n{}", models::format_model_report(model)));
         print_stdout(&(format_portfolio(&portfolio) + &model_texts.collect::<String>()))?;
     }
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 fn format_portfolio(portfolio: &Portfolio) -> String {

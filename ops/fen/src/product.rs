@@ -80,7 +80,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             Err(failure) => rejected = rejected.or(Some(failure)),
         }
     }
-    rejected.map_or(Ok(Exit::Done), Err)
+    rejected.map_or(Ok(Exit::Success), Err)
 }
 
 /// Prints a warning about a product file.
@@ -134,7 +134,7 @@ fn describe_omitted_terms(fields: &Value) -> String {
     let Some(product) = parse_product(fields) else { return String::new() };
     let omitted = list_product_terms(&product).into_iter().filter(|term| fields[term.name].is_null());
     let (per_loan, by_default): (Vec<ProductTerm>, Vec<ProductTerm>) =
-        omitted.partition(|term| term.source == TermSource::Loan);
+        omitted.partition(|term| term.source == TermSource::SetPerLoan);
     let line = |label: &str, terms: &[ProductTerm], descriptions: fn(&ProductTerm) -> String| {
         let descriptions: Vec<String> = terms.iter().map(descriptions).collect();
         if descriptions.is_empty() {

@@ -317,7 +317,7 @@ fn show_receivable(receivable: u128, connection: &dyn Connection, json: bool) ->
     let document = require_receivable(connection, receivable)?;
     if json {
         print_stdout(&format!("{}\n", json!(document)))?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     }
     let ledger = document.ledger;
     let money = |minor: MinorUnits<u128>| print::unsigned_money(ledger, minor.0);
@@ -379,7 +379,7 @@ fn show_receivable(receivable: u128, connection: &dyn Connection, json: bool) ->
         Column::Number(text!("cli-receivable-paid")),
     ];
     print_stdout(&(headline + &held + &print::render_table(&columns, assignments)))?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Describes a receivable's payment status.
@@ -404,14 +404,14 @@ fn list_receivables(account: u128, connection: &dyn Connection, json: bool) -> R
     let documents = connection.run_report(report_query::AccountReceivables(AccountId::new(account)))?;
     if json {
         print_stdout(&format!("{}\n", json!(documents)))?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     }
     if documents.is_empty() {
         print_stdout(&translate_line!(
             "cli-receivable-account-neither-owes-nor-holds-any-receivable",
             account = print::format_id(account)
         ))?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     }
     let account_id = account.to_string();
     let rows = documents.iter().flatten().map(|documents| {
@@ -439,7 +439,7 @@ fn list_receivables(account: u128, connection: &dyn Connection, json: bool) -> R
         Column::Text(""),
     ];
     print_stdout(&print::render_table(&columns, rows))?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 #[cfg(test)]

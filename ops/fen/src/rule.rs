@@ -248,12 +248,12 @@ fn show_account_rules(id: u128, connection: &dyn Connection, json: bool) -> Resu
     let agreements = connection.run_report(report_query::Rules(vec![AccountId::new(id)]))?.pop().flatten();
     if json {
         print_stdout(&format!("{}\n", json!(agreements)))?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     }
     let name = print::format_id(id);
     let Some(AgreementsResponse { rule, holds, .. }) = agreements else {
         print_stdout(&translate_line!("cli-rule-account-has-no-spending-rule-and-no", account = name))?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     };
     let money = |minor: u128| print::unsigned_money(ledger, minor);
     let format_id = |id: &String| id.parse().map_or_else(|_| id.clone(), print::format_id);
@@ -292,5 +292,5 @@ fn show_account_rules(id: u128, connection: &dyn Connection, json: bool) -> Resu
         currency = print::currency(ledger)
     ) + "\n";
     print_stdout(&(title + &print::render_table(&columns, rule.chain(holds))))?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }

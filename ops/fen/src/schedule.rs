@@ -61,7 +61,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     } else {
         json_line(&schedule, currency, cost)
     })?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Reads the terms from standard input, up to the size limit.

@@ -111,14 +111,14 @@ impl SanctionsListArguments {
             Column::Text(text!("cli-screening-list")),
         ];
         let row = |(party, hit): (String, &ListHit)| {
-            let file = self.files.iter().zip(screener.lists()).find(|(_, list)| list.hash == hit.list);
+            let file = self.files.iter().zip(screener.lists()).find(|(_, list)| list.hash == hit.list_hash);
             let file = file.map(|(path, _)| path.display().to_string()).unwrap_or_default();
             vec![
                 party,
                 outcome_text(hit.outcome).to_owned(),
                 hit.score.to_string(),
                 hit.name.clone(),
-                hit.entry.clone(),
+                hit.entry_id.clone(),
                 file,
             ]
         };
@@ -154,7 +154,7 @@ fn screen_name(name: &str, lists: &SanctionsListArguments, json: bool) -> Result
         let table = lists.render_hits_table(&screener, result.hits.iter().map(|hit| (name.to_owned(), hit)));
         translate_line!("cli-screening-outcome", outcome = outcome_text(result.outcome)) + &table
     })?;
-    Ok(if result.outcome == ScreeningOutcome::Clear { Exit::Done } else { Exit::Rejected })
+    Ok(if result.outcome == ScreeningOutcome::Clear { Exit::Success } else { Exit::Rejected })
 }
 
 fn screen_customers(
@@ -193,14 +193,14 @@ fn screen_customers(
             + &unreadable
             + &translate_line!("cli-screening-summary", customers, alerts = alerts.len())
     })?;
-    Ok(if alerts.is_empty() { Exit::Done } else { Exit::Rejected })
+    Ok(if alerts.is_empty() { Exit::Success } else { Exit::Rejected })
 }
 
 fn score_name_pairs(path: &Path, encoding: Option<TextEncoding>) -> Result<Exit, Failure> {
     let table_error = |error: TableError| file_error(path, describe_table_error(&error));
     let config = TableConfig {
         encoding,
-        columns: vec!["query".to_owned(), "candidate".to_owned()],
+        expected_column_names: vec!["query".to_owned(), "candidate".to_owned()],
         ..TableConfig::default()
     };
     let file = File::open(path).map_err(|error| file_error(path, error))?;
@@ -215,5 +215,5 @@ fn score_name_pairs(path: &Path, encoding: Option<TextEncoding>) -> Result<Exit,
         let line = json!({"match": score >= MATCH_SCORE_MIN, "score": score, "payee": PayeeMatch::from_score(score)});
         print_stdout(&(line.to_string() + "\n"))?;
     }
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }

@@ -224,7 +224,7 @@ fn search_transfers(request: &TransferSearchArguments, json: bool) -> Result<Exi
     for error in &found.faults {
         eprintln!("fen: {error}");
     }
-    let exit = if found.faults.is_empty() { Exit::Done } else { Exit::Rejected };
+    let exit = if found.faults.is_empty() { Exit::Success } else { Exit::Rejected };
     if json {
         print_stdout(&(report::format_transfer_page(&found, next.as_deref()) + "\n"))?;
         return Ok(exit);
@@ -282,7 +282,7 @@ fn search_accounts(request: &AccountSearchArguments, json: bool) -> Result<Exit,
     let (found, next) = connection.find_accounts(search, page.period(), page.after.clone())?;
     if json {
         print_stdout(&(report::format_account_page(&found, next.as_deref()) + "\n"))?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     }
     let columns = [
         Column::Number(text!("cli-search-stamp")),
@@ -313,7 +313,7 @@ fn search_accounts(request: &AccountSearchArguments, json: bool) -> Result<Exit,
         ]
     };
     print_table(&columns, found.iter().map(row).collect(), next)?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 fn flag_names<T: Copy>(names: &[(&'static str, T)], has: impl Fn(T) -> bool) -> String {

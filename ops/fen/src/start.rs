@@ -82,8 +82,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let from_environment = std::env::var("FEN_TRACES").ok().filter(|address| !address.is_empty());
     let traces = arguments.traces.clone().or(from_environment);
     connect::block_on(async {
-        let _flush_guard =
-            log::init(level.unwrap_or(LogLevel::Info), arguments.log_json, traces.as_deref(), config.node)?;
+        let _flush_guard = log::init(
+            level.unwrap_or(LogLevel::Info),
+            arguments.log_json,
+            traces.as_deref(),
+            config.node_id,
+        )?;
         serve(config, arguments).await
     })
 }
@@ -111,22 +115,23 @@ enum StartConfigError {
     File(#[from] NodeError),
     /// The cause begins with the key, which is also the name of the option.
     #[error("--{0}")]
-    Zone(#[source] fen_cluster::ConfigError),
+    InvalidZoneOption(#[source] fen_cluster::ConfigError),
 }
 
 /// Reads the configuration, and applies the command line to it.
 fn read_config(arguments: &Arguments) -> Result<Config, StartConfigError> {
     let config = with_test_raft_timeouts(Config::read(&arguments.config)?);
     let Some(zone) = &arguments.zone else { return Ok(config) };
-    config.with_zone(zone).map_err(StartConfigError::Zone)
+    config.with_zone(zone).map_err(StartConfigError::InvalidZoneOption)
 }
 
 /// In a debug build, `FEN_TEST_SLOW_ELECTIONS` replaces the default Raft timing. With the default, a stall of
 /// 200 ms causes an election, and nodes that share a saturated machine stall that long all the time.
 fn with_test_raft_timeouts(mut config: Config) -> Config {
     let is_requested = cfg!(debug_assertions) && std::env::var_os("FEN_TEST_SLOW_ELECTIONS").is_some();
-    if is_requested && config.tempo == TimingConfig::default() {
-        config.tempo = TimingConfig { heartbeat_ms: 100, election_ms_min: 1_000, election_ms_max: 1_500 };
+    if is_requested && config.raft_timing == TimingConfig::default() {
+        config.raft_timing =
+            TimingConfig { heartbeat_ms: 100, election_ms_min: 1_000, election_ms_max: 1_500 };
     }
     config
 }
@@ -149,8 +154,8 @@ async fn serve(config: Config, arguments: &Arguments) -> Result<Exit, Failure> {
     // Install this handler first: an unhandled SIGHUP would terminate a node that is still loading its
     // ledger.
     let mut hangups = listen(SignalKind::hangup())?;
-    warn_if_world_accessible(&config.data);
-    let node_label = format!("node {} of cluster {}", config.node, config.cluster);
+    warn_if_world_accessible(&config.data_dir);
+    let node_label = format!("node {} of cluster {}", config.node_id, config.cluster_id);
     let addresses = format!("peers {}, clients {}", config.peer_address, config.client_address);
     let node = Node::start(config).await.map_err(|error| {
         let failure = Failure::unreachable(error.to_string());
@@ -185,7 +190,7 @@ async fn serve(config: Config, arguments: &Arguments) -> Result<Exit, Failure> {
         () = parent => false,
         () = node.wait_for_restart_request() => true,
         reason = node.wait_until_failed() => {
-            let includes_remedy = !matches!(reason, FatalError::Log(_));
+            let includes_remedy = !matches!(reason, FatalError::LogWriteFailed(_));
             let failure = Failure::unreachable(format!("the node is stopping: {reason}"));
             return Err(if includes_remedy {
                 failure
@@ -202,7 +207,7 @@ async fn serve(config: Config, arguments: &Arguments) -> Result<Exit, Failure> {
     if should_restart {
         return Err(exec_installed_binary());
     }
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Reloads the configuration. An invalid configuration changes nothing.

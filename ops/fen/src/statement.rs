@@ -111,7 +111,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     } else {
         format_statement(&statement, (next.as_deref(), &requester_names), &request, &mut remittances)
     })?;
-    Ok(if statement.faults.is_empty() { Exit::Done } else { Exit::Rejected })
+    Ok(if statement.faults.is_empty() { Exit::Success } else { Exit::Rejected })
 }
 
 impl Arguments {
@@ -370,7 +370,7 @@ fn loan_statement(
         arguments.fetch_requesters(connection.as_ref(), postings.iter().map(|posting| posting.id))?;
     if json {
         print_stdout(&(report::loan_postings_with_requesters(loan, &postings, &requester_names) + "\n"))?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     }
     let mut columns = vec![
         Column::Text(text!("cli-statement-value")),
@@ -413,7 +413,7 @@ fn loan_statement(
         price
     );
     print_stdout(&(title + &print::render_table(&columns, rows)))?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Formats a transfer id. The ids of the bank's own transfers mean nothing to users and are left blank.

@@ -173,8 +173,8 @@ fn submit_payment_transfer(
     let id = payment.id.unwrap_or_else(new_id);
     let payment_order = payment::PaymentOrder {
         id,
-        from: payment.from,
-        to: payment.to,
+        debit_account_id: payment.from,
+        credit_account_id: payment.to,
         amount: minor,
         ledger,
         code: payment.code,

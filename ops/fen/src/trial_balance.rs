@@ -64,7 +64,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             &(format_heading(as_of, (date_label, today)) + &format_text(&lines, &sums, is_balanced)),
         )?;
     }
-    Ok(if is_balanced { Exit::Done } else { Exit::Rejected })
+    Ok(if is_balanced { Exit::Success } else { Exit::Rejected })
 }
 
 /// Returns the heading with the date of the trial balance.

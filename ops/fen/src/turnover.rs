@@ -64,7 +64,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         eprintln!("fen: {error}");
     }
     print_stdout(&if json { report::format_turnover(&turnovers) + "\n" } else { format_text(&turnovers) })?;
-    Ok(if turnovers.faults.is_empty() { Exit::Done } else { Exit::Rejected })
+    Ok(if turnovers.faults.is_empty() { Exit::Success } else { Exit::Rejected })
 }
 
 fn format_text(turnovers: &Turnovers) -> String {

@@ -67,16 +67,22 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             .iter()
             .map(ToString::to_string),
     );
-    let seconds = started_at.elapsed().as_secs_f64();
+    let elapsed_seconds = started_at.elapsed().as_secs_f64();
     let skipped: Vec<SkippedCommandReport> =
         ledger.skipped_commands().into_iter().map(skipped_command).collect();
-    let report = VerifyReport { audit: &audit, notes: &notes, skipped: &skipped, digest: &digest, seconds };
+    let report = VerifyReport {
+        audit: &audit,
+        notes: &notes,
+        skipped_commands: &skipped,
+        digest: &digest,
+        elapsed_seconds,
+    };
     print_stdout(&if json {
         report.to_json(&[])?
     } else {
         report.to_text(&data.display().to_string(), FAILURE_ADVICE)
     })?;
-    Ok(if report.has_passed() { Exit::Done } else { Exit::Rejected })
+    Ok(if report.has_passed() { Exit::Success } else { Exit::Rejected })
 }
 
 /// Describes a log entry that was rejected because it is not a valid command.
@@ -89,13 +95,13 @@ fn describe_invalid_entry(entry: &MalformedEntry) -> String {
 }
 
 fn skipped_command(command: SkippedCommand) -> SkippedCommandReport {
-    let set_aside = command.quarantined.map(|(task, id)| format!("{} {id}", task.parts().0));
+    let excluded_day_end_item = command.quarantined_task.map(|(task, id)| format!("{} {id}", task.parts().0));
     SkippedCommandReport {
         shard: None,
-        entry: command.entry,
+        log_index: command.entry,
         op: command.op,
         reason: command.reason,
-        set_aside,
+        excluded_day_end_item,
     }
 }
 
@@ -105,26 +111,28 @@ pub(crate) struct SkippedCommandReport {
     #[serde(skip_serializing_if = "Option::is_none")]
     shard: Option<u32>,
     /// The index of its log entry.
-    entry: u64,
+    #[serde(rename = "entry")]
+    log_index: u64,
     op: String,
     reason: String,
     /// For a day-end, the single item that was excluded.
     #[serde(skip_serializing_if = "Option::is_none")]
-    set_aside: Option<String>,
+    #[serde(rename = "set_aside")]
+    excluded_day_end_item: Option<String>,
 }
 
 impl SkippedCommandReport {
     fn to_text(&self) -> String {
-        let Self { shard, entry, op, reason, set_aside } = self;
+        let Self { shard, log_index, op, reason, excluded_day_end_item } = self;
         let location = shard.map_or_else(String::new, |shard| format!(" of shard {shard}"));
-        match set_aside {
+        match excluded_day_end_item {
             Some(excluded) => {
                 format!(
-                    "{op} in entry {entry}{location} was executed without {excluded}, on which it fails: \
+                    "{op} in entry {log_index}{location} was executed without {excluded}, on which it fails: \
                      {reason}"
                 )
             }
-            None => format!("{op} in entry {entry}{location} failed and had no effect: {reason}"),
+            None => format!("{op} in entry {log_index}{location} failed and had no effect: {reason}"),
         }
     }
 }
@@ -136,11 +144,11 @@ pub(crate) struct VerifyReport<'a> {
     /// Notes for the user that do not make verification fail.
     pub(crate) notes: &'a [String],
     /// The skipped commands.
-    pub(crate) skipped: &'a [SkippedCommandReport],
+    pub(crate) skipped_commands: &'a [SkippedCommandReport],
     /// The digest of the whole ledger.
     pub(crate) digest: &'a str,
     /// The time from opening the ledger to calculating the digest.
-    pub(crate) seconds: f64,
+    pub(crate) elapsed_seconds: f64,
 }
 
 #[derive(Serialize)]
@@ -148,16 +156,21 @@ struct VerifyReportJson<'a> {
     verified: bool,
     accounts: u64,
     transfers: u64,
-    burned_ids: u64,
-    expiries: u64,
-    open_pendings: u64,
+    #[serde(rename = "burned_ids")]
+    rejected_id_count: u64,
+    #[serde(rename = "expiries")]
+    expired_reservations: u64,
+    #[serde(rename = "open_pendings")]
+    open_reservations: u64,
     ledgers: Vec<LedgerJson>,
-    faults: &'a [String],
+    #[serde(rename = "faults")]
+    errors: &'a [String],
     #[serde(skip_serializing_if = "Vec::is_empty")]
     findings: Vec<serde_json::Value>,
     #[serde(skip_serializing_if = "<[String]>::is_empty")]
     notes: &'a [String],
-    passed_over: &'a [SkippedCommandReport],
+    #[serde(rename = "passed_over")]
+    skipped_commands: &'a [SkippedCommandReport],
     digest: &'a str,
     seconds: f64,
 }
@@ -195,16 +208,16 @@ impl VerifyReport<'_> {
             verified: self.has_passed(),
             accounts: audit.accounts,
             transfers: audit.transfers,
-            burned_ids: audit.burned_ids,
-            expiries: audit.expiries,
-            open_pendings: audit.open_pendings,
+            rejected_id_count: audit.burned_ids,
+            expired_reservations: audit.expiries,
+            open_reservations: audit.open_pendings,
             ledgers: ledgers.collect(),
-            faults: &audit.faults,
+            errors: &audit.faults,
             findings: findings.iter().map(Finding::to_json).collect(),
             notes: self.notes,
-            passed_over: self.skipped,
+            skipped_commands: self.skipped_commands,
             digest: self.digest,
-            seconds: self.seconds,
+            seconds: self.elapsed_seconds,
         };
         let text = serde_json::to_string(&report);
         text.map(|text| text + "\n")
@@ -235,14 +248,14 @@ impl VerifyReport<'_> {
             out.push_str(note);
             out.push('\n');
         }
-        for command in self.skipped {
+        for command in self.skipped_commands {
             out.push_str("skipped: ");
             out.push_str(&command.to_text());
             out.push('\n');
         }
         out.push('\n');
         out.push_str(if self.has_passed() { VERIFICATION_PASSED_MESSAGE } else { advice });
-        out + &format!("\ndigest {} ({:.1} s)\n", self.digest, self.seconds)
+        out + &format!("\ndigest {} ({:.1} s)\n", self.digest, self.elapsed_seconds)
     }
 
     /// Formats debits and credits for each ledger.

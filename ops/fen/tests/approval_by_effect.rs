@@ -27,7 +27,7 @@ fn assert_contains(output: &str, texts: &[&str]) {
 #[tokio::test(flavor = "multi_thread")]
 async fn need_for_approval_depends_on_the_effect_of_a_request() {
     let mut bank = Bank::open();
-    let small = Scope { ledgers: [CNY].into(), up_to: Some(5_000), ..Scope::default() };
+    let small = Scope { ledgers: [CNY].into(), amount_limit: Some(5_000), ..Scope::default() };
     for (name, role, scope) in [
         ("anna", Role::Teller, small.clone()),
         ("junior", Role::LoanOfficer, small),

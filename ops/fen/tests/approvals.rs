@@ -12,15 +12,15 @@ use std::time::{Duration, Instant};
 /// two security officers.
 async fn bank() -> Bank {
     let mut bank = Bank::open();
-    let small = Scope { ledgers: [CNY].into(), up_to: Some(5_000), ..Scope::default() };
+    let small = Scope { ledgers: [CNY].into(), amount_limit: Some(5_000), ..Scope::default() };
     bank.add_user("anna", &[(Role::Teller, small)]).await;
     for (name, role) in [
         ("bo", Role::Teller),
         ("li", Role::LoanOfficer),
         ("he", Role::LoanOfficer),
         ("op", Role::Operator),
-        ("sub", Role::Submitter),
-        ("rel", Role::Releaser),
+        ("sub", Role::PaymentFileSubmitter),
+        ("rel", Role::PaymentFileApprover),
         ("auditor", Role::Auditor),
         ("sun", Role::SecurityOfficer),
         ("wu", Role::SecurityOfficer),

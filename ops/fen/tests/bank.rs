@@ -33,8 +33,8 @@ pub(crate) struct Bank {
     nodes: Nodes,
     /// The client address of the first node, and of the second if there is one.
     address: String,
-    second_address: Option<String>,
-    console: String,
+    second_node_address: Option<String>,
+    console_address: String,
     pub(crate) users: BTreeMap<String, User>,
     /// The last id that was used.
     pub(crate) last_id: u64,
@@ -76,12 +76,12 @@ impl Bank {
     pub(crate) fn with_environment(count: u64, shards: u32, variables: &[(&str, &str)]) -> Self {
         let mut nodes = Nodes::new();
         (1..=count).for_each(|node| nodes.write_config(node, "c0ffee"));
-        let console = format!("127.0.0.1:{}", free_port());
+        let console_address = format!("127.0.0.1:{}", free_port());
         for node in 1..=count {
             let files = format!(
                 "authority = \"authority.pem\"\ncertificate = \"node-{node}.pem\"\nkey = \"node-{node}.key\""
             );
-            let clients = format!("[clients]\nconsole_address = \"{console}\"\n");
+            let clients = format!("[clients]\nconsole_address = \"{console_address}\"\n");
             let text =
                 std::fs::read_to_string(nodes.config(node)).unwrap().replace("plaintext = true", &files);
             std::fs::write(nodes.config(node), if node == 1 { text + &clients } else { text }).unwrap();
@@ -94,9 +94,15 @@ impl Bank {
         let shards = shards.to_string();
         nodes.run_ok(&["cluster", "init", "--shards", &shards].into_iter().chain(files).collect::<Vec<_>>());
         let mut addresses = nodes.endpoints(&(1..=count).collect::<Vec<_>>()).into_iter();
-        let (address, second_address) = (addresses.next().unwrap(), addresses.next());
-        let bank =
-            Self { nodes, address, second_address, console, users: BTreeMap::new(), last_id: 1_000_000 };
+        let (address, second_node_address) = (addresses.next().unwrap(), addresses.next());
+        let bank = Self {
+            nodes,
+            address,
+            second_node_address,
+            console_address,
+            users: BTreeMap::new(),
+            last_id: 1_000_000,
+        };
         bank.set_up();
         bank
     }
@@ -148,7 +154,7 @@ impl Bank {
 
     /// Returns such a client for the second node.
     pub(crate) fn second_node_client(&self, name: &str) -> Client {
-        self.client_at(self.second_address.as_ref().unwrap(), name)
+        self.client_at(self.second_node_address.as_ref().unwrap(), name)
     }
 
     fn client_at(&self, address: &str, name: &str) -> Client {
@@ -180,7 +186,7 @@ impl Bank {
                 scope: scope.clone(),
                 person: None,
             };
-            self.access_request("root", &AccessControlRequest::Order(order)).await.unwrap();
+            self.access_request("root", &AccessControlRequest::GrantOrRevokeRole(order)).await.unwrap();
         }
         let security = ClientSecurity::from_directory(&directory, fen_net::SHARED_NODE_DNS_NAME).unwrap();
         let user = User {
@@ -193,12 +199,13 @@ impl Bank {
     }
 
     pub(crate) async fn enforce_grants(&self, officer: &str) {
-        self.access_request(officer, &AccessControlRequest::Close).await.unwrap();
+        self.access_request(officer, &AccessControlRequest::EnforceGrants).await.unwrap();
     }
 
     /// Returns the path of a single-use login link.
     pub(crate) async fn link(&self, name: &str) -> String {
-        let Ok(AccessReply::Link { url }) = self.access_request(name, &AccessControlRequest::Link).await
+        let Ok(AccessReply::LoginLink { url }) =
+            self.access_request(name, &AccessControlRequest::CreateLoginLink).await
         else {
             panic!("no link")
         };
@@ -255,10 +262,10 @@ impl Bank {
         let user = &self.users[name];
         let headers = format!(
             "Origin: http://{}\r\nCookie: {}\r\nContent-Type: application/x-www-form-urlencoded\r\n",
-            self.console, user.cookies
+            self.console_address, user.cookies
         );
-        let stream = TcpStream::connect(&self.console).unwrap();
-        exchange(stream, &self.console, (method, path), &headers, body)
+        let stream = TcpStream::connect(&self.console_address).unwrap();
+        exchange(stream, &self.console_address, (method, path), &headers, body)
     }
 
     /// Makes a REST request with a user's certificate.

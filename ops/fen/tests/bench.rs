@@ -207,8 +207,8 @@ fn cost_prints_every_assumption() {
     let report = fen_loadgen::RunReport {
         scenario: "transfers".to_owned(),
         verified: true,
-        per_second: Some(1_000_000),
-        done: 1_000_000,
+        transfers_per_second: Some(1_000_000),
+        measured_transfers: 1_000_000,
         cpu_seconds: 1.0,
         rss_bytes_per_account: 150.0,
         disk_bytes_per_record: 90.0,

@@ -22,7 +22,7 @@ const TIMEOUT: Duration = Duration::from_mins(2);
 struct DevClusterProcess {
     process: Child,
     endpoints: Vec<String>,
-    processes: Arc<Mutex<HashMap<u64, u32>>>,
+    pids_by_node: Arc<Mutex<HashMap<u64, u32>>>,
 }
 
 impl DevClusterProcess {
@@ -35,9 +35,9 @@ impl DevClusterProcess {
             .spawn()
             .unwrap();
         let lines = BufReader::new(process.stdout.take().unwrap()).lines();
-        let processes: Arc<Mutex<HashMap<u64, u32>>> = Arc::default();
+        let pids_by_node: Arc<Mutex<HashMap<u64, u32>>> = Arc::default();
         let (up, is_up) = mpsc::channel();
-        let pids = processes.clone();
+        let pids = pids_by_node.clone();
         std::thread::spawn(move || {
             for line in lines.map_while(Result::ok) {
                 let words: Vec<&str> = line.split([' ', ':', ',']).filter(|word| !word.is_empty()).collect();
@@ -53,7 +53,7 @@ impl DevClusterProcess {
         });
         is_up.recv_timeout(TIMEOUT).expect("the cluster starts");
         let endpoints = (0..3).map(|node| format!("127.0.0.1:{}", port + node)).collect();
-        Self { process, endpoints, processes }
+        Self { process, endpoints, pids_by_node }
     }
 
     fn client(&self) -> Client {
@@ -61,7 +61,7 @@ impl DevClusterProcess {
     }
 
     fn signal(&self, node: u64, name: &str) {
-        let process = self.processes.lock().unwrap()[&node];
+        let process = self.pids_by_node.lock().unwrap()[&node];
         assert!(Command::new("kill").args([name, &process.to_string()]).status().unwrap().success());
     }
 }
@@ -109,20 +109,21 @@ async fn leader(client: &Client) -> u64 {
 struct PaymentProgress {
     acknowledged: AtomicU64,
     longest_gap_ms: AtomicU64,
-    last_response: Mutex<Option<Instant>>,
-    stop: AtomicBool,
+    last_response_at: Mutex<Option<Instant>>,
+    should_stop: AtomicBool,
 }
 
 async fn pay_until_stopped(client: Client, progress: Arc<PaymentProgress>, payer: u64) -> Vec<u64> {
     let mut done = Vec::new();
     let mut id = payer << 32;
-    while !progress.stop.load(Ordering::Relaxed) {
+    while !progress.should_stop.load(Ordering::Relaxed) {
         id += 1;
         let status = client.create_transfers(&[pay(id)]).await.unwrap()[0].status;
         assert!(matches!(status, CreateTransferStatus::Created | CreateTransferStatus::Exists), "{status}");
         done.push(id);
         progress.acknowledged.fetch_add(1, Ordering::Relaxed);
-        let gap = progress.last_response.lock().unwrap().replace(Instant::now()).map(|last| last.elapsed());
+        let gap =
+            progress.last_response_at.lock().unwrap().replace(Instant::now()).map(|last| last.elapsed());
         let gap = gap.map_or(0, |gap| u64::try_from(gap.as_millis()).unwrap());
         progress.longest_gap_ms.fetch_max(gap, Ordering::Relaxed);
     }
@@ -187,7 +188,7 @@ async fn acknowledged_transfers_survive_kills_exactly_once() {
         progress.longest_gap_ms.load(Ordering::Relaxed)
     );
 
-    progress.stop.store(true, Ordering::Relaxed);
+    progress.should_stop.store(true, Ordering::Relaxed);
     let mut ids = Vec::new();
     for payer in payers {
         ids.extend(payer.await.unwrap());

@@ -57,7 +57,7 @@ async fn bank() -> Bank {
     lines.extend(CUSTOMERS.map(|customer| payment(customer * 10, 1_000, customer, 100_000)));
     let done = bank.exec("root", &(lines.join("\n") + "\n"));
     assert_eq!(done.matches("\"created\"").count(), 20, "{done}");
-    let scope = Scope { ledgers: [CNY].into(), per_day: Some(10_000), ..Scope::default() };
+    let scope = Scope { ledgers: [CNY].into(), daily_limit: Some(10_000), ..Scope::default() };
     bank.add_user("anna", &[(Role::Teller, scope)]).await;
     bank.add_user("bo", &[(Role::Teller, Scope::default())]).await;
     for officer in ["sun", "wu"] {

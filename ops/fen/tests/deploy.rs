@@ -99,7 +99,7 @@ fn dashboards_and_alerts_only_query_exposed_metrics() {
 fn example_configuration_parses() {
     let config: fen_cluster::config::Config =
         toml::from_str(&text(&ops_dir().join("deploy/node.toml"))).unwrap();
-    assert_eq!((config.node, config.data.as_path()), (1, Path::new("/var/lib/fen")));
+    assert_eq!((config.node_id, config.data_dir.as_path()), (1, Path::new("/var/lib/fen")));
 }
 
 #[test]
@@ -132,13 +132,16 @@ fn containers_match_their_node_configurations() {
     for (number, service) in (1..).zip(compose.split("\n  node-").skip(1).take(3)) {
         let config = text(&bank.join(format!("node-{number}/node.toml")));
         let config: fen_cluster::config::Config = toml::from_str(&config).unwrap();
-        assert_eq!(config.node, number);
+        assert_eq!(config.node_id, number);
         let address = config.client_address;
         for part in [
             "[\"fen\", \"start\", \"--config\", \"/etc/fen/node.toml\"]".to_owned(),
             format!("ipv4_address: {}", address.ip()),
             format!("[\"127.0.0.1:700{number}:{}\"]", address.port()),
-            format!("[\"./bank/node-{number}:/etc/fen:ro\", \"node-{number}:{}\"]", config.data.display()),
+            format!(
+                "[\"./bank/node-{number}:/etc/fen:ro\", \"node-{number}:{}\"]",
+                config.data_dir.display()
+            ),
         ] {
             assert!(service.contains(&part), "node {number}: {part}");
         }

@@ -26,11 +26,11 @@ fn parse_error_object(output: &str) -> Value {
 #[tokio::test(flavor = "multi_thread")]
 async fn approval_and_permission_do_not_depend_on_messages() {
     let mut bank = Bank::with_environment(1, 1, &CODES_AS_MESSAGES_ENV);
-    let small = Scope { ledgers: [CNY].into(), up_to: Some(5_000), ..Scope::default() };
+    let small = Scope { ledgers: [CNY].into(), amount_limit: Some(5_000), ..Scope::default() };
     bank.add_user("anna", &[(Role::Teller, small)]).await;
     for (name, role) in [
         ("li", Role::LoanOfficer),
-        ("sub", Role::Submitter),
+        ("sub", Role::PaymentFileSubmitter),
         ("sun", Role::SecurityOfficer),
         ("wu", Role::SecurityOfficer),
     ] {
@@ -40,7 +40,7 @@ async fn approval_and_permission_do_not_depend_on_messages() {
 
     let pending = with_code(bank.users["li"].client.execute(WRITE_OFF_COMMAND)).await.unwrap_err();
     assert_eq!(pending.to_string(), "rejected: awaiting_approval");
-    assert_eq!(pending.code, ErrorCode::AwaitingApproval { proposal: 1 });
+    assert_eq!(pending.code, ErrorCode::AwaitingApproval { proposal_id: 1 });
     let denied = with_code(bank.users["sub"].client.execute(WRITE_OFF_COMMAND)).await.unwrap_err();
     assert_eq!(denied.code, ErrorCode::PermissionDenied);
 
@@ -110,7 +110,7 @@ async fn shard_without_a_quorum_is_named() {
         scope.spawn(|| {
             let ids = [AccountId::new(1_001)];
             let error = runtime.block_on(with_code(bank.users["anna"].client.lookup_accounts(&ids)));
-            assert_eq!(error.unwrap_err().code, ErrorCode::ShardUnavailable { shard: 1 });
+            assert_eq!(error.unwrap_err().code, ErrorCode::ShardUnavailable { shard_number: 1 });
         });
     });
 }

@@ -21,7 +21,7 @@ struct ImportFixture {
 
 /// The output of an import.
 struct ImportOutput {
-    exit: i32,
+    exit_code: i32,
     summary: Value,
     errors: String,
 }
@@ -48,7 +48,7 @@ impl ImportFixture {
         arguments.extend(names.iter().map(|name| text(name)));
         let output = run(&arguments, b"");
         let summary = serde_json::from_str(&stdout_text(&output)).unwrap_or_default();
-        ImportOutput { exit: code(&output), summary, errors: stderr_text(&output) }
+        ImportOutput { exit_code: code(&output), summary, errors: stderr_text(&output) }
     }
 
     fn exec(&self, command: &Value) -> Value {
@@ -88,13 +88,13 @@ fn negative_amount_in_debit_column_is_a_debit() {
     let fixture = ImportFixture::new();
     let head = "id,account,date,credit,debit\n1,7,2025-03-03,900.00,\n2,7,2025-03-04,0.00,-400.00\n";
     let file = format!("{head}3,7,2025-03-05,0,-35.50\n4,7,2025-03-06,0.00,0.00\n");
-    assert_eq!(fixture.import(DEBIT_CREDIT_MAPPING, &[file.as_bytes()]).exit, 0);
+    assert_eq!(fixture.import(DEBIT_CREDIT_MAPPING, &[file.as_bytes()]).exit_code, 0);
     assert_eq!(fixture.amounts(7), [90_000, -40_000, -3_550, 0]);
 
     let fixture = ImportFixture::new();
     let mixed = format!("{head}3,7,2025-03-05,,35.50\n");
     let imported = fixture.import(DEBIT_CREDIT_MAPPING, &[mixed.as_bytes()]);
-    assert_eq!(imported.exit, 1);
+    assert_eq!(imported.exit_code, 1);
     assert!(
         imported.errors.contains("the debit on line 3 has a minus and the one on line 4 has none"),
         "{}",
@@ -103,7 +103,7 @@ fn negative_amount_in_debit_column_is_a_debit() {
     assert!(!fixture.path("books").exists());
     let explicit_map =
         DEBIT_CREDIT_MAPPING.replace("decimals = 2\n", "decimals = 2\nminus = \"reverses the row\"\n");
-    assert_eq!(fixture.import(&explicit_map, &[mixed.as_bytes()]).exit, 0);
+    assert_eq!(fixture.import(&explicit_map, &[mixed.as_bytes()]).exit_code, 0);
     assert_eq!(fixture.amounts(7), [90_000, 40_000, -3_550]);
 }
 
@@ -112,7 +112,7 @@ fn account_numbers_parse_in_any_number_format() {
     let fixture = ImportFixture::new();
     let file = "id,account,date,credit,debit\n1,4403.0,2025-03-03,54.00,\n2,\"4,403\",2025-03-04,,16.25\nTotal,8806,,54.00,16.25\n";
     let imported = fixture.import(DEBIT_CREDIT_MAPPING, &[file.as_bytes()]);
-    assert_eq!((imported.exit, &imported.summary["posted"]), (0, &json!(2)), "{}", imported.errors);
+    assert_eq!((imported.exit_code, &imported.summary["posted"]), (0, &json!(2)), "{}", imported.errors);
     assert_eq!(fixture.amounts(4_403), [5_400, -1_625]);
 }
 
@@ -122,7 +122,7 @@ fn direction_column_does_not_flip_signed_amounts() {
         + "[amount.sign]\ncolumn = \"kind\"\ncredit = [\"CREDIT\"]\ndebit = [\"DEBIT\"]\n[balance]\ncolumn = \"balance\"\n";
     let file = "account,kind,date,amount,balance\n7,CREDIT,2025-03-03,900.00,900.00\n7,Debit,2025-03-04,-400.00,500.00\n";
     let fixture = ImportFixture::new();
-    assert_eq!(fixture.import(&map, &[file.as_bytes()]).exit, 0);
+    assert_eq!(fixture.import(&map, &[file.as_bytes()]).exit_code, 0);
     assert_eq!(fixture.amounts(7), [90_000, -40_000]);
 
     let wrong_direction_map = map.replace(
@@ -132,7 +132,7 @@ fn direction_column_does_not_flip_signed_amounts() {
     let file = file.replace("-400.00", "400.00");
     let fixture = ImportFixture::new();
     let imported = fixture.import(&wrong_direction_map, &[file.as_bytes()]);
-    assert_eq!(imported.exit, 1);
+    assert_eq!(imported.exit_code, 1);
     assert!(
         imported.errors.contains("1 deposits are withdrawals (the first on line 3)"),
         "{}",
@@ -182,7 +182,7 @@ fn statement_imports_identically_in_every_encoding() {
     ] {
         let fixture = ImportFixture::new();
         let imported = fixture.import(&map, &[&file]);
-        assert_eq!(imported.exit, 0, "{name}: {}", imported.errors);
+        assert_eq!(imported.exit_code, 0, "{name}: {}", imported.errors);
         assert_eq!(fixture.movements(7), [(-1_550, 1, 20_150), (125_000, 77, 20_151)], "{name}");
         assert_eq!(imported.summary["balances"]["breaks"], json!(0), "{name}");
     }
@@ -190,7 +190,7 @@ fn statement_imports_identically_in_every_encoding() {
     let imported = fixture.import(&map, &[&windows]);
     assert!(imported.errors.contains("file.encoding = \"windows-1252\""), "{}", imported.errors);
     let explicit_map = map + "[file]\nencoding = \"windows-1252\"\n";
-    assert_eq!(fixture.import(&explicit_map, &[&windows]).exit, 0);
+    assert_eq!(fixture.import(&explicit_map, &[&windows]).exit_code, 0);
     assert_eq!(fixture.amounts(7), [-1_550, 125_000]);
 }
 
@@ -211,7 +211,7 @@ fn resaved_rows_are_recognized_as_duplicates() {
     ] {
         let imported = fixture.import(&map, &[resaved.as_bytes()]);
         assert_eq!(
-            (imported.exit, &imported.summary["present"]),
+            (imported.exit_code, &imported.summary["present"]),
             (0, &json!(2)),
             "{resaved}: {}",
             imported.errors
@@ -220,7 +220,7 @@ fn resaved_rows_are_recognized_as_duplicates() {
     // Without explicit separators, keys use amounts with a decimal point, but rows stored under the file's
     // original text are still found.
     let imported = fixture.import(SIGNED_AMOUNT_MAPPING, &[rows.as_bytes()]);
-    assert_eq!((imported.exit, &imported.summary["present"]), (0, &json!(2)), "{}", imported.errors);
+    assert_eq!((imported.exit_code, &imported.summary["present"]), (0, &json!(2)), "{}", imported.errors);
     assert_eq!(fixture.amounts(7), [-123_450, 200]);
 }
 
@@ -235,7 +235,7 @@ fn rows_imported_as_latin_1_are_found_by_their_old_key() {
     let latin = format!("{plain}[file]\nencoding = \"latin-1\"\n");
     for map in [&plain, &latin] {
         let imported = fixture.import(map, &[rows.as_bytes()]);
-        assert_eq!((imported.exit, &imported.summary["present"]), (0, &json!(2)), "{}", imported.errors);
+        assert_eq!((imported.exit_code, &imported.summary["present"]), (0, &json!(2)), "{}", imported.errors);
     }
     assert_eq!(fixture.amounts(7), [-150, 200]);
 }
@@ -246,7 +246,7 @@ fn reformatted_account_numbers_do_not_create_new_accounts() {
     let rows = "date;account;text;amount\n03.03.2025;4711.0;a;-1,50\n";
     for spelling in ["4711.0", "4,711"] {
         let imported = ImportFixture::new().import(&named, &[rows.replace("4711.0", spelling).as_bytes()]);
-        assert_eq!(imported.exit, 1);
+        assert_eq!(imported.exit_code, 1);
         assert!(
             imported.errors.contains("is 4711 reformatted by a spreadsheet or another program"),
             "{}",
@@ -254,9 +254,9 @@ fn reformatted_account_numbers_do_not_create_new_accounts() {
         );
     }
     let explicit_map = named.replace("code = 1\n", "id = \"derived\"\ncode = 1\n");
-    assert_eq!(ImportFixture::new().import(&explicit_map, &[rows.as_bytes()]).exit, 0);
+    assert_eq!(ImportFixture::new().import(&explicit_map, &[rows.as_bytes()]).exit_code, 0);
     let grouped = ImportFixture::new().import(&named, &[rows.replace("4711.0", "4.711").as_bytes()]);
-    assert!(grouped.exit == 0 && grouped.errors.contains("may be 4711"), "{}", grouped.errors);
+    assert!(grouped.exit_code == 0 && grouped.errors.contains("may be 4711"), "{}", grouped.errors);
 }
 
 #[test]
@@ -307,7 +307,7 @@ fn identical_same_day_payments_are_each_posted_once() {
     for (posted, present) in [(3, 0), (0, 3)] {
         let imported = fixture.import(SIGNED_AMOUNT_MAPPING, &[rows.as_bytes()]);
         assert_eq!(
-            (imported.exit, &imported.summary["posted"], &imported.summary["present"]),
+            (imported.exit_code, &imported.summary["posted"], &imported.summary["present"]),
             (0, &json!(posted), &json!(present))
         );
     }
@@ -316,7 +316,7 @@ fn identical_same_day_payments_are_each_posted_once() {
         let other = ImportFixture::new();
         let imported = other.import(SIGNED_AMOUNT_MAPPING, &files);
         assert_eq!(
-            (imported.exit, &imported.summary["posted"], &imported.summary["overlapping"]),
+            (imported.exit_code, &imported.summary["posted"], &imported.summary["overlapping"]),
             (0, &json!(3), &json!(3))
         );
     }
@@ -336,7 +336,7 @@ fn newest_first_statement_is_posted_chronologically() {
         let fixture = ImportFixture::new();
         let imported = fixture.import(&format!("{order}{map}"), &[rows.as_bytes()]);
         assert_eq!(
-            (imported.exit, &imported.summary["balances"]["agree"]),
+            (imported.exit_code, &imported.summary["balances"]["agree"]),
             (0, &json!(5)),
             "{}",
             imported.errors
@@ -354,7 +354,7 @@ fn fees_are_posted_and_reverted_rows_skipped() {
            [balance]\ncolumn = \"balance\"\n[[contra]]\nname = \"fees\"\nnumber = 2\ncode = 102\nwhen = { text = [\"-\"] }\n";
     let fixture = ImportFixture::new();
     let imported = fixture.import(&map, &[rows.as_bytes()]);
-    assert_eq!((imported.exit, &imported.summary["skipped"]), (0, &json!(1)), "{}", imported.errors);
+    assert_eq!((imported.exit_code, &imported.summary["skipped"]), (0, &json!(1)), "{}", imported.errors);
     assert_eq!(imported.summary["balances"]["breaks"], json!(0));
     assert_eq!(fixture.movements(7), [(10_000, 1, 20_150), (-1_000, 1, 20_152), (-50, 12, 20_152)]);
     assert_eq!(fixture.import(&map, &[rows.as_bytes()]).summary["posted"], json!(0));
@@ -367,10 +367,10 @@ fn past_rows_import_into_an_active_ledger() {
     let limited = SIGNED_AMOUNT_MAPPING
         .replace("code = 1\n", "code = 1\nflags = [\"debits_must_not_exceed_credits\"]\n");
     let fixture = ImportFixture::new();
-    assert_eq!(fixture.import(&limited, &[one.as_bytes()]).exit, 0);
+    assert_eq!(fixture.import(&limited, &[one.as_bytes()]).exit_code, 0);
     let imported = fixture.import(&limited, &[other.as_bytes()]);
     assert_eq!(
-        (imported.exit, &imported.summary["posted"], &imported.summary["late"]),
+        (imported.exit_code, &imported.summary["posted"], &imported.summary["late"]),
         (0, &json!(3), &json!(2)),
         "{}",
         imported.errors
@@ -379,7 +379,12 @@ fn past_rows_import_into_an_active_ledger() {
     assert_eq!(fixture.movements(8), [(50_000, 1, 20_437), (-4_500, 1, 20_437), (-500, 1, 20_438)]);
     for file in [other, one] {
         let reimported = fixture.import(&limited, &[file.as_bytes()]);
-        assert_eq!((reimported.exit, &reimported.summary["posted"]), (0, &json!(0)), "{}", reimported.errors);
+        assert_eq!(
+            (reimported.exit_code, &reimported.summary["posted"]),
+            (0, &json!(0)),
+            "{}",
+            reimported.errors
+        );
     }
 
     let combined = ImportFixture::new();
@@ -393,7 +398,7 @@ fn past_rows_import_into_an_active_ledger() {
     let payment = json!({"id": "5", "debit_account_id": "1", "credit_account_id": "2", "amount": "1", "ledger": 978, "code": 1});
     fixture.exec(&json!({"op": "create_transfers", "events": [payment]}));
     let imported = fixture.import(&limited, &[one.as_bytes()]);
-    assert_eq!((imported.exit, &imported.summary["late"]), (0, &json!(2)), "{}", imported.errors);
+    assert_eq!((imported.exit_code, &imported.summary["late"]), (0, &json!(2)), "{}", imported.errors);
     assert_eq!(fixture.amounts(7), [123_456, -4_500]);
     assert_eq!(fixture.import(&limited, &[one.as_bytes()]).summary["present"], json!(2));
 }
@@ -434,7 +439,7 @@ fn stripped_leading_zeros_do_not_create_new_rows() {
         assert_eq!(fixture.import(NUMBERED_ROWS_MAPPING, &[first.as_bytes()]).summary["posted"], json!(2));
         let imported = fixture.import(NUMBERED_ROWS_MAPPING, &[second.as_bytes()]);
         assert_eq!(
-            (imported.exit, &imported.summary["present"]),
+            (imported.exit_code, &imported.summary["present"]),
             (0, &json!(2)),
             "{second}: {}",
             imported.errors
@@ -451,7 +456,7 @@ fn stripped_leading_zeros_do_not_create_new_rows() {
     }
     let both = ImportFixture::new().import(NUMBERED_ROWS_MAPPING, &[clean.as_bytes(), saved.as_bytes()]);
     assert!(
-        both.exit == 1 && both.errors.contains("a spreadsheet has stripped leading zeros"),
+        both.exit_code == 1 && both.errors.contains("a spreadsheet has stripped leading zeros"),
         "{}",
         both.errors
     );
@@ -474,7 +479,7 @@ fn rejected_row_is_posted_once_its_cause_is_fixed() {
     fixture.exec(&json!({"op": "create_accounts", "events": [account]}));
     for _attempt in 0..3 {
         let imported = fixture.import(DEBIT_CREDIT_MAPPING, &[rows.as_bytes()]);
-        assert_eq!((imported.exit, &imported.summary["refused"]), (1, &json!(1)), "{}", imported.errors);
+        assert_eq!((imported.exit_code, &imported.summary["refused"]), (1, &json!(1)), "{}", imported.errors);
         assert_eq!(
             imported.summary["not_posted"][0]["status"], "exceeds_credits",
             "every attempt must report the cause"
@@ -483,7 +488,7 @@ fn rejected_row_is_posted_once_its_cause_is_fixed() {
     fixture.exec(&json!({"op": "set_limits", "events": [{"account_id": 8, "limit": "5000"}]}));
     for (posted, present) in [(1, 2), (0, 3), (0, 3)] {
         let imported = fixture.import(DEBIT_CREDIT_MAPPING, &[rows.as_bytes()]);
-        let found = (imported.exit, &imported.summary["posted"], &imported.summary["present"]);
+        let found = (imported.exit_code, &imported.summary["posted"], &imported.summary["present"]);
         assert_eq!(found, (0, &json!(posted), &json!(present)), "{}", imported.errors);
     }
     assert_eq!(fixture.amounts(8).iter().sum::<i64>(), -2_000);
@@ -495,7 +500,7 @@ fn all_iban_spellings_map_to_one_account() {
     let map =
         NUMBERED_ROWS_MAPPING.replace("column = \"account\"\n", "name = \"DE89 3704 0044 0532 0130 00\"\n");
     let row = "date,number,amount\n2026-03-02,17,5.00\n";
-    assert_eq!(fixture.import(&map, &[row.as_bytes()]).exit, 0);
+    assert_eq!(fixture.import(&map, &[row.as_bytes()]).exit_code, 0);
     let (rules, file, data) = (fixture.path("rules.toml"), fixture.path("refund.csv"), fixture.path("books"));
     fs::write(&rules, "[every]\nact = \"transfer\"\ncurrency = \"EUR\"\ndebit_account = \"1\"\n").unwrap();
     fixture.exec(&json!({"op": "create_accounts", "events": [{"id": 1, "ledger": 978, "code": 1001}]}));
@@ -524,12 +529,16 @@ fn duplicate_column_is_selected_by_number() {
     let rows =
         "date,number,account,amount,currency,amount,currency\n2026-03-02,1,7,-15000.00,JPY,-92.50,EUR\n";
     let imported = ImportFixture::new().import(NUMBERED_ROWS_MAPPING, &[rows.as_bytes()]);
-    assert!(imported.exit == 2 && imported.errors.contains("by its number: 4 or 6"), "{}", imported.errors);
+    assert!(
+        imported.exit_code == 2 && imported.errors.contains("by its number: 4 or 6"),
+        "{}",
+        imported.errors
+    );
     let fixture = ImportFixture::new();
     let map = NUMBERED_ROWS_MAPPING
         .replace("column = \"amount\"", "column = 6")
         .replace("id = \"derived\"", "id = \"number\"");
-    assert_eq!(fixture.import(&map, &[rows.as_bytes()]).exit, 0);
+    assert_eq!(fixture.import(&map, &[rows.as_bytes()]).exit_code, 0);
     assert_eq!(fixture.amounts(7), [-9_250]);
 }
 
@@ -570,7 +579,7 @@ fn uncertain_guesses_are_flagged() {
 fn a_pipe_is_read_as_a_file() {
     let fixture = ImportFixture::new();
     let rows = b"date,number,account,amount\n2026-03-02,1,7,5.00\n";
-    assert_eq!(fixture.import(NUMBERED_ROWS_MAPPING, &[rows]).exit, 0);
+    assert_eq!(fixture.import(NUMBERED_ROWS_MAPPING, &[rows]).exit_code, 0);
     let piped = run(
         &[
             "import",
@@ -610,7 +619,7 @@ fn key_cells_reformatted_by_a_spreadsheet_match_the_same_row() {
             let fixture = ImportFixture::new();
             for (file, (posted, present)) in files.iter().zip([(2, 0), (0, 2)]) {
                 let imported = fixture.import(map, &[file]);
-                let counts = (imported.exit, &imported.summary["posted"], &imported.summary["present"]);
+                let counts = (imported.exit_code, &imported.summary["posted"], &imported.summary["present"]);
                 assert_eq!(
                     counts,
                     (0, &json!(posted), &json!(present)),
@@ -619,7 +628,7 @@ fn key_cells_reformatted_by_a_spreadsheet_match_the_same_row() {
                 );
             }
             let combined = ImportFixture::new().import(map, &[&files[0], &files[1]]);
-            assert_eq!((combined.exit, &combined.summary["posted"]), (0, &json!(2)), "{bank} {saved}");
+            assert_eq!((combined.exit_code, &combined.summary["posted"]), (0, &json!(2)), "{bank} {saved}");
         }
     }
 }
@@ -629,12 +638,12 @@ fn balance_and_total_rows_are_skipped() {
     let fixture = ImportFixture::new();
     let rows = "date,account,text,amount\n01.03.2025,7,Anfangssaldo,100.00\n03.03.2025,7,pay,50.00\n04.03.2025,7,gas,-20.00\n04.03.2025,7,Endsaldo,130.00\n";
     let imported = fixture.import(SIGNED_AMOUNT_MAPPING, &[rows.as_bytes()]);
-    assert_eq!((imported.exit, &imported.summary["posted"]), (0, &json!(2)), "{}", imported.errors);
+    assert_eq!((imported.exit_code, &imported.summary["posted"]), (0, &json!(2)), "{}", imported.errors);
     assert_eq!(imported.summary["passed_over"].as_array().unwrap().len(), 2);
     let list = "date,account,text,amount\n01.03.2025,7,a,1250.50\n01.03.2025,8,b,120.00\n01.03.2025,Summe,,1370.50\n";
     for map in [SIGNED_AMOUNT_MAPPING.to_owned(), SIGNED_AMOUNT_MAPPING.replace("id = \"number\"\n", "")] {
         let imported = ImportFixture::new().import(&map, &[list.as_bytes()]);
-        let counts = (imported.exit, &imported.summary["posted"], &imported.summary["accounts"]);
+        let counts = (imported.exit_code, &imported.summary["posted"], &imported.summary["accounts"]);
         assert_eq!(counts, (0, &json!(2), &json!(2)), "{}", imported.errors);
     }
     let with_opening_balance =
@@ -652,7 +661,7 @@ fn suspicious_rows_are_reported() {
             SIGNED_AMOUNT_MAPPING,
             &[format!("date,account,text,amount,currency,info\n{rows}").as_bytes()],
         );
-        (imported.exit, imported.errors)
+        (imported.exit_code, imported.errors)
     };
     for (rows, expected) in [
         ("03.03.2025,6222020200012340000,a,5.00,EUR,\n", "has only zeros after its 15th digit"),

@@ -27,15 +27,19 @@ async fn bank() -> Bank {
         let opened = bank.fen("root", &["deposit", "open", account, "--product", product]);
         assert!(opened.contains("earns interest from today"), "{opened}");
     }
-    let small = Scope { ledgers: [CNY].into(), up_to: Some(5_000), ..Scope::default() };
+    let small = Scope { ledgers: [CNY].into(), amount_limit: Some(5_000), ..Scope::default() };
     for (name, role, scope) in [
         ("anna", Role::Teller, small.clone()),
         ("bo", Role::Teller, Scope::default()),
-        ("cy", Role::Teller, Scope { ledgers: [CNY].into(), per_day: Some(10_000), ..Scope::default() }),
+        ("cy", Role::Teller, Scope { ledgers: [CNY].into(), daily_limit: Some(10_000), ..Scope::default() }),
         ("li", Role::LoanOfficer, small.clone()),
-        ("sub", Role::Submitter, small),
-        ("tom", Role::Submitter, Scope { ledgers: [CNY].into(), per_day: Some(10_000), ..Scope::default() }),
-        ("rel", Role::Releaser, Scope::default()),
+        ("sub", Role::PaymentFileSubmitter, small),
+        (
+            "tom",
+            Role::PaymentFileSubmitter,
+            Scope { ledgers: [CNY].into(), daily_limit: Some(10_000), ..Scope::default() },
+        ),
+        ("rel", Role::PaymentFileApprover, Scope::default()),
         ("eva", Role::Teller, Scope { ledgers: [USD].into(), ..Scope::default() }),
         ("he", Role::LoanOfficer, Scope::default()),
         ("op", Role::Operator, Scope::default()),

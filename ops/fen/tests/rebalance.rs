@@ -15,7 +15,7 @@ struct ZonedCluster {
     client: Client,
     endpoints: String,
     /// The number of completed calls of [`Self::pay`].
-    rounds: u128,
+    payment_round_count: u128,
 }
 
 fn customer(number: u128) -> AccountId {
@@ -39,7 +39,7 @@ impl ZonedCluster {
         let account =
             |number| Account { id: customer(number), ledger: CNY, code: Code::new(1), ..Account::default() };
         client.create_accounts(&(0..CUSTOMERS).map(account).collect::<Vec<_>>()).await.unwrap();
-        Self { nodes, client, endpoints: endpoints.join(","), rounds: 0 }
+        Self { nodes, client, endpoints: endpoints.join(","), payment_round_count: 0 }
     }
 
     /// Runs `fen cluster`, and returns its exit code and all its output.
@@ -74,9 +74,9 @@ impl ZonedCluster {
 
     /// Has every customer pay 1 to the next, and checks all balances.
     async fn pay(&mut self) {
-        self.rounds += 1;
+        self.payment_round_count += 1;
         let transfer = |number| Transfer {
-            id: TransferId::new(self.rounds * 100 + number),
+            id: TransferId::new(self.payment_round_count * 100 + number),
             debit_account_id: customer(number),
             credit_account_id: customer(number + 1),
             amount: Amount::new(1),
@@ -91,7 +91,10 @@ impl ZonedCluster {
         let ids: Vec<AccountId> = (0..CUSTOMERS).map(customer).collect();
         for account in self.client.lookup_accounts(&ids).await.unwrap() {
             let account = account.unwrap();
-            assert_eq!([account.debits_posted.get(), account.credits_posted.get()], [self.rounds; 2]);
+            assert_eq!(
+                [account.debits_posted.get(), account.credits_posted.get()],
+                [self.payment_round_count; 2]
+            );
         }
     }
 }

@@ -51,18 +51,18 @@ struct CsvSheet {
     /// The rows including the header, without titles and empty rows.
     rows: Vec<Vec<String>>,
     delimiter: char,
-    decimal: char,
+    decimal_separator: char,
 }
 
 impl CsvSheet {
     fn read(bytes: &[u8]) -> Self {
         let mut text = String::new();
         TextReader::new(bytes, Some(TextEncoding::WINDOWS_1252)).read_to_string(&mut text).unwrap();
-        let (delimiter, decimal) = if text.contains(';') { (';', ',') } else { (',', '.') };
+        let (delimiter, decimal_separator) = if text.contains(';') { (';', ',') } else { (',', '.') };
         let lines: Vec<Vec<String>> =
             text.lines().map(|line| line.split(delimiter).map(str::to_owned).collect()).collect();
         let is_row = |row: &Vec<String>| row.iter().filter(|cell| !cell.is_empty()).count() > 1;
-        Self { rows: lines.into_iter().filter(is_row).collect(), delimiter, decimal }
+        Self { rows: lines.into_iter().filter(is_row).collect(), delimiter, decimal_separator }
     }
 
     fn write(rows: &[Vec<String>], delimiter: char) -> String {
@@ -135,7 +135,7 @@ impl CsvSheet {
         add("non-breaking spaces around cells", self.with(|cell| format!("\u{a0}{cell} ")), "");
         add("columns in another order", Self::write(&reversed, delimiter), "");
         add("the header repeated at the end", format!("{plain}{header}\n"), "");
-        let decimal = self.decimal;
+        let decimal = self.decimal_separator;
         let with_decimal =
             |cell: &str| if Self::is_integer(cell) { format!("{cell}{decimal}0") } else { cell.to_owned() };
         add("whole numbers with a decimal", self.with(with_decimal), "reformatted by a spreadsheet;");
@@ -191,7 +191,7 @@ fn execute_file(ledger: &Ledger, file: &[u8], rules: &LoadedRules) -> Result<Vec
     let name = format!("M-{}", file.len());
     let check = bank.dry_run(&path, rules, Some(&name)).map_err(|error| error.to_string())?;
     if let Some((position, id, error)) =
-        check.inspection.checked.listed_errors.first().or(check.rejections.examples.first())
+        check.inspection.validation_summary.error_samples.first().or(check.rejections.examples.first())
     {
         return Err(format!("item {position} '{id}': {error}"));
     }

@@ -21,7 +21,7 @@ struct Api<'a> {
     bank: &'a Bank,
     description: ApiDescription,
     /// The operations that have returned 200.
-    succeeded: RefCell<BTreeSet<String>>,
+    succeeded_operations: RefCell<BTreeSet<String>>,
 }
 
 impl Api<'_> {
@@ -51,7 +51,7 @@ impl Api<'_> {
         let described = operation["responses"].get(status.to_string());
         let described = described.unwrap_or_else(|| panic!("{name} does not describe {status}: {text}"));
         if status == 200 {
-            self.succeeded.borrow_mut().insert(name.to_owned());
+            self.succeeded_operations.borrow_mut().insert(name.to_owned());
         }
         let Some(schema) = self.description.resolve(described).pointer("/content/application~1json/schema")
         else {
@@ -289,20 +289,24 @@ fn run_approvals(api: &Api<'_>) {
 #[tokio::test(flavor = "multi_thread")]
 async fn openapi_spec_matches_what_the_node_accepts_and_returns() {
     let mut bank = Bank::open();
-    for (name, role, up_to) in [
+    for (name, role, amount_limit) in [
         ("teller", Role::Teller, None),
         ("lender-1", Role::LoanOfficer, None),
         ("lender-2", Role::LoanOfficer, None),
-        ("submitter", Role::Submitter, Some(100)),
-        ("releaser", Role::Releaser, None),
+        ("submitter", Role::PaymentFileSubmitter, Some(100)),
+        ("releaser", Role::PaymentFileApprover, None),
         ("auditor", Role::Auditor, None),
         ("officer-1", Role::SecurityOfficer, None),
         ("officer-2", Role::SecurityOfficer, None),
     ] {
-        bank.add_user(name, &[(role, Scope { up_to, ..Scope::default() })]).await;
+        bank.add_user(name, &[(role, Scope { amount_limit, ..Scope::default() })]).await;
     }
     let description = serde_json::from_str(&bank.rest("teller", "GET", "/v1/openapi.json", "").2).unwrap();
-    let api = Api { bank: &bank, description: ApiDescription(description), succeeded: RefCell::default() };
+    let api = Api {
+        bank: &bank,
+        description: ApiDescription(description),
+        succeeded_operations: RefCell::default(),
+    };
 
     // Until grants are enforced, any user may call anything.
     assert_parsers_match_openapi(&api);
@@ -321,7 +325,7 @@ async fn openapi_spec_matches_what_the_node_accepts_and_returns() {
     for (_, _, operation) in api.description.operations() {
         let name = operation["operationId"].as_str().unwrap();
         assert!(
-            operation.get("x-fen-kind").is_none() || api.succeeded.borrow().contains(name),
+            operation.get("x-fen-kind").is_none() || api.succeeded_operations.borrow().contains(name),
             "{name} is untested"
         );
     }

@@ -92,12 +92,12 @@ fn classify(is_error: bool, response: &str) -> ObservedOutcome {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Interface {
     /// A generic command in JSON.
-    Grpc,
+    GrpcJsonCommand,
     /// A dedicated gRPC call.
-    GrpcCall,
+    GrpcDedicatedCall,
     Rest,
     /// A REST GET request.
-    RestPage,
+    RestGet,
     FenExec,
     CommandLine,
     Console,
@@ -105,10 +105,10 @@ enum Interface {
 
 impl Interface {
     const ALL: [Self; 7] = [
-        Self::Grpc,
-        Self::GrpcCall,
+        Self::GrpcJsonCommand,
+        Self::GrpcDedicatedCall,
         Self::Rest,
-        Self::RestPage,
+        Self::RestGet,
         Self::FenExec,
         Self::CommandLine,
         Self::Console,
@@ -120,11 +120,11 @@ impl OperationRequest {
     /// call shows this.
     fn supports(&self, interface: Interface) -> bool {
         match interface {
-            Interface::Grpc | Interface::Rest | Interface::FenExec => !self.line.is_empty(),
-            Interface::GrpcCall => true,
-            Interface::RestPage => !self.page.is_empty(),
-            Interface::CommandLine => !self.command.is_empty(),
-            Interface::Console => self.console.is_some(),
+            Interface::GrpcJsonCommand | Interface::Rest | Interface::FenExec => !self.exec_line.is_empty(),
+            Interface::GrpcDedicatedCall => true,
+            Interface::RestGet => !self.rest_get_path.is_empty(),
+            Interface::CommandLine => !self.cli_arguments.is_empty(),
+            Interface::Console => self.console_page.is_some(),
         }
     }
 }
@@ -144,7 +144,7 @@ impl Bank {
     /// Registers one file awaiting approval in each currency.
     async fn register_files(&self) {
         for ledger in [CNY, USD] {
-            let subject = RequestTargets { ledger, id: 0, amount: 0 };
+            let subject = RequestTargets { ledger, first_unused_id: 0, amount: 0 };
             let BatchOrder::Enter(mut file) = pending_file(subject) else { panic!("a file") };
             // Until grants are enforced, the caller's name is not filled in automatically.
             "payroll".clone_into(&mut file.submitted_by);
@@ -179,22 +179,24 @@ impl Bank {
         if !request.supports(interface) {
             return None;
         }
-        if !request.setup.is_empty() {
+        if !request.setup_command.is_empty() {
             let helper = if operation == Operation::LiftCustomer { "any-lender" } else { "any-teller" };
-            let setup_reply = self.users[helper].client.execute(&request.setup).await.unwrap();
+            let setup_reply = self.users[helper].client.execute(&request.setup_command).await.unwrap();
             assert!(setup_reply.contains("created") || setup_reply.contains("exists"), "{setup_reply}");
         }
         Some(match interface {
-            Interface::Grpc => to_classified_reply(client.execute(&request.line).await),
-            Interface::GrpcCall => to_classified_reply(send_dedicated_rpc(client, operation, subject).await?),
-            Interface::Rest => rest("POST", "/v1/commands", &request.line),
-            Interface::RestPage => rest("GET", &request.page, ""),
+            Interface::GrpcJsonCommand => to_classified_reply(client.execute(&request.exec_line).await),
+            Interface::GrpcDedicatedCall => {
+                to_classified_reply(send_dedicated_rpc(client, operation, subject).await?)
+            }
+            Interface::Rest => rest("POST", "/v1/commands", &request.exec_line),
+            Interface::RestGet => rest("GET", &request.rest_get_path, ""),
             Interface::FenExec => {
-                let text = self.exec(name, &(request.line + "\n"));
+                let text = self.exec(name, &(request.exec_line + "\n"));
                 (classify(text.contains("\"error\""), &text), text)
             }
             Interface::CommandLine => {
-                let arguments: Vec<&str> = request.command.iter().map(String::as_str).collect();
+                let arguments: Vec<&str> = request.cli_arguments.iter().map(String::as_str).collect();
                 let text = self.fen(name, &arguments);
                 (classify(false, &text), text)
             }
@@ -203,7 +205,7 @@ impl Bank {
     }
 
     fn send_via_console(&self, name: &str, request: &OperationRequest) -> Option<Reply> {
-        let page = request.console.as_ref()?;
+        let page = request.console_page.as_ref()?;
         let form =
             page.fields.as_ref().map(|fields| format!("form={}&{fields}", self.users[name].form_token));
         let method = if form.is_some() { "POST" } else { "GET" };
@@ -231,7 +233,7 @@ struct ScopedRoleGrant {
     role: Role,
     ledger: Option<u32>,
     product: Option<u128>,
-    up_to: Option<u128>,
+    amount_limit: Option<u128>,
 }
 
 impl ScopedRoleGrant {
@@ -239,8 +241,8 @@ impl ScopedRoleGrant {
         Scope {
             ledgers: self.ledger.into_iter().collect(),
             products: self.product.map(|id| id.to_string()).into_iter().collect(),
-            up_to: self.up_to,
-            per_day: None,
+            amount_limit: self.amount_limit,
+            daily_limit: None,
         }
     }
 
@@ -336,7 +338,7 @@ fn documented_outcome(
     let amount = if AMOUNT_LIMITED_OPERATIONS.contains(&operation) { amount } else { 0 };
     // A reschedule counts with the amount owed, and the test loans owe more than any limit.
     let amount = if operation == Operation::Reschedule { u128::MAX } else { amount };
-    if covering.iter().any(|held| held.up_to.is_none_or(|up_to| amount <= up_to)) {
+    if covering.iter().any(|held| held.amount_limit.is_none_or(|up_to| amount <= up_to)) {
         ExpectedOutcome::Allowed
     } else if operation == Operation::ReleaseFile {
         // The approver is already the second user.
@@ -354,7 +356,8 @@ fn adjust_for_interface(
     subject: RequestTargets,
     interface: Interface,
 ) -> ExpectedOutcome {
-    let is_search_page = || request_for(operation, subject).console.is_some_and(|page| page.is_search_page);
+    let is_search_page =
+        || request_for(operation, subject).console_page.is_some_and(|page| page.is_search_page);
     match (expected, interface) {
         (ExpectedOutcome::OutOfScope, Interface::Console) if is_search_page() => ExpectedOutcome::Hidden,
         (ExpectedOutcome::Rejected, Interface::Console | Interface::CommandLine) => {
@@ -373,7 +376,7 @@ async fn every_interface_enforces_the_same_permissions() {
     let mut users = Vec::new();
     for role in Role::ALL {
         for ledger in [None, Some(USD)] {
-            let held = ScopedRoleGrant { role, ledger, product: None, up_to: None };
+            let held = ScopedRoleGrant { role, ledger, product: None, amount_limit: None };
             let name = format!("{}{}", role.name(), if ledger.is_some() { "-usd" } else { "" });
             bank.add_user(&name, &[(role, held.scope())]).await;
             users.push((name, held));
@@ -387,11 +390,11 @@ async fn every_interface_enforces_the_same_permissions() {
             let mut interfaces_tried = 0;
             for interface in Interface::ALL {
                 bank.last_id += 10;
-                let subject = RequestTargets { ledger: CNY, id: bank.last_id, amount: 1 };
+                let subject = RequestTargets { ledger: CNY, first_unused_id: bank.last_id, amount: 1 };
                 // Starting a process is slow, so only one user tries all operations this way. The random test
                 // covers the others.
                 let is_slow = matches!(interface, Interface::FenExec | Interface::CommandLine);
-                if is_slow && !request_for(operation, subject).line.is_empty() && name != "teller" {
+                if is_slow && !request_for(operation, subject).exec_line.is_empty() && name != "teller" {
                     continue;
                 }
                 let Some((observed, response)) = bank.send_as(name, (operation, subject), interface).await

@@ -44,7 +44,7 @@ pub(crate) struct ActiveServices {
 /// The state of the listener.
 pub(crate) struct InterbankApi {
     pub(crate) users: Vec<ApiUser>,
-    pub(crate) active: OnceLock<Arc<ActiveServices>>,
+    pub(crate) active_services: OnceLock<Arc<ActiveServices>>,
 }
 
 /// The fields of a query string or a form.
@@ -118,13 +118,13 @@ impl InterbankApi {
     }
 
     fn active_services(&self) -> Result<&Arc<ActiveServices>, InterbankError> {
-        self.active
+        self.active_services
             .get()
             .ok_or_else(|| InterbankError::Unavailable("this instance is starting or on standby".to_owned()))
     }
 
     fn status_json(&self) -> Result<Value, InterbankError> {
-        self.active
+        self.active_services
             .get()
             .map_or_else(|| Ok(json!({"active": false})), |services| services.engine.status_json())
     }

@@ -76,23 +76,23 @@ fn transaction_totals_json(state: &CardTransaction, currency: Currency) -> Value
     json!({
         "closed": state.is_closed,
         "currency": currency.code(),
-        "approved": amount(state.approved),
-        "reserved": amount(state.reserved),
-        "captured": amount(state.captured),
-        "refunded": amount(state.refunded),
+        "approved": amount(state.approved_amount),
+        "reserved": amount(state.reserved_amount),
+        "captured": amount(state.captured_amount),
+        "refunded": amount(state.refunded_amount),
         "suspense_debits": amount(state.suspense_debits),
         "suspense_credits": amount(state.suspense_credits),
     })
 }
 
 fn card_step_json(step: &CardStep, currency: Currency) -> Value {
-    let result = match step.decline {
+    let result = match step.decline_reason {
         Some(_) => "declined",
         None if step.message.kind.is_declinable() => "approved",
         None => "accepted",
     };
     let amount = format_amount(step.message.amount, currency);
-    json!({"type": step.message.kind, "amount": amount, "result": result, "reason": step.decline})
+    json!({"type": step.message.kind, "amount": amount, "result": result, "reason": step.decline_reason})
 }
 
 impl CardService {
@@ -164,17 +164,17 @@ impl CardService {
             return Err(ApiError::NotFound("the card has no such transaction".to_owned()));
         }
         let mut state = history.current_state();
-        if state.reserved > 0 {
+        if state.reserved_amount > 0 {
             // An expiry is recorded as a step only when the next message arrives, so check whether the reservation
             // still exists.
             let ledger: &dyn Connection = &*self.registry.ledger;
             let pendings = ledger.account_position(card.account)?.map(|position| position.pendings);
-            if !pendings.iter().flatten().any(|pending| pending.id == history.reservation) {
-                (state.reserved, state.is_closed) = (0, true);
+            if !pendings.iter().flatten().any(|pending| pending.id == history.latest_reservation_id) {
+                (state.reserved_amount, state.is_closed) = (0, true);
             }
         }
         let mut response = transaction_totals_json(&state, card.currency);
-        response["reference"] = history.reference.to_string().into();
+        response["reference"] = history.transaction_hash.to_string().into();
         response["steps"] =
             history.entries.iter().map(|(step, _)| card_step_json(step, card.currency)).collect();
         Ok(response)

@@ -199,7 +199,7 @@ async fn send(
     let (origin, ca) = match &config.tls {
         None => (format!("http://{}", config.listen), None),
         Some(tls) => {
-            let name = tls.name.as_deref().unwrap_or("localhost");
+            let name = tls.expected_server_name.as_deref().unwrap_or("localhost");
             (
                 format!("https://{name}:{}", config.listen.port()),
                 Some(tls.ca.as_ref().unwrap_or(&tls.certificate).as_path()),

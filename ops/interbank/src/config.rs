@@ -17,28 +17,36 @@ use std::path::{Path, PathBuf};
 #[derive(Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct InterbankConfig {
-    pub(crate) cluster: Vec<String>,
+    #[serde(rename = "cluster")]
+    pub(crate) cluster_addresses: Vec<String>,
     pub(crate) certificates: Option<PathBuf>,
-    pub(crate) token: Option<PathBuf>,
-    pub(crate) state: PathBuf,
-    key: Option<PathBuf>,
+    #[serde(rename = "token")]
+    pub(crate) token_file: Option<PathBuf>,
+    #[serde(rename = "state")]
+    pub(crate) state_directory: PathBuf,
+    #[serde(rename = "key")]
+    state_key_file: Option<PathBuf>,
     key_command: Option<String>,
     pub(crate) retention_days: Option<NonZeroU16>,
     #[serde(default = "default_listen")]
     pub(crate) listen: SocketAddr,
     pub(crate) tls: Option<ListenerTls>,
     scheme: String,
-    bank: String,
+    #[serde(rename = "bank")]
+    own_bank_id: String,
     clearing_house: String,
     iban_bank_code: Option<String>,
     position_limit: Option<String>,
-    approve_above: Option<String>,
+    #[serde(rename = "approve_above")]
+    approval_threshold: Option<String>,
     #[serde(default)]
-    recalls: RecallPolicy,
+    #[serde(rename = "recalls")]
+    recall_policy: RecallPolicy,
     accounts: AccountsConfig,
     pub(crate) transport: TransportConfig,
     #[serde(default)]
-    pub(crate) user: Vec<ApiUser>,
+    #[serde(rename = "user")]
+    pub(crate) users: Vec<ApiUser>,
     pub(crate) screening: Option<screening::ScreeningConfig>,
     pub(crate) cards: Option<cards::CardsConfig>,
 }
@@ -55,7 +63,8 @@ pub(crate) struct ListenerTls {
     pub(crate) key: PathBuf,
     /// The CA that the command line trusts, and the name that it expects in the certificate.
     pub(crate) ca: Option<PathBuf>,
-    pub(crate) name: Option<String>,
+    #[serde(rename = "name")]
+    pub(crate) expected_server_name: Option<String>,
 }
 
 /// The policy for another bank's recall.
@@ -126,14 +135,14 @@ pub(crate) struct SchemeAccounts {
 /// The validated rules for payments.
 #[derive(Debug)]
 pub(crate) struct PaymentRules {
-    pub(crate) profile: SchemeProfile,
+    pub(crate) scheme_profile: SchemeProfile,
     pub(crate) currency: Currency,
-    pub(crate) bank: String,
-    pub(crate) clearing_house: String,
+    pub(crate) own_bank_id: String,
+    pub(crate) clearing_house_id: String,
     iban_bank_code: Option<String>,
     pub(crate) position_limit: Option<u128>,
-    pub(crate) approve_above: Option<u128>,
-    pub(crate) recalls: RecallPolicy,
+    pub(crate) approval_threshold: Option<u128>,
+    pub(crate) recall_policy: RecallPolicy,
     pub(crate) accounts: SchemeAccounts,
 }
 
@@ -146,7 +155,7 @@ pub(crate) enum InterbankConfigError {
     #[error("listen: an address other than loopback needs the table [tls]")]
     PlaintextListener,
     #[error("user '{user}': token_sha256 must have 64 lower-case hex digits")]
-    TokenHash { user: String },
+    InvalidTokenHash { user: String },
     #[error("user '{user}': another user has the same token")]
     DuplicateToken { user: String },
 }
@@ -164,10 +173,11 @@ impl InterbankConfig {
         let mut config: Self = toml::from_str(text)
             .map_err(|error| InterbankConfigError::Toml { diagnostic: error.to_string() })?;
         let TransportConfig { inbox, outbox, ca, certificate, key, .. } = &mut config.transport;
-        let optional = [&mut config.certificates, &mut config.token, inbox, outbox, ca, certificate, key];
+        let optional =
+            [&mut config.certificates, &mut config.token_file, inbox, outbox, ca, certificate, key];
         let mut paths: Vec<&mut PathBuf> = optional.into_iter().flatten().collect();
-        paths.push(&mut config.state);
-        paths.extend(&mut config.key);
+        paths.push(&mut config.state_directory);
+        paths.extend(&mut config.state_key_file);
         if let Some(tls) = &mut config.tls {
             paths.extend([&mut tls.certificate, &mut tls.key].into_iter().chain(&mut tls.ca));
         }
@@ -180,12 +190,12 @@ impl InterbankConfig {
         if config.tls.is_none() && !config.listen.ip().is_loopback() {
             return Err(InterbankConfigError::PlaintextListener);
         }
-        for (index, user) in config.user.iter().enumerate() {
+        for (index, user) in config.users.iter().enumerate() {
             let hash = &user.token_sha256;
             if hash.len() != 64 || !hash.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')) {
-                return Err(InterbankConfigError::TokenHash { user: user.name.clone() });
+                return Err(InterbankConfigError::InvalidTokenHash { user: user.name.clone() });
             }
-            if config.user[..index].iter().any(|other| other.token_sha256 == *hash) {
+            if config.users[..index].iter().any(|other| other.token_sha256 == *hash) {
                 return Err(InterbankConfigError::DuplicateToken { user: user.name.clone() });
             }
         }
@@ -194,7 +204,7 @@ impl InterbankConfig {
 
     /// Loads the bank's keys for the state directory, if there are any.
     pub(crate) fn load_keys(&self) -> Result<Option<Keys>, InterbankError> {
-        let keys = match (&self.key, &self.key_command) {
+        let keys = match (&self.state_key_file, &self.key_command) {
             (None, None) => return Ok(None),
             (Some(file), None) => Keys::from_file(file),
             (None, Some(command)) => Keys::from_command(command),
@@ -207,12 +217,12 @@ impl InterbankConfig {
 
     /// Loads the scheme's profile and converts the settings that depend on it.
     pub(crate) fn load_payment_rules(&self) -> Result<PaymentRules, InterbankError> {
-        let profile =
+        let scheme_profile =
             SchemeProfile::load(&self.scheme).map_err(|error| InterbankError::invalid("scheme", error))?;
-        let currency = Currency::from_code(&profile.currency)
+        let currency = Currency::from_code(&scheme_profile.currency)
             .ok_or_else(|| InterbankError::invalid("scheme", "the currency is not in ISO 4217"))?;
-        for (key, id) in [("bank", &self.bank), ("clearing_house", &self.clearing_house)] {
-            if !profile.is_valid_bank_id(id) {
+        for (key, id) in [("bank", &self.own_bank_id), ("clearing_house", &self.clearing_house)] {
+            if !scheme_profile.is_valid_bank_id(id) {
                 return Err(InterbankError::invalid(key, "not a BIC or routing number of this scheme"));
             }
         }
@@ -244,13 +254,13 @@ impl InterbankConfig {
         }
         Ok(PaymentRules {
             position_limit: amount("position_limit", &self.position_limit)?,
-            approve_above: amount("approve_above", &self.approve_above)?,
-            profile,
+            approval_threshold: amount("approve_above", &self.approval_threshold)?,
+            scheme_profile,
             currency,
-            bank: self.bank.clone(),
-            clearing_house: self.clearing_house.clone(),
+            own_bank_id: self.own_bank_id.clone(),
+            clearing_house_id: self.clearing_house.clone(),
             iban_bank_code: self.iban_bank_code.clone(),
-            recalls: self.recalls,
+            recall_policy: self.recall_policy,
             accounts,
         })
     }
@@ -277,7 +287,7 @@ impl PaymentRules {
     }
 
     pub(crate) fn is_own_bank(&self, id: &str) -> bool {
-        normalize_bank_id(id) == normalize_bank_id(&self.bank)
+        normalize_bank_id(id) == normalize_bank_id(&self.own_bank_id)
     }
 
     /// Formats a signed amount of the scheme's currency as a plain decimal.

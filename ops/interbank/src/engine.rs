@@ -64,10 +64,10 @@ pub(crate) struct OutboundMessage {
 /// Counts since the program started, and the sizes of the message queues.
 #[derive(Default)]
 struct EngineCounters {
-    inbox: AtomicU64,
-    outbox: AtomicU64,
-    received: AtomicU64,
-    sent: AtomicU64,
+    inbox_length: AtomicU64,
+    outbox_length: AtomicU64,
+    received_messages: AtomicU64,
+    sent_messages: AtomicU64,
     rejected_messages: AtomicU64,
 }
 
@@ -79,12 +79,12 @@ pub(crate) struct PaymentEngine {
     pub(crate) store: PaymentStore,
     pub(crate) screening: Option<Arc<ScreeningService>>,
     ledger: SchemeLedger,
-    position: PositionLimit,
+    position_limit: PositionLimit,
     tracker: Mutex<PaymentTracker>,
-    locks: PaymentLocks,
+    payment_locks: PaymentLocks,
     /// Held shared from a posting until the payment's new state is stored, and exclusively while the settlement
     /// position is reconciled.
-    postings: RwLock<()>,
+    reconciliation_lock: RwLock<()>,
     message_permits: Arc<Semaphore>,
     outbox: mpsc::UnboundedSender<OutboundMessage>,
     transport_error: Mutex<Option<String>>,
@@ -118,13 +118,13 @@ struct StagedChanges {
 /// A locked payment with its uncommitted changes.
 struct PaymentEdit<'a> {
     payment: PaymentRecord,
-    staged: StagedChanges,
+    staged_changes: StagedChanges,
     _lock: PaymentLock<'a>,
 }
 
 impl<'a> PaymentLock<'a> {
     fn into_edit(self, payment: PaymentRecord) -> PaymentEdit<'a> {
-        PaymentEdit { payment, staged: StagedChanges::default(), _lock: self }
+        PaymentEdit { payment, staged_changes: StagedChanges::default(), _lock: self }
     }
 }
 
@@ -161,10 +161,10 @@ impl PaymentEngine {
             store,
             screening,
             ledger,
-            position: PositionLimit::default(),
+            position_limit: PositionLimit::default(),
             tracker: Mutex::default(),
-            locks: Mutex::default(),
-            postings: RwLock::default(),
+            payment_locks: Mutex::default(),
+            reconciliation_lock: RwLock::default(),
             message_permits: Arc::new(Semaphore::new(CONCURRENT_TASKS_MAX)),
             outbox,
             transport_error: Mutex::default(),
@@ -172,18 +172,18 @@ impl PaymentEngine {
         });
         for id in engine
             .store
-            .all_keys(StoreTable::Watched)?
+            .all_keys(StoreTable::TrackedPaymentIds)?
             .iter()
             .filter_map(|key| PaymentId::from_store_key(key))
         {
             let payment = engine.require_payment(id)?;
             if payment.state.phase == PaymentPhase::Reserving {
-                engine.position.restore_admitted_payment(id, payment.terms.amount);
+                engine.position_limit.restore_admitted_payment(id, payment.terms.amount);
             }
             lock_ignoring_poison(&engine.tracker).update(&payment, Some(0));
         }
         // A ledger outage must not stop the service. If this read fails, each order reads the position itself.
-        let _unavailable = engine.position.read(&engine.ledger).await;
+        let _unavailable = engine.position_limit.read(&engine.ledger).await;
         for message in engine.load_queued_messages(StoreTable::Outbox)? {
             engine.enqueue_message(message);
         }
@@ -220,8 +220,8 @@ impl PaymentEngine {
     }
 
     async fn lock_payment(&self, id: PaymentId) -> PaymentLock<'_> {
-        let lock = lock_ignoring_poison(&self.locks).entry(id).or_default().clone();
-        PaymentLock { locks: &self.locks, id, guard: Some(lock.lock_owned().await) }
+        let lock = lock_ignoring_poison(&self.payment_locks).entry(id).or_default().clone();
+        PaymentLock { locks: &self.payment_locks, id, guard: Some(lock.lock_owned().await) }
     }
 
     /// Locks a payment and completes its pending action, so that an event can be applied to it.
@@ -238,18 +238,20 @@ impl PaymentEngine {
         let before = edit.payment.state;
         let Some(state) = next_state(before, event) else { return false };
         let payment = &mut edit.payment;
-        (payment.state, payment.changed_ms) = (state, now_ms());
+        (payment.state, payment.phase_changed_at_ms) = (state, now_ms());
         if state.is_posted_to_settlement() && !before.is_posted_to_settlement() {
-            edit.staged.writes.push(StoreTable::Unreconciled.build_put(&payment.id.to_bytes(), Vec::new()));
+            edit.staged_changes
+                .writes
+                .push(StoreTable::UnreconciledPaymentIds.build_put(&payment.id.to_bytes(), Vec::new()));
         }
         let Some(message) = state.message_to_send() else { return true };
-        payment.sent_ms = payment.changed_ms;
+        payment.sent_ms = payment.phase_changed_at_ms;
         if message != MessageOnPhaseEntry::Payment {
             self.stage_status_response(edit);
         } else if let Err(error) = self.stage_payment_message(edit) {
             edit.payment.state = before;
             edit.payment.reason = Some(PaymentReason::new(reason::INVALID_FORMAT, error.to_string()));
-            return self.apply(edit, PaymentEvent::Refused);
+            return self.apply(edit, PaymentEvent::ActionRejected);
         }
         true
     }
@@ -263,16 +265,18 @@ impl PaymentEngine {
     }
 
     async fn save(&self, edit: &mut PaymentEdit<'_>) -> Result<(), InterbankError> {
-        let (payment, mut staged) = (&edit.payment, std::mem::take(&mut edit.staged));
+        let (payment, mut staged) = (&edit.payment, std::mem::take(&mut edit.staged_changes));
         staged.writes.push(encode(payment)?);
         match (
             lock_ignoring_poison(&self.tracker).contains(payment.id),
             WorkList::is_on_any_work_list(payment),
         ) {
             (false, true) => {
-                staged.writes.push(StoreTable::Watched.build_put(&payment.id.to_bytes(), Vec::new()));
+                staged
+                    .writes
+                    .push(StoreTable::TrackedPaymentIds.build_put(&payment.id.to_bytes(), Vec::new()));
             }
-            (true, false) => staged.writes.push(StoreTable::Watched.delete(&payment.id.to_bytes())),
+            (true, false) => staged.writes.push(StoreTable::TrackedPaymentIds.delete(&payment.id.to_bytes())),
             (true, true) | (false, false) => {}
         }
         self.flush(staged).await?;
@@ -284,7 +288,7 @@ impl PaymentEngine {
         let due_ms = self.next_deadline_ms(payment);
         let mut tracker = lock_ignoring_poison(&self.tracker);
         tracker.update(payment, due_ms);
-        if let Some(original) = payment.follow_up.original.filter(|_| payment.state.is_final()) {
+        if let Some(original) = payment.follow_up.original_payment_id.filter(|_| payment.state.is_final()) {
             tracker.set_timer(original, Some(0));
         }
     }
@@ -299,7 +303,7 @@ impl PaymentEngine {
     }
 
     fn enqueue_message(&self, message: OutboundMessage) {
-        self.counters.outbox.fetch_add(1, Ordering::Relaxed);
+        self.counters.outbox_length.fetch_add(1, Ordering::Relaxed);
         // The send fails only while the program is stopping. The message then stays in the store.
         let _stopping = self.outbox.send(message);
     }
@@ -308,8 +312,8 @@ impl PaymentEngine {
     pub(crate) fn mark_delivered(&self, message: &OutboundMessage) {
         // If this commit is lost, the message is delivered again.
         self.store.commit(vec![StoreTable::Outbox.delete(message.hash.as_bytes())]);
-        self.counters.outbox.fetch_sub(1, Ordering::Relaxed);
-        self.counters.sent.fetch_add(1, Ordering::Relaxed);
+        self.counters.outbox_length.fetch_sub(1, Ordering::Relaxed);
+        self.counters.sent_messages.fetch_add(1, Ordering::Relaxed);
         *lock_ignoring_poison(&self.transport_error) = None;
     }
 
@@ -327,11 +331,13 @@ impl PaymentEngine {
         id: String,
         body: iso::IsoMessageBody,
     ) -> Result<String, InterbankError> {
-        let PaymentRules { profile, bank, clearing_house, .. } = &*self.rules;
-        let (from, to) = (profile.agent_from_id(bank), profile.agent_from_id(clearing_house));
+        let PaymentRules { scheme_profile, own_bank_id, clearing_house_id, .. } = &*self.rules;
+        let (from, to) =
+            (scheme_profile.agent_from_id(own_bank_id), scheme_profile.agent_from_id(clearing_house_id));
         let message =
-            iso::Message { id, created: crate::payment::timestamp_from_ms(now_ms()), from, to, body };
-        let bytes = profile.write(&message).map_err(|error| InterbankError::Invalid(error.to_string()))?;
+            iso::Message { id, created_at: crate::payment::timestamp_from_ms(now_ms()), from, to, body };
+        let bytes =
+            scheme_profile.write(&message).map_err(|error| InterbankError::Invalid(error.to_string()))?;
         let hash = ids::sha256_hex(&bytes);
         staged.writes.push(StoreTable::Messages.build_put(hash.as_bytes(), bytes.clone()));
         staged.writes.push(StoreTable::Outbox.build_put(hash.as_bytes(), Vec::new()));
@@ -361,16 +367,16 @@ impl PaymentEngine {
         edit: &mut PaymentEdit<'_>,
         action: PaymentAction,
     ) -> Result<(), InterbankError> {
-        let _posting = self.postings.read().await;
+        let _posting = self.reconciliation_lock.read().await;
         if let PaymentAction::Post(posting) = action {
             let (event, reason) = self.ledger.submit_posting(&mut edit.payment, posting).await?;
             let payment = &mut edit.payment;
             if next_state(payment.state, event).is_none() {
                 return Err(self.record_stalled_posting(edit, posting, reason).await);
             }
-            payment.follow_up.stalled = None;
+            payment.follow_up.stall_reason = None;
             if posting == PaymentPosting::Reserve {
-                self.position.finish(payment.id, event != PaymentEvent::Refused);
+                self.position_limit.finish(payment.id, event != PaymentEvent::ActionRejected);
             }
             compose::record_posting_result(payment, posting, (event, reason));
             self.apply(edit, event);
@@ -379,7 +385,7 @@ impl PaymentEngine {
         if edit.payment.state.pending_action() == Some(PaymentAction::Screen) {
             let (event, reason) = self.check_approval_and_screening(&edit.payment)?;
             if let Some(reason) = &reason {
-                let verb = if event == PaymentEvent::Hold { "Held" } else { "Blocked" };
+                let verb = if event == PaymentEvent::HoldRequired { "Held" } else { "Blocked" };
                 edit.payment.add_history_line(format!("{verb}: {}", reason.text));
             }
             edit.payment.reason = reason;
@@ -400,49 +406,52 @@ impl PaymentEngine {
             reason.map_or_else(|| "the reservation was already posted".to_owned(), |reason| reason.text);
         let (payment, problem) =
             (&mut edit.payment, format!("{}: {cause}", compose::posting_description(posting)));
-        if payment.follow_up.stalled.as_ref() != Some(&problem) {
+        if payment.follow_up.stall_reason.as_ref() != Some(&problem) {
             tracing::error!(payment = %payment.id, problem, "the payment is stalled");
             payment.add_history_line(format!("Stalled. {problem}"));
-            payment.follow_up.stalled = Some(problem.clone());
+            payment.follow_up.stall_reason = Some(problem.clone());
         }
         self.save(edit).await.err().unwrap_or(InterbankError::Unavailable(problem))
     }
 
     /// Decides whether an outgoing payment may leave.
     fn check_approval_and_screening(&self, payment: &PaymentRecord) -> Result<PostingResult, InterbankError> {
-        let is_large = self.rules.approve_above.is_some_and(|limit| payment.terms.amount > limit);
+        let is_large = self.rules.approval_threshold.is_some_and(|limit| payment.terms.amount > limit);
         if is_large && payment.order_id.is_some() && payment.follow_up.approved_by.is_none() {
             let reason = PaymentReason::new(reason::AMOUNT_NOT_ALLOWED, "a second user must approve it");
-            return Ok((PaymentEvent::Hold, Some(reason)));
+            return Ok((PaymentEvent::HoldRequired, Some(reason)));
         }
         self.screen_parties(payment)
     }
 
     /// Checks the parties against the sanctions lists: `Done` is clear, `Hold` a review, `Refused` a block.
     fn screen_parties(&self, payment: &PaymentRecord) -> Result<PostingResult, InterbankError> {
-        let Some(screening) = &self.screening else { return Ok((PaymentEvent::Done, None)) };
+        let Some(screening) = &self.screening else { return Ok((PaymentEvent::ActionSucceeded, None)) };
         let terms = &payment.terms;
         let other = if payment.kind.is_outgoing() { &terms.creditor } else { &terms.debtor };
         let account = AccountId::new(payment.account);
         let is_customer = !account.is_zero() && account != self.rules.accounts.suspense;
         let parties = PaymentParties {
-            payment: &payment.id.to_string(),
+            payment_id: &payment.id.to_string(),
             names: &[&terms.debtor.name, &terms.creditor.name],
-            account: is_customer.then_some(account),
-            counterparty: &other.account,
-            screen_names: !is_customer || self.rules.profile.screening == scheme::Screening::Payments,
+            customer_account: is_customer.then_some(account),
+            counterparty_account: &other.account,
+            always_screens_names: !is_customer
+                || self.rules.scheme_profile.screening == scheme::Screening::Payments,
         };
         let verdict = screening
             .screen_payment(&parties)
             .map_err(|error| InterbankError::unavailable("screening", error))?;
         let (event, text) = match verdict {
-            ScreeningVerdict::Clear => return Ok((PaymentEvent::Done, None)),
+            ScreeningVerdict::Clear => return Ok((PaymentEvent::ActionSucceeded, None)),
             ScreeningVerdict::Review { case } => {
-                (PaymentEvent::Hold, format!("screening case {case} is under review"))
+                (PaymentEvent::HoldRequired, format!("screening case {case} is under review"))
             }
-            ScreeningVerdict::NoList => (PaymentEvent::Hold, "there is no valid sanctions list".to_owned()),
+            ScreeningVerdict::SanctionsListUnavailable => {
+                (PaymentEvent::HoldRequired, "there is no valid sanctions list".to_owned())
+            }
             ScreeningVerdict::Block { case } => {
-                (PaymentEvent::Refused, format!("screening case {case} is a match"))
+                (PaymentEvent::ActionRejected, format!("screening case {case} is a match"))
             }
         };
         Ok((event, Some(PaymentReason::new(reason::REGULATORY_REASON, text))))

@@ -20,9 +20,12 @@ pub(crate) struct PaymentId(u128);
 /// counts therefore arrives at the same ids again, and never posts twice.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct ConsumedTransferIdCounts {
-    cover: u32,
-    book: u32,
-    suspend: u32,
+    #[serde(rename = "cover")]
+    bank_cover_reservation: u32,
+    #[serde(rename = "book")]
+    in_doubt_settlement: u32,
+    #[serde(rename = "suspend")]
+    suspense_credit: u32,
 }
 
 impl ConsumedTransferIdCounts {
@@ -30,10 +33,16 @@ impl ConsumedTransferIdCounts {
     pub(crate) fn try_advance_transfer_id(&mut self, posting: PaymentPosting) -> bool {
         use PaymentPosting as P;
         let count = match posting {
-            P::Cover => &mut self.cover,
-            P::PostCover | P::Book => &mut self.book,
-            P::Suspend => &mut self.suspend,
-            P::Reserve | P::Post | P::Void | P::VoidCover | P::Collect(_) | P::Assign(_) | P::Repay => {
+            P::ReserveBankCover => &mut self.bank_cover_reservation,
+            P::PostBankCover | P::PayFromInDoubtAccount => &mut self.in_doubt_settlement,
+            P::CreditSuspense => &mut self.suspense_credit,
+            P::Reserve
+            | P::Post
+            | P::Void
+            | P::VoidBankCover
+            | P::CollectFromPayer(_)
+            | P::AssignFromSuspense(_)
+            | P::RepayLoan => {
                 return false;
             }
         };
@@ -90,13 +99,15 @@ impl PaymentId {
             PaymentPosting::Reserve => return TransferId::new(self.0),
             PaymentPosting::Post => ("post", 0),
             PaymentPosting::Void => ("void", 0),
-            PaymentPosting::Cover => ("cover", consumed.cover),
-            PaymentPosting::PostCover | PaymentPosting::Book => ("book", consumed.book),
-            PaymentPosting::VoidCover => ("void cover", 0),
-            PaymentPosting::Collect(attempt) => ("collect", attempt),
-            PaymentPosting::Suspend => ("suspend", consumed.suspend),
-            PaymentPosting::Assign(attempt) => ("assign", attempt),
-            PaymentPosting::Repay => ("repay", 0),
+            PaymentPosting::ReserveBankCover => ("cover", consumed.bank_cover_reservation),
+            PaymentPosting::PostBankCover | PaymentPosting::PayFromInDoubtAccount => {
+                ("book", consumed.in_doubt_settlement)
+            }
+            PaymentPosting::VoidBankCover => ("void cover", 0),
+            PaymentPosting::CollectFromPayer(attempt) => ("collect", attempt),
+            PaymentPosting::CreditSuspense => ("suspend", consumed.suspense_credit),
+            PaymentPosting::AssignFromSuspense(attempt) => ("assign", attempt),
+            PaymentPosting::RepayLoan => ("repay", 0),
         };
         TransferId::new(derive_uuid(&[name.as_bytes(), &self.to_bytes(), &attempt.to_le_bytes()]))
     }

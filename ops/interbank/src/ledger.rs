@@ -27,16 +27,16 @@ const FIRST_SCHEME_ACCOUNT_CODE: u16 = 9_730;
 #[derive(Debug)]
 pub(crate) struct LoanPaymentDetails {
     pub(crate) account: AccountId,
-    pub(crate) drawn: u128,
+    pub(crate) disbursed_amount: u128,
     pub(crate) is_repayable: bool,
 }
 
 /// The bank's money at the clearing house, according to the ledger.
 #[derive(Clone, Copy, Default, Debug)]
 pub(crate) struct SettlementPosition {
-    pub(crate) posted: i128,
+    pub(crate) posted_balance: i128,
     /// The sum reserved for outgoing payments.
-    pub(crate) reserved: i128,
+    pub(crate) reserved_for_outgoing: i128,
 }
 
 /// The result of a posting: the event for the state machine, and the reason if the ledger rejected it.
@@ -84,9 +84,9 @@ impl SchemeLedger {
         let account =
             account.ok_or_else(|| InterbankError::unavailable("ledger", "no settlement account"))?;
         Ok(SettlementPosition {
-            posted: saturating_to_i128(account.debits_posted.get())
+            posted_balance: saturating_to_i128(account.debits_posted.get())
                 - saturating_to_i128(account.credits_posted.get()),
-            reserved: saturating_to_i128(account.credits_pending.get()),
+            reserved_for_outgoing: saturating_to_i128(account.credits_pending.get()),
         })
     }
 
@@ -107,8 +107,8 @@ impl SchemeLedger {
             return Ok(None);
         };
         let facts = serde_json::from_str(&text).ok().and_then(|loan: LoanResponseFields| {
-            let (account, drawn) = (loan.account_id.parse().ok()?, loan.drawn.parse().ok()?);
-            Some(LoanPaymentDetails { account, drawn, is_repayable: loan.payoff != "0" })
+            let (account, disbursed_amount) = (loan.account_id.parse().ok()?, loan.drawn.parse().ok()?);
+            Some(LoanPaymentDetails { account, disbursed_amount, is_repayable: loan.payoff != "0" })
         });
         facts.map(Some).ok_or_else(|| InterbankError::unavailable("ledger", "malformed loan"))
     }
@@ -117,7 +117,7 @@ impl SchemeLedger {
         use {PaymentPosting as P, TransferFlags as F};
         let SchemeAccounts { settlement, in_doubt, suspense } = self.accounts;
         let customer = AccountId::new(payment.account);
-        let reserved = match (payment.kind.is_outgoing(), payment.state.target) {
+        let reserved = match (payment.kind.is_outgoing(), payment.state.credit_target) {
             (true, _) => (customer, settlement),
             (false, CreditTarget::Suspense) => (settlement, suspense),
             (false, CreditTarget::Account | CreditTarget::Loan) => (settlement, customer),
@@ -127,13 +127,19 @@ impl SchemeLedger {
             P::Reserve => (reserved, F::PENDING, None, code),
             P::Post => (reserved, F::POST_PENDING_TRANSFER, Some(P::Reserve), code),
             P::Void => (reserved, F::VOID_PENDING_TRANSFER, Some(P::Reserve), code),
-            P::Cover => ((in_doubt, settlement), F::PENDING, None, code),
-            P::PostCover => ((in_doubt, settlement), F::POST_PENDING_TRANSFER, Some(P::Cover), code),
-            P::VoidCover => ((in_doubt, settlement), F::VOID_PENDING_TRANSFER, Some(P::Cover), code),
-            P::Book => ((in_doubt, settlement), F::NONE, None, code),
-            P::Collect(_) => ((customer, in_doubt), F::NONE, None, IN_DOUBT_TRANSFER_CODE),
-            P::Suspend => ((settlement, suspense), F::NONE, None, code),
-            P::Assign(_) | P::Repay => ((suspense, customer), F::NONE, None, SUSPENSE_TO_CUSTOMER_CODE),
+            P::ReserveBankCover => ((in_doubt, settlement), F::PENDING, None, code),
+            P::PostBankCover => {
+                ((in_doubt, settlement), F::POST_PENDING_TRANSFER, Some(P::ReserveBankCover), code)
+            }
+            P::VoidBankCover => {
+                ((in_doubt, settlement), F::VOID_PENDING_TRANSFER, Some(P::ReserveBankCover), code)
+            }
+            P::PayFromInDoubtAccount => ((in_doubt, settlement), F::NONE, None, code),
+            P::CollectFromPayer(_) => ((customer, in_doubt), F::NONE, None, IN_DOUBT_TRANSFER_CODE),
+            P::CreditSuspense => ((settlement, suspense), F::NONE, None, code),
+            P::AssignFromSuspense(_) | P::RepayLoan => {
+                ((suspense, customer), F::NONE, None, SUSPENSE_TO_CUSTOMER_CODE)
+            }
         };
         Transfer {
             id: payment.transfer_id(posting),
@@ -142,7 +148,7 @@ impl SchemeLedger {
             amount: Amount::new(payment.terms.amount),
             pending_id: pending.map(|pending| payment.transfer_id(pending)).unwrap_or_default(),
             // Links a return with its payment in the customer's statement.
-            user_data_128: payment.follow_up.original.unwrap_or(payment.id).get(),
+            user_data_128: payment.follow_up.original_payment_id.unwrap_or(payment.id).get(),
             ledger: self.currency,
             code: Code::new(code),
             flags,
@@ -157,7 +163,7 @@ impl SchemeLedger {
         posting: PaymentPosting,
     ) -> Result<PostingResult, InterbankError> {
         use {CreateTransferStatus as S, PaymentPosting as P};
-        if posting == P::Repay {
+        if posting == P::RepayLoan {
             return self.submit_loan_repayment(payment).await;
         }
         let status = loop {
@@ -174,24 +180,28 @@ impl SchemeLedger {
         let event = match (posting, status) {
             // An order with other details must not adopt the reservation of an earlier one.
             (P::Reserve, _) if exists && (status == S::Exists || !payment.kind.is_outgoing()) => {
-                let open = if status == S::Exists { PaymentEvent::Done } else { PaymentEvent::Refused };
+                let open = if status == S::Exists {
+                    PaymentEvent::ActionSucceeded
+                } else {
+                    PaymentEvent::ActionRejected
+                };
                 self.find_reservation_outcome(payment).await?.unwrap_or(open)
             }
             (_, S::Created)
-            | (P::Post | P::PostCover, S::PendingTransferAlreadyPosted)
-            | (P::Void | P::VoidCover, S::PendingTransferAlreadyVoided | S::PendingTransferExpired) => {
-                PaymentEvent::Done
+            | (P::Post | P::PostBankCover, S::PendingTransferAlreadyPosted)
+            | (P::Void | P::VoidBankCover, S::PendingTransferAlreadyVoided | S::PendingTransferExpired) => {
+                PaymentEvent::ActionSucceeded
             }
-            (P::Void | P::VoidCover, S::PendingTransferAlreadyPosted) => PaymentEvent::AlreadyPosted,
-            _ if exists && posting != P::Reserve => PaymentEvent::Done,
+            (P::Void | P::VoidBankCover, S::PendingTransferAlreadyPosted) => PaymentEvent::AlreadyPosted,
+            _ if exists && posting != P::Reserve => PaymentEvent::ActionSucceeded,
             // The cover (the bank's own reservation) may still be open. A direct transfer in its place would leave it
             // reserved forever.
-            (P::PostCover, _)
+            (P::PostBankCover, _)
                 if ![S::PendingTransferAlreadyVoided, S::PendingTransferNotFound].contains(&status) =>
             {
-                PaymentEvent::Hold
+                PaymentEvent::HoldRequired
             }
-            _ => PaymentEvent::Refused,
+            _ => PaymentEvent::ActionRejected,
         };
         // If the closed account is the bank's own, do not report to the other bank that the customer's account is
         // closed.
@@ -203,7 +213,7 @@ impl SchemeLedger {
         let code =
             if status == own_account_closed { reason::REASON_NOT_SPECIFIED } else { reason_code(status) };
         let reason = PaymentReason::new(code, format!("the ledger returned {status}"));
-        Ok((event, Some(reason).filter(|_| event != PaymentEvent::Done)))
+        Ok((event, Some(reason).filter(|_| event != PaymentEvent::ActionSucceeded)))
     }
 
     /// Finds out whether a reservation that already exists has been posted or voided.
@@ -219,17 +229,20 @@ impl SchemeLedger {
 
     async fn submit_loan_repayment(&self, payment: &PaymentRecord) -> Result<PostingResult, InterbankError> {
         let event = json!({
-            "id": payment.transfer_id(PaymentPosting::Repay).to_string(),
+            "id": payment.transfer_id(PaymentPosting::RepayLoan).to_string(),
             "loan_id": payment.loan.unwrap_or_default().to_string(),
             "amount": payment.terms.amount.to_string(),
         });
         let response = self.client.execute(&json!({"op": "repay", "events": [event]}).to_string()).await?;
         let result: Value = serde_json::from_str(&response).unwrap_or_default();
         match result["results"][0]["status"].as_str() {
-            Some("created" | "exists") => Ok((PaymentEvent::Done, None)),
+            Some("created" | "exists") => Ok((PaymentEvent::ActionSucceeded, None)),
             Some(status) => {
                 let text = format!("the loan returned {status}; the money stays in the borrower's account");
-                Ok((PaymentEvent::Refused, Some(PaymentReason::new(reason::REASON_NOT_SPECIFIED, text))))
+                Ok((
+                    PaymentEvent::ActionRejected,
+                    Some(PaymentReason::new(reason::REASON_NOT_SPECIFIED, text)),
+                ))
             }
             None => Err(InterbankError::unavailable("ledger", response)),
         }

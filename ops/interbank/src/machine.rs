@@ -46,29 +46,37 @@ pub enum PaymentPhase {
     /// Rejected; the reservation is being voided.
     Voiding,
     /// The bank's account for payments in doubt is reserving the amount.
-    Covering,
+    #[serde(rename = "covering")]
+    ReservingBankCover,
     /// The payer's reservation is being voided, because the scheme's deadline for releasing the funds has passed.
-    Restoring,
+    #[serde(rename = "restoring")]
+    ReleasingPayerFunds,
     /// Still in doubt, but the payer's funds were released, so the bank bears the risk.
-    Restored,
+    #[serde(rename = "restored")]
+    InDoubtPayerReleased,
     /// Settled late; the bank's reservation is being posted.
     PostingCover,
     /// Rejected late; the bank's reservation is being voided.
     VoidingCover,
     /// Settled, but the payer's reservation cannot be posted and is being voided.
-    Releasing,
+    #[serde(rename = "releasing")]
+    VoidingUnpostableDebit,
     /// Settled without a reservation; the bank is paying from its account for payments in doubt.
-    Booking,
+    #[serde(rename = "booking")]
+    PayingFromInDoubtAccount,
     /// The payer is being debited for what the bank paid.
-    Collecting,
+    #[serde(rename = "collecting")]
+    CollectingFromPayer,
     /// The payer could not be debited yet.
-    Owed,
+    #[serde(rename = "owed")]
+    OwedByPayer,
     /// Settled and debited.
     Settled,
     /// Not paid, and nothing is reserved.
     Rejected,
     /// The credit is being reserved, which checks the payee's account.
-    Announcing,
+    #[serde(rename = "announcing")]
+    ReservingIncomingCredit,
     /// Accepted, and waiting for the clearing house's confirmation.
     Accepted,
     /// The confirmation is overdue.
@@ -76,21 +84,28 @@ pub enum PaymentPhase {
     /// Settled; the credit is being posted.
     Crediting,
     /// The clearing house rejected the payment; the credit is being voided.
-    Withdrawing,
+    #[serde(rename = "withdrawing")]
+    VoidingRejectedCredit,
     /// Rejected by the clearing house.
-    Withdrawn,
+    #[serde(rename = "withdrawn")]
+    IncomingRejectedByScheme,
     /// Rejected by this bank.
-    Declined,
+    #[serde(rename = "declined")]
+    DeclinedByThisBank,
     /// Settled, but the credit cannot be posted and is being voided.
-    Diverting,
+    #[serde(rename = "diverting")]
+    VoidingUnpostableCredit,
     /// The suspense account is being credited.
-    Suspending,
+    #[serde(rename = "suspending")]
+    CreditingSuspense,
     /// The money is in the suspense account.
     Suspense,
     /// The money is moving from the suspense account to a customer.
-    Assigning,
+    #[serde(rename = "assigning")]
+    AssigningFromSuspense,
     /// The credited money is repaying a loan.
-    Repaying,
+    #[serde(rename = "repaying")]
+    RepayingLoan,
     /// Credited to a customer.
     Credited,
 }
@@ -114,40 +129,43 @@ pub struct PaymentState {
     pub phase: PaymentPhase,
     /// The number of rejected collections or assignments. The ledger consumes a rejected id, so each attempt
     /// has its own.
-    pub attempt: u32,
+    #[serde(rename = "attempt")]
+    pub rejected_attempts: u32,
     /// Whether the payment may have reached the clearing house.
-    pub is_known: bool,
+    #[serde(rename = "is_known")]
+    pub may_have_been_sent: bool,
     /// Whether an incoming payment was already settled when it arrived, as a return is.
     pub is_presettled: bool,
     /// Where an incoming payment goes.
-    pub target: CreditTarget,
+    #[serde(rename = "target")]
+    pub credit_target: CreditTarget,
 }
 
 /// The result of an action, a message from the clearing house, a timer or a clerk's decision.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum PaymentEvent {
     /// The action succeeded, now or earlier. For screening: the payment is clear.
-    Done,
+    ActionSucceeded,
     /// The ledger rejected the posting for good. For screening or a held payment: blocked or cancelled.
-    Refused,
+    ActionRejected,
     /// The reservation turns out to be posted already.
     AlreadyPosted,
     /// The reservation that was to be made turns out to be made and voided already.
     AlreadyVoided,
     /// The payment must wait for an approval, a review or a list.
-    Hold,
+    HoldRequired,
     /// The clearing house reports settlement.
     Settled,
     /// The clearing house reports a final rejection.
-    Rejected,
+    RejectedByClearingHouse,
     /// The result is overdue.
     Timeout,
     /// The scheme requires the payer's funds to be released.
-    RestoreDue,
+    PayerFundsReleaseDue,
     /// A held payment is checked again, or a collection is attempted again.
     Retry,
     /// Money in suspense has been matched.
-    Assign(CreditTarget),
+    AssignFromSuspense(CreditTarget),
 }
 
 /// A ledger transfer of a payment. Together with the payment's id it determines the transfer's id.
@@ -161,21 +179,21 @@ pub enum PaymentPosting {
     Void,
     /// Reserves the cover: a transfer from the in-doubt account to the settlement account, which replaces the payer's
     /// reservation.
-    Cover,
+    ReserveBankCover,
     /// Posts the cover.
-    PostCover,
+    PostBankCover,
     /// Voids the cover.
-    VoidCover,
-    /// Transfers from the in-doubt account to the settlement account. It shares its id with [`Self::PostCover`].
-    Book,
+    VoidBankCover,
+    /// Transfers from the in-doubt account to the settlement account. It shares its id with [`Self::PostBankCover`].
+    PayFromInDoubtAccount,
     /// Transfers from the payer to the in-doubt account. The field is the attempt number.
-    Collect(u32),
+    CollectFromPayer(u32),
     /// Transfers from the settlement account to the suspense account.
-    Suspend,
+    CreditSuspense,
     /// Transfers from the suspense account to the payee. The field is the attempt number.
-    Assign(u32),
+    AssignFromSuspense(u32),
     /// Repays the loan from the payee's account.
-    Repay,
+    RepayLoan,
 }
 
 /// The work that a state requires.
@@ -201,13 +219,19 @@ pub enum MessageOnPhaseEntry {
 impl PaymentState {
     /// Returns the first state of an outgoing payment or return.
     pub const fn initial_outgoing() -> Self {
-        let (phase, target) = (PaymentPhase::Reserving, CreditTarget::Account);
-        Self { phase, attempt: 0, is_known: false, is_presettled: false, target }
+        let (phase, credit_target) = (PaymentPhase::Reserving, CreditTarget::Account);
+        Self { phase, rejected_attempts: 0, may_have_been_sent: false, is_presettled: false, credit_target }
     }
 
     /// Returns the first state of an incoming payment or return.
-    pub const fn initial_incoming(target: CreditTarget, is_presettled: bool) -> Self {
-        Self { phase: PaymentPhase::Announcing, attempt: 0, is_known: true, is_presettled, target }
+    pub const fn initial_incoming(credit_target: CreditTarget, is_presettled: bool) -> Self {
+        Self {
+            phase: PaymentPhase::ReservingIncomingCredit,
+            rejected_attempts: 0,
+            may_have_been_sent: true,
+            is_presettled,
+            credit_target,
+        }
     }
 
     /// Returns the state in another phase.
@@ -220,28 +244,32 @@ impl PaymentState {
         use PaymentPhase as P;
         Some(PaymentAction::Post(match self.phase {
             P::Screening => return Some(PaymentAction::Screen),
-            P::Reserving | P::Announcing => PaymentPosting::Reserve,
+            P::Reserving | P::ReservingIncomingCredit => PaymentPosting::Reserve,
             P::Posting | P::Crediting => PaymentPosting::Post,
-            P::Voiding | P::Restoring | P::Releasing | P::Withdrawing | P::Diverting => PaymentPosting::Void,
-            P::Covering => PaymentPosting::Cover,
-            P::PostingCover => PaymentPosting::PostCover,
-            P::VoidingCover => PaymentPosting::VoidCover,
-            P::Booking => PaymentPosting::Book,
-            P::Collecting => PaymentPosting::Collect(self.attempt),
-            P::Suspending => PaymentPosting::Suspend,
-            P::Assigning => PaymentPosting::Assign(self.attempt),
-            P::Repaying => PaymentPosting::Repay,
+            P::Voiding
+            | P::ReleasingPayerFunds
+            | P::VoidingUnpostableDebit
+            | P::VoidingRejectedCredit
+            | P::VoidingUnpostableCredit => PaymentPosting::Void,
+            P::ReservingBankCover => PaymentPosting::ReserveBankCover,
+            P::PostingCover => PaymentPosting::PostBankCover,
+            P::VoidingCover => PaymentPosting::VoidBankCover,
+            P::PayingFromInDoubtAccount => PaymentPosting::PayFromInDoubtAccount,
+            P::CollectingFromPayer => PaymentPosting::CollectFromPayer(self.rejected_attempts),
+            P::CreditingSuspense => PaymentPosting::CreditSuspense,
+            P::AssigningFromSuspense => PaymentPosting::AssignFromSuspense(self.rejected_attempts),
+            P::RepayingLoan => PaymentPosting::RepayLoan,
             P::Held
             | P::Sent
             | P::InDoubt
-            | P::Restored
-            | P::Owed
+            | P::InDoubtPayerReleased
+            | P::OwedByPayer
             | P::Settled
             | P::Rejected
             | P::Accepted
             | P::Unconfirmed
-            | P::Withdrawn
-            | P::Declined
+            | P::IncomingRejectedByScheme
+            | P::DeclinedByThisBank
             | P::Suspense
             | P::Credited => return None,
         }))
@@ -253,7 +281,7 @@ impl PaymentState {
             Some(MessageOnPhaseEntry::Payment)
         } else if matches!(self.phase, PaymentPhase::Accepted) {
             Some(MessageOnPhaseEntry::Acceptance)
-        } else if matches!(self.phase, PaymentPhase::Declined) {
+        } else if matches!(self.phase, PaymentPhase::DeclinedByThisBank) {
             Some(MessageOnPhaseEntry::Rejection)
         } else {
             None
@@ -263,7 +291,14 @@ impl PaymentState {
     /// Returns whether the result is overdue. Status requests are sent for as long as this holds.
     pub const fn is_in_doubt(self) -> bool {
         use PaymentPhase as P;
-        matches!(self.phase, P::InDoubt | P::Covering | P::Restoring | P::Restored | P::Unconfirmed)
+        matches!(
+            self.phase,
+            P::InDoubt
+                | P::ReservingBankCover
+                | P::ReleasingPayerFunds
+                | P::InDoubtPayerReleased
+                | P::Unconfirmed
+        )
     }
 
     /// Returns whether the payment is posted on the settlement account.
@@ -271,13 +306,24 @@ impl PaymentState {
         use PaymentPhase as P;
         matches!(
             self.phase,
-            P::Collecting | P::Owed | P::Settled | P::Suspense | P::Assigning | P::Repaying | P::Credited
+            P::CollectingFromPayer
+                | P::OwedByPayer
+                | P::Settled
+                | P::Suspense
+                | P::AssigningFromSuspense
+                | P::RepayingLoan
+                | P::Credited
         )
     }
 
     /// Returns whether the payment ended without moving money.
     pub const fn is_rejected(self) -> bool {
-        matches!(self.phase, PaymentPhase::Rejected | PaymentPhase::Withdrawn | PaymentPhase::Declined)
+        matches!(
+            self.phase,
+            PaymentPhase::Rejected
+                | PaymentPhase::IncomingRejectedByScheme
+                | PaymentPhase::DeclinedByThisBank
+        )
     }
 
     /// Returns whether the payment needs neither work nor a message from the clearing house.
@@ -287,9 +333,9 @@ impl PaymentState {
     }
 
     const fn phase_after_credit(self) -> PaymentPhase {
-        match self.target {
+        match self.credit_target {
             CreditTarget::Account => PaymentPhase::Credited,
-            CreditTarget::Loan => PaymentPhase::Repaying,
+            CreditTarget::Loan => PaymentPhase::RepayingLoan,
             CreditTarget::Suspense => PaymentPhase::Suspense,
         }
     }
@@ -303,34 +349,42 @@ pub fn next_state(state: PaymentState, event: PaymentEvent) -> Option<PaymentSta
 
 fn next_outgoing_state(state: PaymentState, event: PaymentEvent) -> Option<PaymentState> {
     use {PaymentEvent as E, PaymentPhase as P};
-    let known = PaymentState { is_known: true, ..state };
+    let known = PaymentState { may_have_been_sent: true, ..state };
     Some(match (state.phase, event) {
-        (P::Reserving, E::Done) | (P::Held, E::Retry) => state.with_phase(P::Screening),
-        (P::Reserving, E::Refused) | (P::Voiding | P::VoidingCover, E::Done) => state.with_phase(P::Rejected),
+        (P::Reserving, E::ActionSucceeded) | (P::Held, E::Retry) => state.with_phase(P::Screening),
+        (P::Reserving, E::ActionRejected) | (P::Voiding | P::VoidingCover, E::ActionSucceeded) => {
+            state.with_phase(P::Rejected)
+        }
         // The ledger already has this payment's reservation, although the journal has no record of the payment.
         (P::Reserving, E::AlreadyVoided) => known.with_phase(P::Rejected),
-        (P::Reserving | P::Releasing, E::AlreadyPosted) | (P::Posting | P::Collecting, E::Done) => {
-            known.with_phase(P::Settled)
-        }
-        (P::Screening, E::Done) => known.with_phase(P::Sent),
-        (P::Screening, E::Hold) => state.with_phase(P::Held),
-        (P::Screening | P::Held, E::Refused) | (P::Sent | P::InDoubt, E::Rejected) => {
+        (P::Reserving | P::VoidingUnpostableDebit, E::AlreadyPosted)
+        | (P::Posting | P::CollectingFromPayer, E::ActionSucceeded) => known.with_phase(P::Settled),
+        (P::Screening, E::ActionSucceeded) => known.with_phase(P::Sent),
+        (P::Screening, E::HoldRequired) => state.with_phase(P::Held),
+        (P::Screening | P::Held, E::ActionRejected) | (P::Sent | P::InDoubt, E::RejectedByClearingHouse) => {
             state.with_phase(P::Voiding)
         }
         (P::Sent | P::InDoubt, E::Settled) => state.with_phase(P::Posting),
         (P::Sent, E::Timeout) => state.with_phase(P::InDoubt),
-        (P::InDoubt, E::RestoreDue) => state.with_phase(P::Covering),
-        (P::Covering, E::Done) => state.with_phase(P::Restoring),
-        (P::Restoring, E::Done) => state.with_phase(P::Restored),
-        (P::Restored, E::Settled) => state.with_phase(P::PostingCover),
-        (P::Restored, E::Rejected) => state.with_phase(P::VoidingCover),
-        (P::Posting, E::Refused) => state.with_phase(P::Releasing),
-        (P::Releasing, E::Done) | (P::PostingCover, E::Refused) => state.with_phase(P::Booking),
-        (P::Rejected, E::Settled) if state.is_known => state.with_phase(P::Booking),
-        (P::PostingCover | P::Booking, E::Done) | (P::Owed, E::Retry) => state.with_phase(P::Collecting),
-        (P::Collecting, E::Refused) => {
-            PaymentState { attempt: state.attempt.checked_add(1)?, ..state.with_phase(P::Owed) }
+        (P::InDoubt, E::PayerFundsReleaseDue) => state.with_phase(P::ReservingBankCover),
+        (P::ReservingBankCover, E::ActionSucceeded) => state.with_phase(P::ReleasingPayerFunds),
+        (P::ReleasingPayerFunds, E::ActionSucceeded) => state.with_phase(P::InDoubtPayerReleased),
+        (P::InDoubtPayerReleased, E::Settled) => state.with_phase(P::PostingCover),
+        (P::InDoubtPayerReleased, E::RejectedByClearingHouse) => state.with_phase(P::VoidingCover),
+        (P::Posting, E::ActionRejected) => state.with_phase(P::VoidingUnpostableDebit),
+        (P::VoidingUnpostableDebit, E::ActionSucceeded) | (P::PostingCover, E::ActionRejected) => {
+            state.with_phase(P::PayingFromInDoubtAccount)
         }
+        (P::Rejected, E::Settled) if state.may_have_been_sent => {
+            state.with_phase(P::PayingFromInDoubtAccount)
+        }
+        (P::PostingCover | P::PayingFromInDoubtAccount, E::ActionSucceeded) | (P::OwedByPayer, E::Retry) => {
+            state.with_phase(P::CollectingFromPayer)
+        }
+        (P::CollectingFromPayer, E::ActionRejected) => PaymentState {
+            rejected_attempts: state.rejected_attempts.checked_add(1)?,
+            ..state.with_phase(P::OwedByPayer)
+        },
         _ => return None,
     })
 }
@@ -338,33 +392,47 @@ fn next_outgoing_state(state: PaymentState, event: PaymentEvent) -> Option<Payme
 fn next_incoming_state(state: PaymentState, event: PaymentEvent) -> Option<PaymentState> {
     use {PaymentEvent as E, PaymentPhase as P};
     Some(match (state.phase, event) {
-        (P::Announcing, E::Done) if state.is_presettled => state.with_phase(P::Crediting),
-        (P::Announcing, E::Refused | E::AlreadyVoided) if state.is_presettled => {
-            state.with_phase(P::Suspending)
+        (P::ReservingIncomingCredit, E::ActionSucceeded) if state.is_presettled => {
+            state.with_phase(P::Crediting)
         }
-        (P::Announcing, E::Done) => state.with_phase(P::Accepted),
-        (P::Announcing, E::Refused | E::AlreadyVoided) => state.with_phase(P::Declined),
-        (P::Announcing | P::Diverting, E::AlreadyPosted) | (P::Crediting | P::Assigning, E::Done) => {
+        (P::ReservingIncomingCredit, E::ActionRejected | E::AlreadyVoided) if state.is_presettled => {
+            state.with_phase(P::CreditingSuspense)
+        }
+        (P::ReservingIncomingCredit, E::ActionSucceeded) => state.with_phase(P::Accepted),
+        (P::ReservingIncomingCredit, E::ActionRejected | E::AlreadyVoided) => {
+            state.with_phase(P::DeclinedByThisBank)
+        }
+        (P::ReservingIncomingCredit | P::VoidingUnpostableCredit, E::AlreadyPosted)
+        | (P::Crediting | P::AssigningFromSuspense, E::ActionSucceeded) => {
             state.with_phase(state.phase_after_credit())
         }
         (P::Accepted, E::Timeout) => state.with_phase(P::Unconfirmed),
         (P::Accepted | P::Unconfirmed, E::Settled) => state.with_phase(P::Crediting),
-        (P::Accepted | P::Unconfirmed, E::Rejected) => state.with_phase(P::Withdrawing),
-        (P::Withdrawing, E::Done) => state.with_phase(P::Withdrawn),
-        (P::Crediting, E::Refused) => state.with_phase(P::Diverting),
-        (P::Diverting, E::Done) | (P::Declined | P::Withdrawn, E::Settled) => state.with_phase(P::Suspending),
-        (P::Suspending, E::Done) => {
-            PaymentState { target: CreditTarget::Suspense, ..state.with_phase(P::Suspense) }
+        (P::Accepted | P::Unconfirmed, E::RejectedByClearingHouse) => {
+            state.with_phase(P::VoidingRejectedCredit)
         }
-        (P::Suspense, E::Assign(target)) if target != CreditTarget::Suspense => {
-            PaymentState { target, ..state.with_phase(P::Assigning) }
+        (P::VoidingRejectedCredit, E::ActionSucceeded) => state.with_phase(P::IncomingRejectedByScheme),
+        (P::Crediting, E::ActionRejected) => state.with_phase(P::VoidingUnpostableCredit),
+        (P::VoidingUnpostableCredit, E::ActionSucceeded)
+        | (P::DeclinedByThisBank | P::IncomingRejectedByScheme, E::Settled) => {
+            state.with_phase(P::CreditingSuspense)
         }
-        (P::Assigning, E::Refused) => {
-            let attempt = state.attempt.checked_add(1)?;
-            PaymentState { attempt, target: CreditTarget::Suspense, ..state.with_phase(P::Suspense) }
+        (P::CreditingSuspense, E::ActionSucceeded) => {
+            PaymentState { credit_target: CreditTarget::Suspense, ..state.with_phase(P::Suspense) }
+        }
+        (P::Suspense, E::AssignFromSuspense(credit_target)) if credit_target != CreditTarget::Suspense => {
+            PaymentState { credit_target, ..state.with_phase(P::AssigningFromSuspense) }
+        }
+        (P::AssigningFromSuspense, E::ActionRejected) => {
+            let rejected_attempts = state.rejected_attempts.checked_add(1)?;
+            PaymentState {
+                rejected_attempts,
+                credit_target: CreditTarget::Suspense,
+                ..state.with_phase(P::Suspense)
+            }
         }
         // If the loan rejects the repayment, the money stays in the borrower's account.
-        (P::Repaying, E::Done | E::Refused) => state.with_phase(P::Credited),
+        (P::RepayingLoan, E::ActionSucceeded | E::ActionRejected) => state.with_phase(P::Credited),
         _ => return None,
     })
 }

@@ -112,8 +112,10 @@ pub(crate) struct PaymentRecall {
     pub(crate) reason: String,
     pub(crate) status: RecallStatus,
     /// The reason code of a rejection.
-    pub(crate) answer: Option<String>,
-    pub(crate) answer_by: String,
+    #[serde(rename = "answer")]
+    pub(crate) rejection_reason_code: Option<String>,
+    #[serde(rename = "answer_by")]
+    pub(crate) response_deadline: String,
     pub(crate) requested_ms: i64,
 }
 
@@ -122,7 +124,8 @@ pub(crate) struct PaymentRecall {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct ProposedInDoubtOutcome {
     pub(crate) is_settled: bool,
-    pub(crate) by: String,
+    #[serde(rename = "by")]
+    pub(crate) proposed_by: String,
 }
 
 /// One line of a payment's history.
@@ -132,7 +135,8 @@ pub(crate) struct PaymentHistoryEntry {
     pub(crate) text: String,
     /// The hash of the message that was sent or received.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) message: Option<String>,
+    #[serde(rename = "message")]
+    pub(crate) message_hash: Option<String>,
     /// The id of the ledger transfer, as a UUID.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) transfer: Option<String>,
@@ -166,22 +170,28 @@ pub(crate) struct MessageReferences {
 pub(crate) struct PaymentFollowUp {
     pub(crate) approved_by: Option<String>,
     /// For a return: the payment that it returns, and the reason code.
-    pub(crate) original: Option<PaymentId>,
+    #[serde(rename = "original")]
+    pub(crate) original_payment_id: Option<PaymentId>,
     pub(crate) return_reason: Option<String>,
     /// The latest return of this payment, unless that was rejected.
-    pub(crate) returned_by: Option<PaymentId>,
+    #[serde(rename = "returned_by")]
+    pub(crate) latest_return_id: Option<PaymentId>,
     /// The sum of the settled returns.
-    pub(crate) returned: u128,
+    #[serde(rename = "returned")]
+    pub(crate) returned_amount: u128,
     pub(crate) returns_rejected: u32,
     pub(crate) recall: Option<PaymentRecall>,
-    pub(crate) proposal: Option<ProposedInDoubtOutcome>,
+    #[serde(rename = "proposal")]
+    pub(crate) proposed_outcome: Option<ProposedInDoubtOutcome>,
     /// Whether money in suspense waits only for screening, and then goes to the payment's account.
     pub(crate) awaits_screening: bool,
     /// The ids of messages that were rejected as duplicates. A status for such a message does not apply to this
     /// payment.
-    pub(crate) duplicates: Vec<String>,
+    #[serde(rename = "duplicates")]
+    pub(crate) duplicate_message_ids: Vec<String>,
     /// The reason why the ledger rejected a transfer that the payment requires. Cleared when a retry succeeds.
-    pub(crate) stalled: Option<String>,
+    #[serde(rename = "stalled")]
+    pub(crate) stall_reason: Option<String>,
     pub(crate) consumed_ids: ConsumedTransferIdCounts,
 }
 
@@ -210,11 +220,14 @@ pub(crate) struct PaymentRecord {
     /// When the payment was sent or answered. The scheme's clock starts here.
     pub(crate) sent_ms: i64,
     /// When the last status request or recall was sent.
-    pub(crate) asked_ms: i64,
+    #[serde(rename = "asked_ms")]
+    pub(crate) last_inquiry_at_ms: i64,
     /// When the phase last changed.
-    pub(crate) changed_ms: i64,
+    #[serde(rename = "changed_ms")]
+    pub(crate) phase_changed_at_ms: i64,
     /// The clearing house's statement that lists the payment.
-    pub(crate) statement: Option<String>,
+    #[serde(rename = "statement")]
+    pub(crate) settlement_statement_id: Option<String>,
     #[serde(default, skip_serializing_if = "PaymentFollowUp::is_empty")]
     pub(crate) follow_up: PaymentFollowUp,
     pub(crate) history: Vec<PaymentHistoryEntry>,
@@ -243,9 +256,9 @@ impl PaymentRecord {
             reason: None,
             created_ms: now,
             sent_ms: now,
-            asked_ms: 0,
-            changed_ms: now,
-            statement: None,
+            last_inquiry_at_ms: 0,
+            phase_changed_at_ms: now,
+            settlement_statement_id: None,
             follow_up: PaymentFollowUp::default(),
             history: Vec::new(),
         }
@@ -260,7 +273,7 @@ impl PaymentRecord {
         self.history.push(PaymentHistoryEntry {
             at_ms: now_ms(),
             text: text.into(),
-            message: None,
+            message_hash: None,
             transfer: None,
         });
         &mut self.history[index]
@@ -268,7 +281,7 @@ impl PaymentRecord {
 
     /// Adds a line about a message to the history.
     pub(crate) fn add_message_to_history(&mut self, text: impl Into<String>, hash: &str) {
-        self.add_history_line(text).message = Some(hash.to_owned());
+        self.add_history_line(text).message_hash = Some(hash.to_owned());
     }
 
     /// Returns the current id of one of the payment's ledger transfers.
@@ -300,44 +313,50 @@ impl PaymentRecord {
     /// Returns this bank's return of the payment while its result is outstanding.
     pub(crate) fn pending_return(&self) -> Option<PaymentId> {
         let follow_up = &self.follow_up;
-        follow_up.returned_by.filter(|_| self.kind == PaymentKind::Incoming && follow_up.returned == 0)
+        follow_up
+            .latest_return_id
+            .filter(|_| self.kind == PaymentKind::Incoming && follow_up.returned_amount == 0)
     }
 
     /// Returns whether the money is in the suspense account and has not been returned.
     pub(crate) fn is_in_suspense(&self) -> bool {
-        self.state.phase == PaymentPhase::Suspense && self.follow_up.returned == 0
+        self.state.phase == PaymentPhase::Suspense && self.follow_up.returned_amount == 0
     }
 
     /// Returns the status for staff and programs, which is coarser than the phase.
     pub(crate) const fn status_name(&self) -> &'static str {
         use PaymentPhase as P;
         match self.state.phase {
-            _ if self.follow_up.stalled.is_some() => "stalled",
+            _ if self.follow_up.stall_reason.is_some() => "stalled",
             P::Held => "held",
             P::Sent => "sent",
             P::Accepted => "accepted",
-            P::InDoubt | P::Covering | P::Restoring | P::Restored | P::Unconfirmed => "in_doubt",
-            P::Owed => "owed",
+            P::InDoubt
+            | P::ReservingBankCover
+            | P::ReleasingPayerFunds
+            | P::InDoubtPayerReleased
+            | P::Unconfirmed => "in_doubt",
+            P::OwedByPayer => "owed",
             P::Settled => "settled",
             P::Credited => "credited",
             P::Suspense => "suspense",
-            P::Rejected | P::Withdrawn | P::Declined => "rejected",
+            P::Rejected | P::IncomingRejectedByScheme | P::DeclinedByThisBank => "rejected",
             P::Reserving
             | P::Screening
             | P::Posting
             | P::Voiding
             | P::PostingCover
             | P::VoidingCover
-            | P::Releasing
-            | P::Booking
-            | P::Collecting
-            | P::Announcing
+            | P::VoidingUnpostableDebit
+            | P::PayingFromInDoubtAccount
+            | P::CollectingFromPayer
+            | P::ReservingIncomingCredit
             | P::Crediting
-            | P::Withdrawing
-            | P::Diverting
-            | P::Suspending
-            | P::Assigning
-            | P::Repaying => "processing",
+            | P::VoidingRejectedCredit
+            | P::VoidingUnpostableCredit
+            | P::CreditingSuspense
+            | P::AssigningFromSuspense
+            | P::RepayingLoan => "processing",
         }
     }
 
@@ -355,12 +374,12 @@ impl PaymentRecord {
     pub(crate) fn to_json(&self) -> Value {
         let line = |line: &PaymentHistoryEntry| {
             let at = timestamp_from_ms(line.at_ms).to_string();
-            json!({"at": at, "text": line.text, "message": line.message, "transfer": line.transfer})
+            json!({"at": at, "text": line.text, "message": line.message_hash, "transfer": line.transfer})
         };
         let (terms, follow_up) = (&self.terms, &self.follow_up);
         let recall = follow_up.recall.as_ref().map(|recall| {
-            let PaymentRecall { id, reason, status, answer, answer_by, .. } = recall;
-            json!({"id": id, "reason": reason, "status": status, "answer": answer, "answer_by": answer_by})
+            let PaymentRecall { id, reason, status, rejection_reason_code, response_deadline, .. } = recall;
+            json!({"id": id, "reason": reason, "status": status, "answer": rejection_reason_code, "answer_by": response_deadline})
         });
         json!({
             "id": self.id, "kind": self.kind, "status": self.status_name(), "phase": self.state.phase,
@@ -369,8 +388,8 @@ impl PaymentRecord {
             "debtor": terms.debtor, "creditor": terms.creditor,
             "remittance": terms.remittance, "reference": terms.reference,
             "account": self.account.to_string(), "loan": self.loan.map(|loan| loan.to_string()),
-            "reason": self.reason, "original": follow_up.original, "returned_by": follow_up.returned_by,
-            "recall": recall, "statement": self.statement, "created": timestamp_from_ms(self.created_ms).to_string(),
+            "reason": self.reason, "original": follow_up.original_payment_id, "returned_by": follow_up.latest_return_id,
+            "recall": recall, "statement": self.settlement_statement_id, "created": timestamp_from_ms(self.created_ms).to_string(),
             "in_doubt_seconds": self.state.is_in_doubt().then(|| (now_ms() - self.sent_ms) / 1_000),
             "history": self.history.iter().map(line).collect::<Vec<_>>(),
         })

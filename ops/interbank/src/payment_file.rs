@@ -34,11 +34,12 @@ pub(crate) fn read(bytes: &[u8], today: Date) -> Result<PaymentOrderFile, Interb
     let file =
         fen_payments::check::validate_file(&mut *source, &mut |_| ()).map_err(|error| file_error(&error))?;
     if !matches!(file.format, PaymentFileFormat::CreditTransfer(_))
-        || file.head.acceptance != Acceptance::Items
+        || file.header.acceptance_mode != Acceptance::Items
     {
         return Err(InterbankError::invalid("file", "expected a pain.001 file whose items are independent"));
     }
-    let id = ids::sha256_hex(format!("{}\0{}", file.head.initiator, file.head.message_id).as_bytes())[..32]
+    let id = ids::sha256_hex(format!("{}\0{}", file.header.initiator, file.header.message_id).as_bytes())
+        [..32]
         .to_owned();
     let (mut orders, last_day) = parse_orders_and_latest_date(bytes).map_err(|error| file_error(&error))?;
     if last_day > today.to_string() {
@@ -60,7 +61,7 @@ fn parse_orders_and_latest_date(bytes: &[u8]) -> Result<(Vec<OrderRequest>, Stri
     let (mut debtor, mut order) = (PaymentParty::default(), OrderRequest::default());
     loop {
         match xml.next()? {
-            XmlToken::Open => {
+            XmlToken::StartTag => {
                 path.push('/');
                 path.push_str(xml.name().rsplit(':').next().unwrap_or_default());
                 if path.ends_with("/CdtTrfTxInf/Amt/InstdAmt") {
@@ -68,8 +69,8 @@ fn parse_orders_and_latest_date(bytes: &[u8]) -> Result<(Vec<OrderRequest>, Stri
                 }
                 continue;
             }
-            XmlToken::End => return Ok((orders, last_day)),
-            XmlToken::Close => {}
+            XmlToken::EndOfDocument => return Ok((orders, last_day)),
+            XmlToken::EndTag => {}
         }
         let text = xml.text().trim();
         let field = path.strip_prefix("/Document/CstmrCdtTrfInitn/PmtInf").unwrap_or("outside");

@@ -16,33 +16,34 @@ use std::time::Instant;
 
 #[derive(Default)]
 struct PositionLimitState {
-    reading: Option<(Instant, SettlementPosition)>,
+    last_position_reading: Option<(Instant, SettlementPosition)>,
     /// The admitted payments whose reservation has no result yet, and their sum.
-    in_flight: HashMap<PaymentId, i128>,
+    in_flight_payments: HashMap<PaymentId, i128>,
     in_flight_sum: i128,
     /// The sum of all reservations that were made, and its value when the reading began.
     reserved_sum: i128,
-    reserved_sum_read: i128,
+    reserved_sum_at_reading: i128,
 }
 
 /// Admits outgoing payments. See the module documentation.
 #[derive(Default)]
 pub(crate) struct PositionLimit {
-    admissions: Mutex<PositionLimitState>,
-    is_reading: tokio::sync::Mutex<()>,
+    admission_state: Mutex<PositionLimitState>,
+    position_read_lock: tokio::sync::Mutex<()>,
 }
 
 impl PositionLimitState {
     fn add_in_flight(&mut self, id: PaymentId, amount: i128) {
-        if self.in_flight.insert(id, amount).is_none() {
+        if self.in_flight_payments.insert(id, amount).is_none() {
             self.in_flight_sum += amount;
         }
     }
 
     fn try_add_within_limit(&mut self, id: PaymentId, amount: i128, limit: i128) -> bool {
-        let Some((_, position)) = self.reading else { return false };
-        let unread = self.in_flight_sum + self.reserved_sum - self.reserved_sum_read;
-        let fits = (position.posted - position.reserved - unread).saturating_add(limit) >= amount;
+        let Some((_, position)) = self.last_position_reading else { return false };
+        let unread = self.in_flight_sum + self.reserved_sum - self.reserved_sum_at_reading;
+        let fits = (position.posted_balance - position.reserved_for_outgoing - unread).saturating_add(limit)
+            >= amount;
         if fits {
             self.add_in_flight(id, amount);
         }
@@ -60,7 +61,7 @@ impl PositionLimit {
         limit: u128,
     ) -> Result<bool, InterbankError> {
         let try_add = || {
-            lock_ignoring_poison(&self.admissions).try_add_within_limit(
+            lock_ignoring_poison(&self.admission_state).try_add_within_limit(
                 id,
                 saturating_to_i128(amount),
                 saturating_to_i128(limit),
@@ -75,13 +76,13 @@ impl PositionLimit {
 
     /// Counts a payment that was admitted before a restart.
     pub(crate) fn restore_admitted_payment(&self, id: PaymentId, amount: u128) {
-        lock_ignoring_poison(&self.admissions).add_in_flight(id, saturating_to_i128(amount));
+        lock_ignoring_poison(&self.admission_state).add_in_flight(id, saturating_to_i128(amount));
     }
 
     /// Records the result of a payment's reservation.
     pub(crate) fn finish(&self, id: PaymentId, is_reserved: bool) {
-        let mut admissions = lock_ignoring_poison(&self.admissions);
-        if let Some(amount) = admissions.in_flight.remove(&id) {
+        let mut admissions = lock_ignoring_poison(&self.admission_state);
+        if let Some(amount) = admissions.in_flight_payments.remove(&id) {
             admissions.in_flight_sum -= amount;
             admissions.reserved_sum += if is_reserved { amount } else { 0 };
         }
@@ -90,21 +91,25 @@ impl PositionLimit {
     /// Reads the settlement account. Concurrent callers share a reading that began after their call.
     pub(crate) async fn read(&self, ledger: &SchemeLedger) -> Result<(), InterbankError> {
         let called = Instant::now();
-        let _is_reading = self.is_reading.lock().await;
+        let _is_reading = self.position_read_lock.lock().await;
         let (reading, reserved_sum) = {
-            let admissions = lock_ignoring_poison(&self.admissions);
-            (admissions.reading, admissions.reserved_sum)
+            let admissions = lock_ignoring_poison(&self.admission_state);
+            (admissions.last_position_reading, admissions.reserved_sum)
         };
         if reading.is_none_or(|(began, _)| began <= called) {
             let reading = (Instant::now(), ledger.fetch_settlement_position().await?);
-            let mut admissions = lock_ignoring_poison(&self.admissions);
-            (admissions.reading, admissions.reserved_sum_read) = (Some(reading), reserved_sum);
+            let mut admissions = lock_ignoring_poison(&self.admission_state);
+            (admissions.last_position_reading, admissions.reserved_sum_at_reading) =
+                (Some(reading), reserved_sum);
         }
         Ok(())
     }
 
     /// Returns the latest reading.
     pub(crate) fn latest_position(&self) -> SettlementPosition {
-        lock_ignoring_poison(&self.admissions).reading.map(|(_, position)| position).unwrap_or_default()
+        lock_ignoring_poison(&self.admission_state)
+            .last_position_reading
+            .map(|(_, position)| position)
+            .unwrap_or_default()
     }
 }

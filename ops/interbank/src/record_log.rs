@@ -2,7 +2,7 @@
 //!
 //! A record's id is derived from the log's name and the record's position. The ledger accepts each id once, so an
 //! append is a compare-and-swap: of two writers that have read the same records, one succeeds and the other gets
-//! [`AppendOutcome::Conflict`]. Transfers that are linked to a record are posted with it or not at all.
+//! [`AppendOutcome::PositionTaken`]. Transfers that are linked to a record are posted with it or not at all.
 //!
 //! A rejection of the record itself, for example on a closed account, consumes its id. Writers skip such a position once
 //! the accounts are open again, but never so many that readers would miss the next record.
@@ -66,11 +66,11 @@ impl RecordLogLedger for fen_ledger::Ledger {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum AppendOutcome {
     /// The record and its linked transfers were posted at this time.
-    Done(Timestamp),
+    Appended(Timestamp),
     /// The position is taken. Read the log and decide again.
-    Conflict,
+    PositionTaken,
     /// A linked transfer was rejected with this status, and nothing was posted.
-    Rejected(Status),
+    LinkedTransferRejected(Status),
 }
 
 type RecordLookup<'a> = &'a dyn Fn(Vec<TransferId>) -> Result<Vec<Option<Transfer>>, ConnectionError>;
@@ -78,24 +78,24 @@ type RecordLookup<'a> = &'a dyn Fn(Vec<TransferId>) -> Result<Vec<Option<Transfe
 /// A cursor at the end of the records that have been read.
 #[derive(Clone, Debug)]
 pub(crate) struct RecordLog {
-    name: u128,
+    log_id: u128,
     customer: u64,
     /// The position after the last record.
-    next: u64,
+    next_position: u64,
 }
 
 impl RecordLog {
     /// Returns a cursor at the start of a log. Records between two of the bank's own accounts are stored on the shard
     /// of `customer`, so they can be linked to that customer's transfers.
-    pub(crate) fn new(name: u128, customer: u64) -> Self {
-        Self { name, customer, next: 0 }
+    pub(crate) fn new(log_id: u128, customer: u64) -> Self {
+        Self { log_id, customer, next_position: 0 }
     }
 
     /// Returns the transfer id of the record at a position. A cluster routes a transfer between the bank's own accounts
     /// by the XOR of its id's halves, so the halves are chosen to give `customer`.
     fn id(&self, position: u64) -> TransferId {
         let (hash, _) =
-            split_high_low(hash_fields(&[b"record", &self.name.to_be_bytes(), &position.to_be_bytes()]));
+            split_high_low(hash_fields(&[b"record", &self.log_id.to_be_bytes(), &position.to_be_bytes()]));
         TransferId::new(u128::from(hash) << 64 | u128::from(hash ^ self.customer))
     }
 
@@ -115,15 +115,15 @@ impl RecordLog {
     fn read_with_lookup(&mut self, look_up: RecordLookup<'_>) -> Result<Vec<Transfer>, ConnectionError> {
         let (mut records, mut window) = (Vec::new(), LOOKUP_WINDOW_MIN);
         loop {
-            let positions = self.next..self.next + window;
+            let positions = self.next_position..self.next_position + window;
             let found = look_up(positions.clone().map(|position| self.id(position)).collect())?;
             for (position, record) in positions.clone().zip(found) {
                 if let Some(record) = record {
                     records.push(record);
-                    self.next = position + 1;
+                    self.next_position = position + 1;
                 }
             }
-            if self.next + RECORD_POSITION_GAP_MAX <= positions.end {
+            if self.next_position + RECORD_POSITION_GAP_MAX <= positions.end {
                 return Ok(records);
             }
             window = LOOKUP_WINDOW_MAX.min(4 * window);
@@ -142,20 +142,20 @@ impl RecordLog {
             transfer.flags = transfer.flags.with(TransferFlags::LINKED);
         }
         let rejected = |reason: &dyn std::fmt::Display| {
-            ConnectionError::Config(format!(
+            ConnectionError::InvalidConfig(format!(
                 "cannot write a record between the accounts {} and {}: {reason}",
                 record.debit_account_id, record.credit_account_id
             ))
         };
-        for position in self.next..self.next + RECORD_POSITION_GAP_MAX {
+        for position in self.next_position..self.next_position + RECORD_POSITION_GAP_MAX {
             chain[0].id = self.id(position);
             let outcomes = ledger.create_transfers(&chain)?;
             let cause =
                 outcomes.iter().enumerate().find(|(_, outcome)| outcome.status != Status::LinkedEventFailed);
             match cause.map(|(index, outcome)| (index, outcome.status, outcome.timestamp)) {
                 Some((0, Status::Created, timestamp)) => {
-                    self.next = position + 1;
-                    return Ok(AppendOutcome::Done(timestamp));
+                    self.next_position = position + 1;
+                    return Ok(AppendOutcome::Appended(timestamp));
                 }
                 Some((0, Status::IdAlreadyFailed, _)) => {
                     let accounts =
@@ -167,9 +167,11 @@ impl RecordLog {
                         return Err(rejected(&"one of them is closed or missing"));
                     }
                 }
-                Some((0, status, _)) if is_duplicate_id_status(status) => return Ok(AppendOutcome::Conflict),
+                Some((0, status, _)) if is_duplicate_id_status(status) => {
+                    return Ok(AppendOutcome::PositionTaken);
+                }
                 Some((0, status, _)) => return Err(rejected(&status)),
-                Some((_, status, _)) => return Ok(AppendOutcome::Rejected(status)),
+                Some((_, status, _)) => return Ok(AppendOutcome::LinkedTransferRejected(status)),
                 None => {
                     return Err(ConnectionError::Unreachable("a chain failed without a cause".to_owned()));
                 }

@@ -66,26 +66,26 @@ pub struct ScreenedBank {
     /// The customers' names.
     pub customers: Arc<dyn CustomerFile>,
     /// Two open accounts of the bank. Lists are registered as transfers of zero between them.
-    pub registry: [AccountId; 2],
+    pub list_registry_accounts: [AccountId; 2],
     /// The bank's rule for account numbers.
-    pub account_of: AccountResolver,
+    pub account_resolver: AccountResolver,
 }
 
 /// The parties to a payment.
 #[derive(Clone, Copy, Debug)]
 pub struct PaymentParties<'a> {
     /// The payment's id.
-    pub payment: &'a str,
+    pub payment_id: &'a str,
     /// The names of the debtor, the creditor and any ultimate parties.
     pub names: &'a [&'a str],
     /// The account of the bank's own customer, if it is known.
-    pub account: Option<AccountId>,
+    pub customer_account: Option<AccountId>,
     /// The other side's account number, or an empty string. A decision also applies to the customer's later payments
     /// with the same number and name.
-    pub counterparty: &'a str,
+    pub counterparty_account: &'a str,
     /// Whether the scheme screens each payment. If not, the names are screened only if the customer's own screening is
     /// not up to date.
-    pub screen_names: bool,
+    pub always_screens_names: bool,
 }
 
 /// The result of screening a payment, from the least to the most severe.
@@ -104,7 +104,7 @@ pub enum ScreeningVerdict {
         case: String,
     },
     /// A list is missing, corrupt or too old. The payment must wait.
-    NoList,
+    SanctionsListUnavailable,
 }
 
 impl ScreeningVerdict {
@@ -113,17 +113,17 @@ impl ScreeningVerdict {
             Self::Clear => "clear",
             Self::Review { .. } => "review",
             Self::Block { .. } => "block",
-            Self::NoList => "no_list",
+            Self::SanctionsListUnavailable => "no_list",
         }
     }
 }
 
 /// The last complete screening of all customers by this process.
 struct CompletedRescreening {
-    lists: BTreeMap<String, String>,
+    sanctions_list_hashes: BTreeMap<String, String>,
     started_at: Timestamp,
     customers: Vec<u64>,
-    alerts: usize,
+    alert_count: usize,
 }
 
 /// The reason why payments cannot be screened.
@@ -139,21 +139,21 @@ enum SanctionsListsError {
 
 struct ScreeningState {
     /// The lists in force, or the reason why there are none.
-    lists: Result<Arc<LoadedSanctionsLists>, Arc<ApiError>>,
-    rescreening: Option<CompletedRescreening>,
+    sanctions_lists: Result<Arc<LoadedSanctionsLists>, Arc<ApiError>>,
+    last_rescreening: Option<CompletedRescreening>,
     is_rescreening_requested: bool,
     rescreening_error: Option<String>,
     /// The time, in seconds, before which background work pauses after a failure.
-    retry_at: i64,
+    retry_at_seconds: i64,
 }
 
 impl ScreeningState {
     /// Returns the last rescreening if it used the lists in force and is younger than `days`.
     fn recent_rescreening(&self, days: i64, now: Timestamp) -> Option<&CompletedRescreening> {
-        let hashes = self.lists.as_ref().ok()?.manifest.list_hashes();
+        let hashes = self.sanctions_lists.as_ref().ok()?.manifest.list_hashes();
         let is_recent =
             |last: &CompletedRescreening| now.as_second() - last.started_at.as_second() < days * DAY_SECONDS;
-        self.rescreening.as_ref().filter(|last| last.lists == hashes && is_recent(last))
+        self.last_rescreening.as_ref().filter(|last| last.sanctions_list_hashes == hashes && is_recent(last))
     }
 }
 
@@ -162,7 +162,7 @@ pub struct ScreeningService {
     config: ScreeningConfig,
     bank: ScreenedBank,
     /// Locked while the lists change. Always locked before `state`.
-    registry: Mutex<SanctionsListRegistry>,
+    sanctions_list_registry: Mutex<SanctionsListRegistry>,
     state: Mutex<ScreeningState>,
     cases: Mutex<CaseStore>,
 }
@@ -181,13 +181,13 @@ fn storage_error(path: &Path, error: &dyn Display) -> ApiError {
 
 /// Returns whether an alert repeats a case on the customer's own name.
 fn alert_duplicates_customer_case(alert: &Alert, own: &ScreeningCase) -> bool {
-    alert.entries == own.alert.entries
+    alert.matched_entries_hash == own.alert.matched_entries_hash
         && match_score(&PreparedName::new(&alert.name), &PreparedName::new(&own.alert.name)) == SCORE_MAX
 }
 
 impl ScreeningService {
     /// Opens the service on a directory, and loads the lists in force. Invalid lists are not an error, but a
-    /// [`ScreeningVerdict::NoList`].
+    /// [`ScreeningVerdict::SanctionsListUnavailable`].
     pub(crate) fn open(
         config: &ScreeningConfig,
         directory: &Path,
@@ -196,18 +196,18 @@ impl ScreeningService {
     ) -> Result<Self, ApiError> {
         let registry = SanctionsListRegistry::open(directory.join("lists"))?;
         let cases = Mutex::new(CaseStore::open(directory.join("cases"), cipher)?);
-        let lists = registry.load(&bank).map(Arc::new).map_err(Arc::new);
+        let sanctions_lists = registry.load(&bank).map(Arc::new).map_err(Arc::new);
         let state = ScreeningState {
-            lists,
-            rescreening: None,
+            sanctions_lists,
+            last_rescreening: None,
             is_rescreening_requested: false,
             rescreening_error: None,
-            retry_at: 0,
+            retry_at_seconds: 0,
         };
         Ok(Self {
             config: config.clone(),
             bank,
-            registry: Mutex::new(registry),
+            sanctions_list_registry: Mutex::new(registry),
             state: Mutex::new(state),
             cases,
         })
@@ -219,7 +219,7 @@ impl ScreeningService {
         state: &ScreeningState,
         now: Timestamp,
     ) -> Result<Arc<LoadedSanctionsLists>, SanctionsListsError> {
-        let lists = state.lists.clone().map_err(SanctionsListsError::Load)?;
+        let lists = state.sanctions_lists.clone().map_err(SanctionsListsError::Load)?;
         let registered = &lists.manifest.lists;
         if let Some(name) = self.config.required_lists.iter().find(|name| !registered.contains_key(*name)) {
             return Err(SanctionsListsError::Missing { name: name.clone() });
@@ -246,19 +246,27 @@ impl ScreeningService {
         parties: &PaymentParties<'_>,
         now: Timestamp,
     ) -> Result<ScreeningVerdict, ApiError> {
-        let customer = parties.account.map(|account| account_customer_number(account.get()));
+        let customer = parties.customer_account.map(|account| account_customer_number(account.get()));
         let state = lock_ignoring_poison(&self.state);
-        let Ok(lists) = self.valid_sanctions_lists(&state, now) else { return Ok(ScreeningVerdict::NoList) };
+        let Ok(lists) = self.valid_sanctions_lists(&state, now) else {
+            return Ok(ScreeningVerdict::SanctionsListUnavailable);
+        };
         // Accept a rescreening up to two days old, which leaves time for the daily one to finish.
         let is_screened = |customer| {
             state
                 .recent_rescreening(2, now)
                 .is_some_and(|last| last.customers.binary_search(&customer).is_ok())
         };
-        let names =
-            if parties.screen_names || !customer.is_some_and(is_screened) { parties.names } else { &[] };
+        let names = if parties.always_screens_names || !customer.is_some_and(is_screened) {
+            parties.names
+        } else {
+            &[]
+        };
         drop(state);
-        let subject = AlertSubject { customer, payment: Some((parties.payment, parties.counterparty)) };
+        let subject = AlertSubject {
+            customer,
+            payment_and_counterparty: Some((parties.payment_id, parties.counterparty_account)),
+        };
         let mut alerts: Vec<Alert> = names
             .iter()
             .filter_map(|name| alert_unless_clear(&lists, subject, name, &lists.screener.screen(name)))
@@ -277,11 +285,18 @@ impl ScreeningService {
         ids.iter().try_fold(verdict, |verdict, id| Ok(verdict.max(cases.get(id)?.verdict())))
     }
 
-    fn update_sanctions_list(&self, name: &str, file: Option<&[u8]>, caller: &str) -> Result<(), ApiError> {
-        let registry = lock_ignoring_poison(&self.registry);
+    fn update_sanctions_list(
+        &self,
+        list_name: &str,
+        file_contents: Option<&[u8]>,
+        caller: &str,
+    ) -> Result<(), ApiError> {
+        let registry = lock_ignoring_poison(&self.sanctions_list_registry);
         let may_reset_manifest = !self.config.required_lists.is_empty();
-        let changed = registry
-            .apply_list_change(&self.bank, &SanctionsListChange { name, file, caller, may_reset_manifest });
+        let changed = registry.apply_list_change(
+            &self.bank,
+            &SanctionsListChange { list_name, file_contents, caller, may_reset_manifest },
+        );
         // After any other error, the ledger may still have recorded the change, so reload the lists.
         if !matches!(changed, Err(ApiError::Invalid(_) | ApiError::NotFound(_) | ApiError::Conflict(_))) {
             self.reload_lists(&registry);
@@ -292,8 +307,9 @@ impl ScreeningService {
     fn reload_lists(&self, registry: &SanctionsListRegistry) {
         let lists = registry.load(&self.bank).map(Arc::new).map_err(Arc::new);
         let mut state = lock_ignoring_poison(&self.state);
-        state.retry_at = if lists.is_ok() { 0 } else { Timestamp::now().as_second() + RETRY_DELAY_SECONDS };
-        state.lists = lists;
+        state.retry_at_seconds =
+            if lists.is_ok() { 0 } else { Timestamp::now().as_second() + RETRY_DELAY_SECONDS };
+        state.sanctions_lists = lists;
     }
 
     /// Does the background work: rescreens all customers after a start, after a change of the lists, and daily. Call it
@@ -304,31 +320,31 @@ impl ScreeningService {
 
     fn rescreen_if_due_at(&self, now: Timestamp) -> Result<(), ApiError> {
         let mut state = lock_ignoring_poison(&self.state);
-        let is_due = state.recent_rescreening(1, now).is_none() && now.as_second() >= state.retry_at;
+        let is_due = state.recent_rescreening(1, now).is_none() && now.as_second() >= state.retry_at_seconds;
         if !std::mem::take(&mut state.is_rescreening_requested) && !is_due {
             return Ok(());
         }
-        let lists = state.lists.clone();
+        let lists = state.sanctions_lists.clone();
         drop(state);
         let Ok(lists) = lists else {
-            self.reload_lists(&lock_ignoring_poison(&self.registry));
+            self.reload_lists(&lock_ignoring_poison(&self.sanctions_list_registry));
             return Ok(());
         };
         let result = screen_customers(&lists, &*self.bank.customers).and_then(
-            |CustomerAlerts { customers, alerts }| {
+            |CustomerAlerts { screened_customers: customers, alerts }| {
                 let rescreening = CompletedRescreening {
-                    lists: lists.manifest.list_hashes(),
+                    sanctions_list_hashes: lists.manifest.list_hashes(),
                     started_at: now,
                     customers,
-                    alerts: alerts.len(),
+                    alert_count: alerts.len(),
                 };
                 lock_ignoring_poison(&self.cases).replace_customer_alerts(alerts).map(|()| rescreening)
             },
         );
         let mut state = lock_ignoring_poison(&self.state);
         state.rescreening_error = result.as_ref().err().map(ToString::to_string);
-        state.retry_at = if result.is_ok() { 0 } else { now.as_second() + RETRY_DELAY_SECONDS };
-        state.rescreening = Some(result?);
+        state.retry_at_seconds = if result.is_ok() { 0 } else { now.as_second() + RETRY_DELAY_SECONDS };
+        state.last_rescreening = Some(result?);
         Ok(())
     }
 
@@ -340,18 +356,18 @@ impl ScreeningService {
         drop(cases);
         let (state, now) = (lock_ignoring_poison(&self.state), Timestamp::now());
         let problem = self.valid_sanctions_lists(&state, now).err().map(|error| error.to_string());
-        let last = state.rescreening.as_ref();
+        let last = state.last_rescreening.as_ref();
         json!({
             "valid": problem.is_none(),
             "problem": problem,
-            "lists": state.lists.as_ref().map_or_else(|_| json!({}), |lists| json!(lists.manifest.lists)),
+            "lists": state.sanctions_lists.as_ref().map_or_else(|_| json!({}), |lists| json!(lists.manifest.lists)),
             "open_cases": open_cases,
             "rescreening": {
                 "due": state.is_rescreening_requested || state.recent_rescreening(1, now).is_none(),
                 "error": state.rescreening_error,
                 "started_at": last.map(|last| format!("{:.0}", last.started_at)),
                 "customers": last.map(|last| last.customers.len()),
-                "alerts": last.map(|last| last.alerts),
+                "alerts": last.map(|last| last.alert_count),
             },
         })
     }

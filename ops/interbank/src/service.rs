@@ -25,8 +25,10 @@ const STANDBY_POLL_INTERVAL: Duration = Duration::from_millis(50);
 const HOUSEKEEPING_INTERVAL: Duration = Duration::from_secs(1);
 
 fn connect(config: &InterbankConfig) -> Result<Client, InterbankError> {
-    let token =
-        config.token.as_deref().map_or_else(Token::from_environment, |file| Token::in_file(file).map(Some));
+    let token = config
+        .token_file
+        .as_deref()
+        .map_or_else(Token::from_environment, |file| Token::in_file(file).map(Some));
     let token = token.map_err(|error| InterbankError::invalid("token", error))?;
     let security = config
         .certificates
@@ -34,7 +36,7 @@ fn connect(config: &InterbankConfig) -> Result<Client, InterbankError> {
         .map(|directory| ClientSecurity::load(directory, fen_net::SHARED_NODE_DNS_NAME, token.is_some()));
     let security = security.transpose().map_err(|error| InterbankError::invalid("certificates", error))?;
     let options = ClientOptions { patience: REQUEST_TIMEOUT, attempt: ATTEMPT_TIMEOUT, security };
-    Client::with_token(token, &config.cluster, options)
+    Client::with_token(token, &config.cluster_addresses, options)
         .map_err(|error| InterbankError::invalid("cluster", error))
 }
 
@@ -55,7 +57,7 @@ async fn serve(config: InterbankConfig) -> Result<(), InterbankError> {
     let client = connect(&config)?;
     let network = Arc::new(Network::on(Handle::current(), client.clone()));
     let cards = config.cards.as_ref().map(|cards| CardService::new(cards, network.clone()));
-    let api = Arc::new(InterbankApi { users: config.user.clone(), active: OnceLock::new() });
+    let api = Arc::new(InterbankApi { users: config.users.clone(), active_services: OnceLock::new() });
     let tls = config.tls.as_ref().map(|tls| {
         http::build_tls_acceptor(TlsIdentity { certificate: &tls.certificate, key: &tls.key }, None)
     });
@@ -83,11 +85,11 @@ async fn serve(config: InterbankConfig) -> Result<(), InterbankError> {
     if let Some(days) = config.retention_days {
         tokio::spawn(engine.clone().run_retention(days.get()));
     }
-    api.active.get_or_init(|| Arc::new(ActiveServices { engine: engine.clone(), cards }));
-    tracing::info!(scheme = engine.rules.profile.name, listen = %config.listen, "ready");
+    api.active_services.get_or_init(|| Arc::new(ActiveServices { engine: engine.clone(), cards }));
+    tracing::info!(scheme = engine.rules.scheme_profile.name, listen = %config.listen, "ready");
     loop {
         if let Some(failure) = engine.store.fatal_error() {
-            return Err(InterbankError::unavailable(config.state.display(), failure));
+            return Err(InterbankError::unavailable(config.state_directory.display(), failure));
         }
         tokio::time::sleep(HOUSEKEEPING_INTERVAL).await;
     }
@@ -101,8 +103,8 @@ async fn wait_for_store_lock(config: &InterbankConfig) -> Result<PaymentStore, I
         );
     }
     let open = || {
-        PaymentStore::open(&config.state, keys.as_ref())
-            .map_err(|error| InterbankError::unavailable(config.state.display(), error))
+        PaymentStore::open(&config.state_directory, keys.as_ref())
+            .map_err(|error| InterbankError::unavailable(config.state_directory.display(), error))
     };
     if let Some(store) = open()? {
         return Ok(store);
@@ -119,10 +121,10 @@ async fn wait_for_store_lock(config: &InterbankConfig) -> Result<PaymentStore, I
 /// Checks that the settings on which stored payments depend are those of the first start.
 async fn check_settings_unchanged(store: &PaymentStore, rules: &PaymentRules) -> Result<(), InterbankError> {
     let (bank, clearing_house, accounts) =
-        (normalize_bank_id(&rules.bank), normalize_bank_id(&rules.clearing_house), rules.accounts);
+        (normalize_bank_id(&rules.own_bank_id), normalize_bank_id(&rules.clearing_house_id), rules.accounts);
     let settings = format!(
         "bank {bank}, clearing house {clearing_house}, {}, accounts {}, {} and {}",
-        rules.profile.currency, accounts.settlement, accounts.in_doubt, accounts.suspense
+        rules.scheme_profile.currency, accounts.settlement, accounts.in_doubt, accounts.suspense
     );
     match store.get(StoreTable::Settings, SCHEME_SETTINGS_KEY)? {
         Some(first) if first == settings.as_bytes() => Ok(()),
@@ -149,12 +151,12 @@ async fn start_screening(
         tracing::warn!("payments are not screened: the configuration has no table [screening]");
         return Ok(None);
     };
-    let (directory, rules) = (config.state.join("screening"), rules.clone());
+    let (directory, rules) = (config.state_directory.join("screening"), rules.clone());
     let bank = ScreenedBank {
         ledger: network.clone(),
         customers: network,
-        registry: [rules.accounts.in_doubt, rules.accounts.suspense],
-        account_of: Box::new(move |number| rules.resolve_account_number(number)),
+        list_registry_accounts: [rules.accounts.in_doubt, rules.accounts.suspense],
+        account_resolver: Box::new(move |number| rules.resolve_account_number(number)),
     };
     let opened =
         tokio::task::spawn_blocking(move || ScreeningService::open(&settings, &directory, cipher, bank))

@@ -53,7 +53,7 @@ pub(crate) enum StoreTable {
     /// Payments by id.
     Payments = 2,
     /// The ids of payments that have a timer or are on a work list.
-    Watched = 3,
+    TrackedPaymentIds = 3,
     /// The transaction id of an incoming payment, followed by a zero and the payment's id.
     TransactionIds = 4,
     /// The hashes of messages that have not been processed.
@@ -61,7 +61,7 @@ pub(crate) enum StoreTable {
     /// The hashes of messages that have not been delivered.
     Outbox = 6,
     /// The ids of posted payments that no statement has listed.
-    Unreconciled = 7,
+    UnreconciledPaymentIds = 7,
     /// Reconciliation reports by date and statement id.
     Reconciliations = 8,
     /// Messages that were rejected or matched nothing, by time and hash.
@@ -108,29 +108,29 @@ type KeyChanges = BTreeMap<Vec<u8>, Option<ValueLocation>>;
 /// The changes that the index does not have yet.
 #[derive(Default)]
 struct UnindexedChanges {
-    newest: KeyChanges,
+    newest_changes: KeyChanges,
     /// The changes that are being moved to the index.
-    moving: Arc<KeyChanges>,
-    end: u64,
+    changes_being_indexed: Arc<KeyChanges>,
+    journal_end: u64,
 }
 
 struct StoreFiles {
     journal: JournalSegments,
     cipher: Arc<StateCipher>,
-    /// The end of the journal. It is locked from an append until the changes are in `recent`.
-    end: Mutex<u64>,
+    /// The end of the journal. It is locked from an append until the changes are in `unindexed_changes`.
+    journal_end: Mutex<u64>,
     index: sled::Db,
     /// The end of the part of the journal that the index covers. It is locked while the index changes.
-    indexed: Mutex<u64>,
-    recent: Mutex<UnindexedChanges>,
-    failure: OnceLock<String>,
+    indexed_journal_end: Mutex<u64>,
+    unindexed_changes: Mutex<UnindexedChanges>,
+    first_write_error: OnceLock<String>,
 }
 
 /// An open state directory. See the module documentation.
 pub(crate) struct PaymentStore {
     files: Arc<StoreFiles>,
     /// The queue of commits, and a channel whose closing stops the index thread.
-    senders: Option<(mpsc::Sender<QueuedCommit>, mpsc::Sender<()>)>,
+    commit_and_stop_senders: Option<(mpsc::Sender<QueuedCommit>, mpsc::Sender<()>)>,
     threads: Vec<JoinHandle<()>>,
     _lock: File,
 }
@@ -164,27 +164,36 @@ impl PaymentStore {
         let journal = JournalSegments::open(journal, now_ms())?;
         File::open(directory)?.sync_all()?;
         let index = open_index(&directory.join("index"))?;
-        let indexed = index.get(INDEXED_POSITION_KEY)?.and_then(|bytes| <[u8; 8]>::try_from(&*bytes).ok());
-        let end = journal.replay(indexed.map_or(0, u64::from_le_bytes), &mut |changes| {
-            changes.iter().try_for_each(|(key, location)| write_index_entry(&index, key, *location))
-        })?;
-        let recent = Mutex::new(UnindexedChanges { end, ..UnindexedChanges::default() });
-        let (end, indexed) = (Mutex::new(end), Mutex::new(0));
-        let files =
-            Arc::new(StoreFiles { journal, cipher, end, index, indexed, recent, failure: OnceLock::new() });
+        let indexed_journal_end =
+            index.get(INDEXED_POSITION_KEY)?.and_then(|bytes| <[u8; 8]>::try_from(&*bytes).ok());
+        let journal_end =
+            journal.replay(indexed_journal_end.map_or(0, u64::from_le_bytes), &mut |changes| {
+                changes.iter().try_for_each(|(key, location)| write_index_entry(&index, key, *location))
+            })?;
+        let unindexed_changes = Mutex::new(UnindexedChanges { journal_end, ..UnindexedChanges::default() });
+        let (journal_end, indexed_journal_end) = (Mutex::new(journal_end), Mutex::new(0));
+        let files = Arc::new(StoreFiles {
+            journal,
+            cipher,
+            journal_end,
+            index,
+            indexed_journal_end,
+            unindexed_changes,
+            first_write_error: OnceLock::new(),
+        });
         let ((queue, commits), (running, stopped)) = (mpsc::channel(), mpsc::channel());
         let (writer, indexer) = (files.clone(), files.clone());
         let threads = vec![
             thread::Builder::new().spawn(move || writer.record_failure(writer.write(&commits)))?,
             thread::Builder::new().spawn(move || indexer.record_failure(indexer.maintain_index(&stopped)))?,
         ];
-        Ok(Some(Self { files, senders: Some((queue, running)), threads, _lock: lock }))
+        Ok(Some(Self { files, commit_and_stop_senders: Some((queue, running)), threads, _lock: lock }))
     }
 
     /// Queues an atomic set of writes.
     pub(crate) fn commit(&self, writes: Vec<StoreWrite>) -> PendingCommit {
         let (done, pending) = oneshot::channel();
-        if let Some((queue, _)) = &self.senders {
+        if let Some((queue, _)) = &self.commit_and_stop_senders {
             // If the writer has stopped, `done` is dropped, which fails the commit.
             let _stopped = queue.send((writes, done));
         }
@@ -193,7 +202,7 @@ impl PaymentStore {
 
     /// Returns the error that stopped the store, if any.
     pub(crate) fn fatal_error(&self) -> Option<&str> {
-        self.files.failure.get().map(String::as_str)
+        self.files.first_write_error.get().map(String::as_str)
     }
 
     pub(crate) fn get(&self, table: StoreTable, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
@@ -213,8 +222,8 @@ impl PaymentStore {
         let (prefix, from) = (table.prefixed_key(prefix), table.prefixed_key(from.max(prefix)));
         let mut is_present = BTreeMap::new();
         {
-            let recent = lock_ignoring_poison(&self.files.recent);
-            for changes in [&*recent.moving, &recent.newest] {
+            let recent = lock_ignoring_poison(&self.files.unindexed_changes);
+            for changes in [&*recent.changes_being_indexed, &recent.newest_changes] {
                 let range = changes.range(from.clone()..).take_while(|(key, _)| key.starts_with(&prefix));
                 is_present.extend(range.map(|(key, location)| (key.clone(), location.is_some())));
             }
@@ -243,7 +252,7 @@ impl PaymentStore {
     pub(crate) fn expired_journal_end(&self, before_ms: i64, now_ms: i64) -> io::Result<Option<u64>> {
         // The empty append starts a new segment if the last one is old. Otherwise an idle service's last segment would
         // never expire.
-        self.files.append(&mut lock_ignoring_poison(&self.files.end), &[], now_ms)?;
+        self.files.append(&mut lock_ignoring_poison(&self.files.journal_end), &[], now_ms)?;
         Ok(self.files.journal.expired_segments_end(before_ms))
     }
 
@@ -255,7 +264,7 @@ impl PaymentStore {
     ) -> io::Result<()> {
         let files = &*self.files;
         for keys in needed.chunks(COMPACTION_BATCH_VALUES_MAX) {
-            let (mut end, mut entries) = (lock_ignoring_poison(&files.end), Vec::new());
+            let (mut end, mut entries) = (lock_ignoring_poison(&files.journal_end), Vec::new());
             for key in keys.iter().map(|(table, key)| table.prefixed_key(key)) {
                 if let Some(old) =
                     files.find_value_location(&key)?.filter(|location| location.position < expired_end)
@@ -267,7 +276,7 @@ impl PaymentStore {
         }
         files.update_index()?;
         let mut forget = |changes: Vec<KeyChange>| {
-            let _index = lock_ignoring_poison(&files.indexed);
+            let _index = lock_ignoring_poison(&files.indexed_journal_end);
             for (key, _) in changes {
                 if files.indexed_location(&key)?.is_some_and(|location| location.position < expired_end) {
                     files.index.remove(key)?;
@@ -284,7 +293,7 @@ impl PaymentStore {
 
 impl Drop for PaymentStore {
     fn drop(&mut self) {
-        self.senders = None;
+        self.commit_and_stop_senders = None;
         for thread in self.threads.drain(..) {
             let _panicked = thread.join();
         }
@@ -302,7 +311,7 @@ fn write_index_entry(index: &sled::Db, key: &[u8], location: Option<ValueLocatio
 impl StoreFiles {
     fn record_failure(&self, result: io::Result<()>) {
         if let Err(error) = result {
-            self.failure.get_or_init(|| error.to_string());
+            self.first_write_error.get_or_init(|| error.to_string());
         }
     }
 
@@ -312,24 +321,24 @@ impl StoreFiles {
 
     fn find_value_location(&self, key: &[u8]) -> io::Result<Option<ValueLocation>> {
         let recent = {
-            let recent = lock_ignoring_poison(&self.recent);
-            recent.newest.get(key).or_else(|| recent.moving.get(key)).copied()
+            let recent = lock_ignoring_poison(&self.unindexed_changes);
+            recent.newest_changes.get(key).or_else(|| recent.changes_being_indexed.get(key)).copied()
         };
         recent.map_or_else(|| self.indexed_location(key), Ok)
     }
 
     /// Makes entries durable, and then visible. An error puts the store in its failed state.
     fn append(&self, end: &mut u64, entries: &[u8], now_ms: i64) -> io::Result<()> {
-        if let Some(failure) = self.failure.get() {
+        if let Some(failure) = self.first_write_error.get() {
             return Err(io::Error::other(failure.clone()));
         }
         let changes = self.journal.writable_segment(*end, now_ms).and_then(|segment| {
             if entries.is_empty() { Ok(Vec::new()) } else { journal::append(&segment, end, entries) }
         });
-        let changes = changes.inspect_err(|error| drop(self.failure.set(error.to_string())))?;
-        let mut recent = lock_ignoring_poison(&self.recent);
-        recent.newest.extend(changes);
-        recent.end = *end;
+        let changes = changes.inspect_err(|error| drop(self.first_write_error.set(error.to_string())))?;
+        let mut recent = lock_ignoring_poison(&self.unindexed_changes);
+        recent.newest_changes.extend(changes);
+        recent.journal_end = *end;
         Ok(())
     }
 
@@ -349,7 +358,7 @@ impl StoreFiles {
                     break;
                 }
             }
-            self.append(&mut lock_ignoring_poison(&self.end), &entries, now_ms())?;
+            self.append(&mut lock_ignoring_poison(&self.journal_end), &entries, now_ms())?;
             for done in waiting {
                 let _nobody_waits = done.send(());
             }
@@ -366,14 +375,17 @@ impl StoreFiles {
 
     /// Moves the recent changes to the index. An error puts the store in its failed state.
     fn update_index(&self) -> io::Result<()> {
-        let mut indexed = lock_ignoring_poison(&self.indexed);
+        let mut indexed = lock_ignoring_poison(&self.indexed_journal_end);
         let (moving, end) = {
-            let mut recent = lock_ignoring_poison(&self.recent);
-            if recent.end == *indexed || self.failure.get().is_some() {
-                return self.failure.get().map_or(Ok(()), |failure| Err(io::Error::other(failure.clone())));
+            let mut recent = lock_ignoring_poison(&self.unindexed_changes);
+            if recent.journal_end == *indexed || self.first_write_error.get().is_some() {
+                return self
+                    .first_write_error
+                    .get()
+                    .map_or(Ok(()), |failure| Err(io::Error::other(failure.clone())));
             }
-            recent.moving = Arc::new(std::mem::take(&mut recent.newest));
-            (recent.moving.clone(), recent.end)
+            recent.changes_being_indexed = Arc::new(std::mem::take(&mut recent.newest_changes));
+            (recent.changes_being_indexed.clone(), recent.journal_end)
         };
         let write = || -> io::Result<()> {
             moving.iter().try_for_each(|(key, location)| write_index_entry(&self.index, key, *location))?;
@@ -382,8 +394,8 @@ impl StoreFiles {
             self.index.insert(INDEXED_POSITION_KEY, &end.to_le_bytes()[..])?;
             Ok(self.index.flush().map(drop)?)
         };
-        write().inspect_err(|error| drop(self.failure.set(error.to_string())))?;
-        lock_ignoring_poison(&self.recent).moving = Arc::default();
+        write().inspect_err(|error| drop(self.first_write_error.set(error.to_string())))?;
+        lock_ignoring_poison(&self.unindexed_changes).changes_being_indexed = Arc::default();
         *indexed = end;
         Ok(())
     }

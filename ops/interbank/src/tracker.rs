@@ -13,7 +13,7 @@ pub(crate) enum WorkList {
     Held,
     Suspense,
     Recalls,
-    Owed,
+    OwedByPayer,
     Open,
 }
 
@@ -25,18 +25,18 @@ impl WorkList {
         (Self::Held, "held", "Held"),
         (Self::Suspense, "suspense", "In suspense"),
         (Self::Recalls, "recalls", "Open recalls"),
-        (Self::Owed, "owed", "Owed by the payer"),
+        (Self::OwedByPayer, "owed", "Owed by the payer"),
         (Self::Open, "open", "In progress"),
     ];
 
     fn contains(self, payment: &PaymentRecord) -> bool {
         match self {
-            Self::Stalled => payment.follow_up.stalled.is_some(),
+            Self::Stalled => payment.follow_up.stall_reason.is_some(),
             Self::InDoubt => payment.state.is_in_doubt(),
             Self::Held => payment.state.phase == PaymentPhase::Held,
             Self::Suspense => payment.is_in_suspense(),
             Self::Recalls => payment.unresolved_recall().is_some(),
-            Self::Owed => payment.state.phase == PaymentPhase::Owed,
+            Self::OwedByPayer => payment.state.phase == PaymentPhase::OwedByPayer,
             Self::Open => !payment.state.is_final() || payment.pending_return().is_some(),
         }
     }
@@ -48,11 +48,11 @@ impl WorkList {
 }
 
 struct TrackedPayment {
-    is_listed: [bool; WorkList::ALL.len()],
+    is_on_work_list: [bool; WorkList::ALL.len()],
     sent_ms: i64,
-    due_ms: Option<i64>,
+    timer_due_at_ms: Option<i64>,
     /// Why the payment's action keeps failing, and since when.
-    problem: Option<(String, i64)>,
+    failure_reason_and_since: Option<(String, i64)>,
 }
 
 /// See the module documentation.
@@ -71,10 +71,17 @@ impl PaymentTracker {
     pub(crate) fn update(&mut self, payment: &PaymentRecord, due_ms: Option<i64>) {
         self.set_timer(payment.id, None);
         if WorkList::is_on_any_work_list(payment) {
-            let is_listed = WorkList::ALL.map(|(list, ..)| list.contains(payment));
-            let is_stalled = payment.follow_up.stalled.is_some();
-            let problem = is_stalled.then(|| self.payments.get_mut(&payment.id)?.problem.take()).flatten();
-            let watched = TrackedPayment { is_listed, sent_ms: payment.sent_ms, due_ms: None, problem };
+            let is_on_work_list = WorkList::ALL.map(|(list, ..)| list.contains(payment));
+            let is_stalled = payment.follow_up.stall_reason.is_some();
+            let failure_reason_and_since = is_stalled
+                .then(|| self.payments.get_mut(&payment.id)?.failure_reason_and_since.take())
+                .flatten();
+            let watched = TrackedPayment {
+                is_on_work_list,
+                sent_ms: payment.sent_ms,
+                timer_due_at_ms: None,
+                failure_reason_and_since,
+            };
             self.payments.insert(payment.id, watched);
             self.set_timer(payment.id, due_ms);
         } else {
@@ -85,7 +92,7 @@ impl PaymentTracker {
     /// Replaces a payment's timer.
     pub(crate) fn set_timer(&mut self, id: PaymentId, due_ms: Option<i64>) {
         let Some(watched) = self.payments.get_mut(&id) else { return };
-        if let Some(old) = std::mem::replace(&mut watched.due_ms, due_ms) {
+        if let Some(old) = std::mem::replace(&mut watched.timer_due_at_ms, due_ms) {
             self.timers.remove(&(old, id));
         }
         self.timers.extend(due_ms.map(|due_ms| (due_ms, id)));
@@ -94,8 +101,8 @@ impl PaymentTracker {
     /// Records a failure and schedules a retry, whose delay grows with the duration of the failure.
     pub(crate) fn record_failure(&mut self, id: PaymentId, problem: String, now_ms: i64) {
         let Some(watched) = self.payments.get_mut(&id) else { return };
-        let since_ms = watched.problem.as_ref().map_or(now_ms, |(_, since_ms)| *since_ms);
-        watched.problem = Some((problem, since_ms));
+        let since_ms = watched.failure_reason_and_since.as_ref().map_or(now_ms, |(_, since_ms)| *since_ms);
+        watched.failure_reason_and_since = Some((problem, since_ms));
         self.set_timer(id, Some(now_ms + ((now_ms - since_ms) / 4).clamp(200, 30_000)));
     }
 
@@ -108,12 +115,14 @@ impl PaymentTracker {
 
     /// Returns the payments on a list in the order of their ids, each with the time when it was sent.
     pub(crate) fn payments_on_work_list(&self, list: WorkList) -> impl Iterator<Item = (PaymentId, i64)> {
-        let listed = self.payments.iter().filter(move |(_, watched)| watched.is_listed[list as usize]);
+        let listed = self.payments.iter().filter(move |(_, watched)| watched.is_on_work_list[list as usize]);
         listed.map(|(id, watched)| (*id, watched.sent_ms))
     }
 
     /// Returns the payments whose action keeps failing, each with the error.
     pub(crate) fn failing_payments(&self) -> impl Iterator<Item = (PaymentId, &str)> {
-        self.payments.iter().filter_map(|(id, watched)| Some((*id, watched.problem.as_ref()?.0.as_str())))
+        self.payments
+            .iter()
+            .filter_map(|(id, watched)| Some((*id, watched.failure_reason_and_since.as_ref()?.0.as_str())))
     }
 }

@@ -34,7 +34,7 @@ pub(crate) fn transfer(profile: &SchemeProfile) -> Transfer {
         uetr: non_empty_string("8a562c67-ca16-48ba-b074-65581be6f011"),
         amount: Money { minor: 123_405, currency: profile.currency.clone() },
         settlement_date: Some(date(2026, 3, 2)),
-        accepted: "2026-03-02T09:00:00.125Z".parse().ok(),
+        accepted_at: "2026-03-02T09:00:00.125Z".parse().ok(),
         debtor: Party {
             name: non_empty_string("Zoë Müller 王"),
             account: Some(Account::parse("de89 3704 0044 0532 0130 00")),
@@ -59,9 +59,9 @@ pub(crate) fn transfer(profile: &SchemeProfile) -> Transfer {
 }
 
 fn message(profile: &SchemeProfile, body: IsoMessageBody) -> Message {
-    let Transfer { debtor, creditor, accepted, .. } = transfer(profile);
-    let created = accepted.expect("the example has a timestamp");
-    Message { id: "message-1".to_owned(), created, from: debtor.agent, to: creditor.agent, body }
+    let Transfer { debtor, creditor, accepted_at, .. } = transfer(profile);
+    let created_at = accepted_at.expect("the example has a timestamp");
+    Message { id: "message-1".to_owned(), created_at, from: debtor.agent, to: creditor.agent, body }
 }
 
 fn statement(transfer: &Transfer) -> Statement {
@@ -80,7 +80,13 @@ fn statement(transfer: &Transfer) -> Statement {
         Some(StatementBalance { amount: transfer.amount.clone(), is_credit, date: date(2026, 3, 2) })
     };
     let (id, account) = ("day-1".to_owned(), "9001".to_owned());
-    Statement { id, account, opening: balance(true), closing: balance(false), entries: vec![entry, pending] }
+    Statement {
+        id,
+        account,
+        opening_balance: balance(true),
+        closing_balance: balance(false),
+        entries: vec![entry, pending],
+    }
 }
 
 /// Returns a message of each type, with full and with minimal content.
@@ -111,7 +117,11 @@ fn examples(profile: &SchemeProfile) -> Vec<Message> {
             settlement_date: None,
         }]),
         IsoMessageBody::Statements(vec![statement.clone()]),
-        IsoMessageBody::Notifications(vec![Statement { opening: None, closing: None, ..statement }]),
+        IsoMessageBody::Notifications(vec![Statement {
+            opening_balance: None,
+            closing_balance: None,
+            ..statement
+        }]),
         IsoMessageBody::Rejection(Rejection { reference: "message-1".to_owned(), reason: reason.clone() }),
     ];
     let full = OriginalReference::from_transfer("message-0", profile.message_name(Kind::Transfer), &transfer);
@@ -129,7 +139,7 @@ fn examples(profile: &SchemeProfile) -> Vec<Message> {
         };
         bodies.extend([
             IsoMessageBody::Statuses(vec![status, rejection]),
-            IsoMessageBody::Resolutions(
+            IsoMessageBody::RecallResolutions(
                 [RecallOutcome::Accepted, RecallOutcome::Pending, RecallOutcome::Rejected]
                     .map(resolution)
                     .to_vec(),
@@ -227,8 +237,8 @@ fn every_message_type_is_written_and_read() {
             if let Some(directory) = &directory {
                 validate(directory, &text, profile.message_name(kind));
             }
-            if !profile.messages.header
-                && matches!(kind, Kind::Statement | Kind::Notification | Kind::Rejection)
+            if !profile.wire_format.has_application_header
+                && matches!(kind, Kind::Statement | Kind::DebitCreditNotification | Kind::Rejection)
             {
                 (message.from, message.to) = (Agent::Unknown, Agent::Unknown);
             }
@@ -353,7 +363,7 @@ fn transaction_inherits_the_status_of_its_group() {
         <m:TxInfAndSts><m:OrgnlTxId>b</m:OrgnlTxId><m:TxSts>RJCT</m:TxSts></m:TxInfAndSts>
         </m:FIToFIPmtStsRpt></m:Document>"#;
     let message = read(text).unwrap();
-    assert_eq!(message.created.to_string(), "2026-03-02T09:00:00Z");
+    assert_eq!(message.created_at.to_string(), "2026-03-02T09:00:00Z");
     let IsoMessageBody::Statuses(statuses) = message.body else { panic!("not a status") };
     let found: Vec<_> =
         statuses.iter().map(|it| (it.original.transaction_id.as_deref(), it.code.as_str())).collect();

@@ -33,24 +33,28 @@ enum Reservation {
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
 struct PaymentModelLedger {
     reservation: Reservation,
-    cover: Reservation,
+    bank_cover_reservation: Reservation,
     /// The result of each transfer id that was used.
     results: Vec<(PaymentPosting, PaymentEvent)>,
-    customer: i8,
-    settlement: i8,
-    in_doubt: i8,
-    suspense: i8,
-    loan: i8,
+    customer_balance: i8,
+    settlement_balance: i8,
+    in_doubt_balance: i8,
+    suspense_balance: i8,
+    loan_balance: i8,
 }
 
 impl PaymentModelLedger {
     /// Executes a posting. `direction` is 1 for an incoming payment and -1 for an outgoing one.
     fn execute(&mut self, posting: PaymentPosting, direction: i8, is_rejected: bool) -> PaymentEvent {
-        let id = if posting == PaymentPosting::Book { PaymentPosting::PostCover } else { posting };
+        let id = if posting == PaymentPosting::PayFromInDoubtAccount {
+            PaymentPosting::PostBankCover
+        } else {
+            posting
+        };
         if let Some((_, result)) = self.results.iter().find(|(used, _)| *used == id) {
             return *result;
         }
-        let result = if is_rejected { PaymentEvent::Refused } else { self.post(posting, direction) };
+        let result = if is_rejected { PaymentEvent::ActionRejected } else { self.post(posting, direction) };
         self.results.push((id, result));
         result
     }
@@ -58,27 +62,35 @@ impl PaymentModelLedger {
     fn post(&mut self, posting: PaymentPosting, direction: i8) -> PaymentEvent {
         match posting {
             PaymentPosting::Reserve => self.reservation = Reservation::Open,
-            PaymentPosting::Cover => self.cover = Reservation::Open,
+            PaymentPosting::ReserveBankCover => self.bank_cover_reservation = Reservation::Open,
             PaymentPosting::Post if self.reservation == Reservation::Open => {
                 self.reservation = Reservation::Posted;
-                self.customer += direction;
-                self.settlement -= direction;
+                self.customer_balance += direction;
+                self.settlement_balance -= direction;
             }
-            PaymentPosting::PostCover if self.cover == Reservation::Open => {
-                self.cover = Reservation::Posted;
-                self.in_doubt -= 1;
-                self.settlement += 1;
+            PaymentPosting::PostBankCover if self.bank_cover_reservation == Reservation::Open => {
+                self.bank_cover_reservation = Reservation::Posted;
+                self.in_doubt_balance -= 1;
+                self.settlement_balance += 1;
             }
-            PaymentPosting::Post | PaymentPosting::PostCover => return PaymentEvent::Refused,
+            PaymentPosting::Post | PaymentPosting::PostBankCover => return PaymentEvent::ActionRejected,
             PaymentPosting::Void => return void(&mut self.reservation),
-            PaymentPosting::VoidCover => return void(&mut self.cover),
-            PaymentPosting::Book => move_one_unit(&mut self.in_doubt, &mut self.settlement),
-            PaymentPosting::Collect(_) => move_one_unit(&mut self.customer, &mut self.in_doubt),
-            PaymentPosting::Suspend => move_one_unit(&mut self.settlement, &mut self.suspense),
-            PaymentPosting::Assign(_) => move_one_unit(&mut self.suspense, &mut self.customer),
-            PaymentPosting::Repay => move_one_unit(&mut self.customer, &mut self.loan),
+            PaymentPosting::VoidBankCover => return void(&mut self.bank_cover_reservation),
+            PaymentPosting::PayFromInDoubtAccount => {
+                move_one_unit(&mut self.in_doubt_balance, &mut self.settlement_balance);
+            }
+            PaymentPosting::CollectFromPayer(_) => {
+                move_one_unit(&mut self.customer_balance, &mut self.in_doubt_balance);
+            }
+            PaymentPosting::CreditSuspense => {
+                move_one_unit(&mut self.settlement_balance, &mut self.suspense_balance);
+            }
+            PaymentPosting::AssignFromSuspense(_) => {
+                move_one_unit(&mut self.suspense_balance, &mut self.customer_balance);
+            }
+            PaymentPosting::RepayLoan => move_one_unit(&mut self.customer_balance, &mut self.loan_balance),
         }
-        PaymentEvent::Done
+        PaymentEvent::ActionSucceeded
     }
 }
 
@@ -92,20 +104,20 @@ fn void(reservation: &mut Reservation) -> PaymentEvent {
         return PaymentEvent::AlreadyPosted;
     }
     *reservation = Reservation::Voided;
-    PaymentEvent::Done
+    PaymentEvent::ActionSucceeded
 }
 
 fn can_be_rejected(posting: PaymentPosting) -> bool {
-    matches!(posting, PaymentPosting::Reserve | PaymentPosting::Post | PaymentPosting::Repay)
-        || matches!(posting, PaymentPosting::Collect(n) | PaymentPosting::Assign(n) if n < REJECTIONS_MAX)
+    matches!(posting, PaymentPosting::Reserve | PaymentPosting::Post | PaymentPosting::RepayLoan)
+        || matches!(posting, PaymentPosting::CollectFromPayer(n) | PaymentPosting::AssignFromSuspense(n) if n < REJECTIONS_MAX)
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 struct ModelState {
     payment: PaymentState,
-    books: PaymentModelLedger,
+    ledger: PaymentModelLedger,
     /// The last message that the bank sent.
-    sent: Option<MessageOnPhaseEntry>,
+    last_sent_message: Option<MessageOnPhaseEntry>,
     has_settled: bool,
     has_rejected: bool,
 }
@@ -123,24 +135,24 @@ type Transition = fn(PaymentState, PaymentEvent) -> Option<PaymentState>;
 
 #[derive(Clone, Copy)]
 struct PaymentLifeCycleModel {
-    first: PaymentState,
+    initial_state: PaymentState,
     is_clearing_house_faulty: bool,
-    step: Transition,
+    transition_function: Transition,
 }
 
 impl PaymentLifeCycleModel {
     fn direction(&self) -> i8 {
-        if self.first == PaymentState::initial_outgoing() { -1 } else { 1 }
+        if self.initial_state == PaymentState::initial_outgoing() { -1 } else { 1 }
     }
 
     fn clearing_house_knows_payment(&self, world: &ModelState) -> bool {
-        self.direction() > 0 || world.sent.is_some()
+        self.direction() > 0 || world.last_sent_message.is_some()
     }
 
     fn apply(&self, world: &mut ModelState, event: PaymentEvent) {
-        if let Some(next) = (self.step)(world.payment, event) {
+        if let Some(next) = (self.transition_function)(world.payment, event) {
             world.payment = next;
-            world.sent = next.message_to_send().or(world.sent);
+            world.last_sent_message = next.message_to_send().or(world.last_sent_message);
         }
     }
 
@@ -148,7 +160,7 @@ impl PaymentLifeCycleModel {
         match action {
             ModelAction::Post { is_rejected, crashes } => {
                 let Some(PaymentAction::Post(posting)) = world.payment.pending_action() else { return };
-                let result = world.books.execute(posting, self.direction(), is_rejected);
+                let result = world.ledger.execute(posting, self.direction(), is_rejected);
                 if !crashes {
                     self.apply(world, result);
                 }
@@ -156,7 +168,7 @@ impl PaymentLifeCycleModel {
             ModelAction::Apply(event) => self.apply(world, event),
             ModelAction::Settle => world.has_settled = true,
             ModelAction::Reject => world.has_rejected = true,
-            ModelAction::OperatorVoids => world.books.reservation = Reservation::Voided,
+            ModelAction::OperatorVoids => world.ledger.reservation = Reservation::Voided,
         }
     }
 
@@ -165,26 +177,26 @@ impl PaymentLifeCycleModel {
         for _ in 0..30 {
             let action = match world.payment.pending_action() {
                 Some(PaymentAction::Post(_)) => ModelAction::Post { is_rejected: false, crashes: false },
-                Some(PaymentAction::Screen) => ModelAction::Apply(PaymentEvent::Done),
-                None if matches!(world.payment.phase, PaymentPhase::Held | PaymentPhase::Owed) => {
+                Some(PaymentAction::Screen) => ModelAction::Apply(PaymentEvent::ActionSucceeded),
+                None if matches!(world.payment.phase, PaymentPhase::Held | PaymentPhase::OwedByPayer) => {
                     ModelAction::Apply(PaymentEvent::Retry)
                 }
                 None if world.has_settled => ModelAction::Apply(PaymentEvent::Settled),
                 None if self.clearing_house_knows_payment(&world) => {
-                    ModelAction::Apply(PaymentEvent::Rejected)
+                    ModelAction::Apply(PaymentEvent::RejectedByClearingHouse)
                 }
                 None => break,
             };
             self.apply_action(&mut world, action);
         }
-        let (books, moved) = (&world.books, if world.has_settled { self.direction() } else { 0 });
+        let (books, moved) = (&world.ledger, if world.has_settled { self.direction() } else { 0 });
         world.payment.is_final()
             && world.payment.is_rejected() != world.has_settled
-            && books.settlement == -moved
-            && books.customer + books.suspense + books.loan == moved
-            && books.in_doubt == 0
+            && books.settlement_balance == -moved
+            && books.customer_balance + books.suspense_balance + books.loan_balance == moved
+            && books.in_doubt_balance == 0
             && books.reservation != Reservation::Open
-            && books.cover != Reservation::Open
+            && books.bank_cover_reservation != Reservation::Open
     }
 }
 
@@ -193,11 +205,11 @@ impl Model for PaymentLifeCycleModel {
     type Action = ModelAction;
 
     fn init_states(&self) -> Vec<ModelState> {
-        let (payment, books) = (self.first, PaymentModelLedger::default());
+        let (payment, ledger) = (self.initial_state, PaymentModelLedger::default());
         vec![ModelState {
             payment,
-            books,
-            sent: None,
+            ledger,
+            last_sent_message: None,
             has_settled: payment.is_presettled,
             has_rejected: false,
         }]
@@ -215,27 +227,34 @@ impl Model for PaymentLifeCycleModel {
                 }
             }
             Some(PaymentAction::Screen) => {
-                actions.extend([E::Done, E::Hold, E::Refused].map(ModelAction::Apply));
+                actions
+                    .extend([E::ActionSucceeded, E::HoldRequired, E::ActionRejected].map(ModelAction::Apply));
             }
             None => {
-                let assignments = [E::Assign(CreditTarget::Account), E::Assign(CreditTarget::Loan)];
-                actions.extend([E::Timeout, E::RestoreDue, E::Retry, E::Refused].map(ModelAction::Apply));
+                let assignments =
+                    [E::AssignFromSuspense(CreditTarget::Account), E::AssignFromSuspense(CreditTarget::Loan)];
+                actions.extend(
+                    [E::Timeout, E::PayerFundsReleaseDue, E::Retry, E::ActionRejected]
+                        .map(ModelAction::Apply),
+                );
                 actions.extend(assignments.map(ModelAction::Apply));
                 actions.extend(world.has_settled.then_some(ModelAction::Apply(E::Settled)));
                 // After a faulty clearing house has settled, its earlier rejection can still arrive.
-                actions.extend(world.has_rejected.then_some(ModelAction::Apply(E::Rejected)));
+                actions.extend(world.has_rejected.then_some(ModelAction::Apply(E::RejectedByClearingHouse)));
             }
         }
         if self.clearing_house_knows_payment(world) && !world.has_settled {
-            let is_agreed =
-                matches!(world.sent, Some(MessageOnPhaseEntry::Payment | MessageOnPhaseEntry::Acceptance));
+            let is_agreed = matches!(
+                world.last_sent_message,
+                Some(MessageOnPhaseEntry::Payment | MessageOnPhaseEntry::Acceptance)
+            );
             actions.extend(
                 (self.is_clearing_house_faulty || (is_agreed && !world.has_rejected))
                     .then_some(ModelAction::Settle),
             );
             actions.push(ModelAction::Reject);
         }
-        actions.extend((world.books.reservation == Reservation::Open).then_some(ModelAction::OperatorVoids));
+        actions.extend((world.ledger.reservation == Reservation::Open).then_some(ModelAction::OperatorVoids));
     }
 
     fn next_state(&self, world: &ModelState, action: ModelAction) -> Option<ModelState> {
@@ -246,27 +265,34 @@ impl Model for PaymentLifeCycleModel {
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            Property::always("at most once", |_, ModelState { books, .. }: &ModelState| {
-                let balances = [books.customer, books.settlement, books.in_doubt, books.suspense, books.loan];
-                balances.iter().all(|balance| balance.abs() <= 1) && books.suspense >= 0
+            Property::always("at most once", |_, ModelState { ledger, .. }: &ModelState| {
+                let balances = [
+                    ledger.customer_balance,
+                    ledger.settlement_balance,
+                    ledger.in_doubt_balance,
+                    ledger.suspense_balance,
+                    ledger.loan_balance,
+                ];
+                balances.iter().all(|balance| balance.abs() <= 1) && ledger.suspense_balance >= 0
             }),
             Property::always("money moves only after settlement", |_, world: &ModelState| {
-                world.has_settled || (world.books.settlement == 0 && world.books.customer == 0)
+                world.has_settled
+                    || (world.ledger.settlement_balance == 0 && world.ledger.customer_balance == 0)
             }),
             Property::always("only the clearing house ends doubt", |_, world: &ModelState| {
                 let is_promised = matches!(
-                    world.sent,
+                    world.last_sent_message,
                     Some(MessageOnPhaseEntry::Payment | MessageOnPhaseEntry::Acceptance)
                 );
                 !(is_promised && world.payment.is_rejected()) || world.has_rejected
             }),
             Property::always("the payer is not charged while reserved", |_, world: &ModelState| {
-                world.books.customer == 0 || world.books.reservation != Reservation::Open
+                world.ledger.customer_balance == 0 || world.ledger.reservation != Reservation::Open
             }),
             Property::always("a restored payer has their money", |_, world: &ModelState| {
-                world.payment.phase != PaymentPhase::Restored
-                    || (world.books.reservation == Reservation::Voided
-                        && world.books.cover == Reservation::Open)
+                world.payment.phase != PaymentPhase::InDoubtPayerReleased
+                    || (world.ledger.reservation == Reservation::Voided
+                        && world.ledger.bank_cover_reservation == Reservation::Open)
             }),
             Property::always("ends in agreement", |model: &Self, world: &ModelState| {
                 model.converges_with_clearing_house(world.clone())
@@ -283,14 +309,18 @@ fn every_payment_ends_in_agreement_with_the_clearing_house() {
         firsts
             .extend([false, true].map(|is_presettled| PaymentState::initial_incoming(target, is_presettled)));
     }
-    for first in firsts {
+    for initial_state in firsts {
         for is_clearing_house_faulty in [false, true] {
-            let checker = PaymentLifeCycleModel { first, is_clearing_house_faulty, step: next_state }
-                .checker()
-                .spawn_bfs()
-                .join();
+            let checker = PaymentLifeCycleModel {
+                initial_state,
+                is_clearing_house_faulty,
+                transition_function: next_state,
+            }
+            .checker()
+            .spawn_bfs()
+            .join();
             println!(
-                "{first:?}, faulty house: {is_clearing_house_faulty}, states: {}",
+                "{initial_state:?}, faulty house: {is_clearing_house_faulty}, states: {}",
                 checker.unique_state_count()
             );
             checker.assert_properties();
@@ -313,17 +343,17 @@ fn checker_finds_each_mutation() {
     let mutations: [(PaymentState, Transition, &str); 5] = [
         (
             outgoing,
-            |s, e| next_state_with_mutation(s, e, (P::InDoubt, E::RestoreDue, P::Voiding)),
+            |s, e| next_state_with_mutation(s, e, (P::InDoubt, E::PayerFundsReleaseDue, P::Voiding)),
             "only the clearing house ends doubt",
         ),
         (
             outgoing,
-            |s, e| next_state_with_mutation(s, e, (P::PostingCover, E::Done, P::Settled)),
+            |s, e| next_state_with_mutation(s, e, (P::PostingCover, E::ActionSucceeded, P::Settled)),
             "ends in agreement",
         ),
         (
             outgoing,
-            |s, e| next_state_with_mutation(s, e, (P::Settled, E::Settled, P::Booking)),
+            |s, e| next_state_with_mutation(s, e, (P::Settled, E::Settled, P::PayingFromInDoubtAccount)),
             "at most once",
         ),
         (
@@ -333,15 +363,16 @@ fn checker_finds_each_mutation() {
         ),
         (
             incoming,
-            |s, e| next_state_with_mutation(s, e, (P::Credited, E::Settled, P::Suspending)),
+            |s, e| next_state_with_mutation(s, e, (P::Credited, E::Settled, P::CreditingSuspense)),
             "at most once",
         ),
     ];
-    for (index, (first, step, violated)) in mutations.into_iter().enumerate() {
-        let checker = PaymentLifeCycleModel { first, is_clearing_house_faulty: false, step }
-            .checker()
-            .spawn_bfs()
-            .join();
+    for (index, (initial_state, transition_function, violated)) in mutations.into_iter().enumerate() {
+        let checker =
+            PaymentLifeCycleModel { initial_state, is_clearing_house_faulty: false, transition_function }
+                .checker()
+                .spawn_bfs()
+                .join();
         assert!(checker.discovery(violated).is_some(), "mutation {index} must violate '{violated}'");
     }
 }

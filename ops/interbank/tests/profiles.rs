@@ -11,8 +11,8 @@ fn profile_file_overrides_a_built_in_profile() {
     let text = "extends = 'fednow'\namount_max = '500'\n[clock]\nanswer_within_ms = 1000";
     let profile = SchemeProfile::parse(text).unwrap();
     assert_eq!(profile.amount_max, Some(50_000));
-    assert_eq!(profile.clock.incoming_payment_age_max(), Some(Duration::from_secs(1)));
-    assert_eq!(profile.clock.first_status_request_delay(), Duration::from_secs(25));
+    assert_eq!(profile.timeouts.incoming_payment_age_max(), Some(Duration::from_secs(1)));
+    assert_eq!(profile.timeouts.first_status_request_delay(), Duration::from_secs(25));
     assert_eq!(profile.message_name(Kind::Return), "pacs.004.001.10");
 }
 

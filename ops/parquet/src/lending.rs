@@ -44,9 +44,9 @@ fn write_columns<R>(
                 group
                     .u32_column(|row| if let TableCell::Integer(number) = cell(row) { number } else { 0 })?;
             }
-            ColumnKind::Day => {
+            ColumnKind::Date => {
                 group
-                    .date_column(|row| if let TableCell::Day(day) = cell(row) { day.number() } else { 0 })?;
+                    .date_column(|row| if let TableCell::Date(day) = cell(row) { day.number() } else { 0 })?;
             }
         }
     }

@@ -53,8 +53,8 @@ fn main() -> ExitCode {
     let arguments = Arguments::parse();
     match write(&arguments) {
         Ok(written) => {
-            println!("{}: {} rows", arguments.out.display(), written.records);
-            ExitCode::from(u8::from(written.corrupt > 0))
+            println!("{}: {} rows", arguments.out.display(), written.records_written);
+            ExitCode::from(u8::from(written.corrupt_segment_count > 0))
         }
         Err(error) => {
             eprintln!("fen-parquet: {error}");

@@ -67,7 +67,7 @@ impl<R: ParquetRow> ParquetTable<R> {
         let (name, amounts) = row.amounts();
         if amounts.into_iter().any(|amount| amount > AMOUNT_MAX) {
             let message = format!("{name}: an amount has more than 38 digits; export as CSV");
-            return Err(ExportError::Value(message));
+            return Err(ExportError::UnrepresentableValue(message));
         }
         self.rows.push(row);
         if self.rows.len() == ROWS_PER_ROW_GROUP { self.write_row_group() } else { Ok(()) }

@@ -12,7 +12,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_millis(3_500);
 
 /// Connects to the cluster and returns the verified client and the `source` attribute for its events.
 pub(crate) async fn connect(config: &RelayConfig) -> Result<(Client, String), RelayError> {
-    let token = match &config.token {
+    let token = match &config.token_file {
         Some(file) => {
             Some(Token::in_file(file).map_err(|error| RelayError::usage(format!("token: {error}")))?)
         }
@@ -25,9 +25,9 @@ pub(crate) async fn connect(config: &RelayConfig) -> Result<(Client, String), Re
     let security =
         security.transpose().map_err(|error| RelayError::usage(format!("certificates: {error}")))?;
     let options = ClientOptions { patience: REQUEST_TIMEOUT, attempt: REQUEST_TIMEOUT, security };
-    let client =
-        Client::with_token(token, &config.cluster, options)?.with_unreachable_timeout(CONNECT_TIMEOUT);
+    let client = Client::with_token(token, &config.cluster_addresses, options)?
+        .with_unreachable_timeout(CONNECT_TIMEOUT);
     let cluster_id = client.status().await?.cluster_id;
-    let source = config.source.clone().unwrap_or_else(|| format!("urn:fen:cluster:{cluster_id}"));
+    let source = config.event_source.clone().unwrap_or_else(|| format!("urn:fen:cluster:{cluster_id}"));
     Ok((client, source))
 }

@@ -26,19 +26,24 @@ const DELIVERY_ATTEMPTS_MAX: u32 = 1_000;
 #[serde(deny_unknown_fields)]
 pub(crate) struct RelayConfig {
     /// The client addresses of one or more nodes.
-    pub(crate) cluster: Vec<String>,
+    #[serde(rename = "cluster")]
+    pub(crate) cluster_addresses: Vec<String>,
     /// The directory that holds authority.pem, client.pem and client.key. Without it, the connection is
     /// plaintext.
     pub(crate) certificates: Option<PathBuf>,
     /// The file that holds a bearer token.
-    pub(crate) token: Option<PathBuf>,
+    #[serde(rename = "token")]
+    pub(crate) token_file: Option<PathBuf>,
     /// The directory for positions and dead-lettered events.
-    pub(crate) state: PathBuf,
+    #[serde(rename = "state")]
+    pub(crate) state_directory: PathBuf,
     /// The address that serves `/metrics` and `/status`.
     #[serde(default = "watch_address")]
-    pub(crate) watch_address: SocketAddr,
+    #[serde(rename = "watch_address")]
+    pub(crate) metrics_address: SocketAddr,
     /// The `source` attribute of all events.
-    pub(crate) source: Option<String>,
+    #[serde(rename = "source")]
+    pub(crate) event_source: Option<String>,
     /// Whether `/shards/N` is appended to the source, as the `CloudEvents` sequence extension requires.
     #[serde(default)]
     pub(crate) source_per_shard: bool,
@@ -46,7 +51,8 @@ pub(crate) struct RelayConfig {
     pub(crate) webhook: Vec<WebhookConfig>,
     pub(crate) kafka: Option<KafkaConfig>,
     #[serde(default)]
-    pub(crate) mark: Vec<ThresholdConfig>,
+    #[serde(rename = "mark")]
+    pub(crate) balance_thresholds: Vec<ThresholdConfig>,
 }
 
 fn watch_address() -> SocketAddr {
@@ -60,22 +66,29 @@ pub(crate) struct WebhookConfig {
     pub(crate) name: String,
     pub(crate) url: String,
     /// The file of signing keys, one per line. Every key signs each request.
-    pub(crate) secret: PathBuf,
+    #[serde(rename = "secret")]
+    pub(crate) signing_keys_file: PathBuf,
     /// CA certificates to trust instead of the system's.
-    pub(crate) authority: Option<PathBuf>,
+    #[serde(rename = "authority")]
+    pub(crate) ca_certificates_file: Option<PathBuf>,
     #[serde(default)]
     pub(crate) events: EventFilter,
     /// The position to start from on the first run.
     #[serde(default = "default_from")]
-    pub(crate) from: String,
+    #[serde(rename = "from")]
+    pub(crate) start_position: String,
     #[serde(default = "parallel")]
-    pub(crate) parallel: usize,
+    #[serde(rename = "parallel")]
+    pub(crate) concurrency_max: usize,
     #[serde(default = "tries")]
-    pub(crate) tries: u32,
+    #[serde(rename = "tries")]
+    pub(crate) attempts_max: u32,
     #[serde(default = "pause_seconds_max")]
-    pub(crate) pause_seconds_max: u64,
+    #[serde(rename = "pause_seconds_max")]
+    pub(crate) retry_delay_seconds_max: u64,
     #[serde(default = "answer_seconds_max")]
-    pub(crate) answer_seconds_max: u64,
+    #[serde(rename = "answer_seconds_max")]
+    pub(crate) response_timeout_seconds: u64,
 }
 
 fn default_from() -> String {
@@ -107,14 +120,17 @@ pub(crate) struct KafkaConfig {
     pub(crate) brokers: Vec<String>,
     pub(crate) topic: String,
     /// The topic that stores the relay's position. It must be dedicated to this relay.
-    pub(crate) positions: String,
+    #[serde(rename = "positions")]
+    pub(crate) positions_topic: String,
     #[serde(default)]
     pub(crate) events: EventFilter,
     /// The position to start from on the first run.
-    pub(crate) from: Option<String>,
+    #[serde(rename = "from")]
+    pub(crate) start_position: Option<String>,
     /// Settings passed to librdkafka, under its own names.
     #[serde(default)]
-    pub(crate) client: BTreeMap<String, String>,
+    #[serde(rename = "client")]
+    pub(crate) client_settings: BTreeMap<String, String>,
 }
 
 /// Selects the events that a target receives. An omitted field matches everything.
@@ -126,7 +142,8 @@ pub(crate) struct EventFilter {
     pub(crate) accounts: Vec<String>,
     pub(crate) ledger: Option<u32>,
     pub(crate) product: Option<String>,
-    pub(crate) personal_texts: bool,
+    #[serde(rename = "personal_texts")]
+    pub(crate) includes_personal_data: bool,
 }
 
 /// A balance threshold.
@@ -183,29 +200,28 @@ impl RelayConfig {
         let mut config: Self = toml::from_str(text).map_err(|error| redact_toml_error(text, &error))?;
         // Errors name the file that cannot be read, so a secret in place of a path would be printed.
         let starts_with = |path: &Path, prefix: &str| path.to_string_lossy().starts_with(prefix);
-        if config.token.as_deref().is_some_and(|token| starts_with(token, "eyJ")) {
-            return Err(RelayConfigError::InlineToken);
+        if config.token_file.as_deref().is_some_and(|token| starts_with(token, "eyJ")) {
+            return Err(RelayConfigError::TokenInsteadOfPath);
         }
-        if config
-            .webhook
-            .iter()
-            .any(|webhook| starts_with(&webhook.secret, "whsec_") && !dir.join(&webhook.secret).exists())
-        {
-            return Err(RelayConfigError::InlineKey);
+        if config.webhook.iter().any(|webhook| {
+            starts_with(&webhook.signing_keys_file, "whsec_")
+                && !dir.join(&webhook.signing_keys_file).exists()
+        }) {
+            return Err(RelayConfigError::KeyInsteadOfPath);
         }
         let mut resolve = |path: &mut PathBuf| *path = dir.join(&*path);
-        config.certificates.iter_mut().chain(&mut config.token).for_each(&mut resolve);
-        resolve(&mut config.state);
+        config.certificates.iter_mut().chain(&mut config.token_file).for_each(&mut resolve);
+        resolve(&mut config.state_directory);
         for webhook in &mut config.webhook {
-            resolve(&mut webhook.secret);
-            webhook.authority.iter_mut().for_each(&mut resolve);
+            resolve(&mut webhook.signing_keys_file);
+            webhook.ca_certificates_file.iter_mut().for_each(&mut resolve);
         }
         config.validate()?;
         Ok(config)
     }
 
     fn validate(&self) -> Result<(), RelayConfigError> {
-        if self.cluster.is_empty() {
+        if self.cluster_addresses.is_empty() {
             return Err(RelayConfigError::NoNodes);
         }
         if self.webhook.is_empty() && self.kafka.is_none() {
@@ -226,9 +242,11 @@ impl RelayConfig {
         if let Some(kafka) = &self.kafka {
             kafka.check().map_err(RelayConfigError::Kafka)?;
         }
-        for mark in &self.mark {
-            mark.parse_threshold()
-                .map_err(|source| RelayConfigError::Threshold { name: mark.name.clone(), source })?;
+        for mark in &self.balance_thresholds {
+            mark.parse_threshold().map_err(|source| RelayConfigError::InvalidBalanceThreshold {
+                name: mark.name.clone(),
+                source,
+            })?;
             if !names.insert(&mark.name) {
                 return Err(RelayConfigError::DuplicateThreshold { name: mark.name.clone() });
             }
@@ -251,16 +269,16 @@ impl WebhookConfig {
             Some("http") => return Err(SettingError::PlaintextUrl),
             _ => return Err(SettingError::UrlScheme),
         }
-        if !(1..=CONCURRENT_REQUESTS_MAX).contains(&self.parallel) {
-            return Err(SettingError::Parallel { max: CONCURRENT_REQUESTS_MAX });
+        if !(1..=CONCURRENT_REQUESTS_MAX).contains(&self.concurrency_max) {
+            return Err(SettingError::ConcurrencyOutOfRange { max: CONCURRENT_REQUESTS_MAX });
         }
-        if !(1..=DELIVERY_ATTEMPTS_MAX).contains(&self.tries) {
-            return Err(SettingError::Tries { max: DELIVERY_ATTEMPTS_MAX });
+        if !(1..=DELIVERY_ATTEMPTS_MAX).contains(&self.attempts_max) {
+            return Err(SettingError::AttemptsOutOfRange { max: DELIVERY_ATTEMPTS_MAX });
         }
-        if self.pause_seconds_max == 0 || self.answer_seconds_max == 0 {
+        if self.retry_delay_seconds_max == 0 || self.response_timeout_seconds == 0 {
             return Err(SettingError::ZeroDuration);
         }
-        SigningKeys::read(&self.secret)?;
+        SigningKeys::read(&self.signing_keys_file)?;
         self.events.check()
     }
 }
@@ -270,11 +288,11 @@ impl KafkaConfig {
         if self.brokers.is_empty() {
             return Err(SettingError::NoBrokers);
         }
-        if self.topic == self.positions {
-            return Err(SettingError::SharedTopic);
+        if self.topic == self.positions_topic {
+            return Err(SettingError::PositionsTopicSameAsEvents);
         }
         let reserved = ["bootstrap.servers", "transactional.id", "isolation.level", "enable.idempotence"];
-        if let Some(setting) = reserved.into_iter().find(|name| self.client.contains_key(*name)) {
+        if let Some(setting) = reserved.into_iter().find(|name| self.client_settings.contains_key(*name)) {
             return Err(SettingError::ReservedClientSetting { setting });
         }
         self.events.check()
@@ -313,14 +331,18 @@ impl EventFilter {
 pub(crate) struct BalanceThreshold {
     pub(crate) account: u128,
     pub(crate) ledger: u32,
-    pub(crate) minor: i128,
-    pub(crate) is_above: bool,
+    pub(crate) level_minor_units: i128,
+    pub(crate) triggers_when_above: bool,
 }
 
 impl BalanceThreshold {
     /// Returns whether a balance is on the triggering side of the threshold.
     pub(crate) fn is_breached_by(&self, balance: i128) -> bool {
-        if self.is_above { balance > self.minor } else { balance < self.minor }
+        if self.triggers_when_above {
+            balance > self.level_minor_units
+        } else {
+            balance < self.level_minor_units
+        }
     }
 }
 
@@ -333,17 +355,17 @@ impl ThresholdConfig {
         let account =
             parse_id(&self.account).map_err(|source| SettingError::Id { key: "account", source })?;
         if !matches!(home(AccountId::new(account)), Home::Slot(_)) {
-            return Err(SettingError::InternalAccount);
+            return Err(SettingError::ThresholdOnInternalAccount);
         }
         let currency = Currency::from_code(&self.currency)
             .ok_or_else(|| SettingError::Currency { code: self.currency.clone() })?;
-        let (amount, is_above) = match (&self.above, &self.below) {
+        let (amount, triggers_when_above) = match (&self.above, &self.below) {
             (Some(amount), None) => (amount, true),
             (None, Some(amount)) => (amount, false),
-            _ => return Err(SettingError::ThresholdSide),
+            _ => return Err(SettingError::NeedsEitherAboveOrBelow),
         };
-        let minor = AmountFormat::with_decimals(currency.decimals()).read(amount)?;
-        Ok(BalanceThreshold { account, ledger: currency.number(), minor, is_above })
+        let level_minor_units = AmountFormat::with_decimals(currency.decimals()).read(amount)?;
+        Ok(BalanceThreshold { account, ledger: currency.number(), level_minor_units, triggers_when_above })
     }
 }
 
@@ -366,11 +388,13 @@ mod tests {
     #[test]
     fn example_config_is_valid() {
         let config = parse(|text| text).unwrap();
-        assert_eq!((config.webhook[0].tries, config.webhook[0].parallel), (12, 8));
+        assert_eq!((config.webhook[0].attempts_max, config.webhook[0].concurrency_max), (12, 8));
         assert!(config.webhook[0].events.matches_type("fen.transfer.posted"));
         assert!(!config.webhook[0].events.matches_type("fen.account.opened"));
-        let mark = config.mark[0].parse_threshold().unwrap();
-        assert!(mark.is_breached_by(mark.minor - 1) && !mark.is_breached_by(mark.minor));
+        let mark = config.balance_thresholds[0].parse_threshold().unwrap();
+        assert!(
+            mark.is_breached_by(mark.level_minor_units - 1) && !mark.is_breached_by(mark.level_minor_units)
+        );
     }
 
     #[test]
@@ -389,8 +413,8 @@ mod tests {
                 matches!(
                     error,
                     RelayConfigError::Toml { line: Some(_), .. }
-                        | RelayConfigError::InlineToken
-                        | RelayConfigError::InlineKey
+                        | RelayConfigError::TokenInsteadOfPath
+                        | RelayConfigError::KeyInsteadOfPath
                 ),
                 "{error}"
             );

@@ -28,7 +28,7 @@ pub(crate) struct RelayEvent {
     /// The customer that the event concerns, with the payer taking precedence. Zero for none.
     pub(crate) customer: u128,
     /// The event time in nanoseconds since the Unix epoch, or zero if it has none.
-    pub(crate) time: u64,
+    pub(crate) timestamp_ns: u64,
     pub(crate) body: String,
 }
 
@@ -37,7 +37,7 @@ struct EventFields {
     kind: Cow<'static, str>,
     subject: String,
     /// The event time in nanoseconds since the Unix epoch.
-    time: u64,
+    timestamp_ns: u64,
     accounts: Vec<u128>,
     data: String,
 }
@@ -48,17 +48,17 @@ struct EventPosition<'a> {
     shard: u32,
     /// The shard's own position, such as `5.2.77`: record count, account count, timestamp.
     shard_position: &'a str,
-    position: &'a str,
+    all_shards_position: &'a str,
 }
 
 impl<'a> EventPosition<'a> {
-    fn for_shard(shard: u32, position: &'a str) -> Self {
-        let shard_parts = position.split(',').filter_map(|part| part.split_once(':'));
+    fn for_shard(shard: u32, all_shards_position: &'a str) -> Self {
+        let shard_parts = all_shards_position.split(',').filter_map(|part| part.split_once(':'));
         let shard_position = shard_parts
             .into_iter()
             .find(|(group, _)| group.parse() == Ok(shard))
             .map_or("0.0.0", |(_, shard_position)| shard_position);
-        Self { shard, shard_position, position }
+        Self { shard, shard_position, all_shards_position }
     }
 
     fn id(&self) -> String {
@@ -74,12 +74,12 @@ impl<'a> EventPosition<'a> {
 /// Builds the events for one target.
 #[derive(Clone)]
 pub(crate) struct RelayEventBuilder {
-    /// The `source` attribute of the cluster.
-    source: String,
+    /// The `event_source` attribute of the cluster.
+    event_source: String,
     /// Whether each shard is a source of its own, so that `sequence` orders all events of a source.
-    is_per_shard: bool,
+    has_source_per_shard: bool,
     event_filter: EventFilter,
-    accounts: Vec<u128>,
+    selected_accounts: Vec<u128>,
 }
 
 /// Returns the customer that owns an account, or zero for the bank's internal accounts.
@@ -103,7 +103,7 @@ fn account_event_fields(account: &Account) -> EventFields {
     EventFields {
         kind: "fen.account.opened".into(),
         subject: format!("accounts/{}", account.id),
-        time: account.timestamp.get(),
+        timestamp_ns: account.timestamp.get(),
         accounts: vec![account.id.get()],
         data,
     }
@@ -115,7 +115,7 @@ fn transfer_event_fields(kind: &'static str, record: &Transfer) -> EventFields {
     EventFields {
         kind: kind.into(),
         subject: format!("transfers/{}", record.id),
-        time: record.timestamp.get(),
+        timestamp_ns: record.timestamp.get(),
         accounts: vec![record.debit_account_id.get(), record.credit_account_id.get()],
         data,
     }
@@ -124,22 +124,26 @@ fn transfer_event_fields(kind: &'static str, record: &Transfer) -> EventFields {
 impl RelayEventBuilder {
     /// Creates an encoder that converts changes into the events that match a target's filter.
     pub(crate) fn new(source: &str, event_filter: EventFilter) -> Self {
-        let accounts = event_filter.accounts.iter().filter_map(|account| parse_id(account).ok()).collect();
-        Self { source: source.to_owned(), is_per_shard: false, event_filter, accounts }
+        let selected_accounts =
+            event_filter.accounts.iter().filter_map(|account| parse_id(account).ok()).collect();
+        Self { event_source: source.to_owned(), has_source_per_shard: false, event_filter, selected_accounts }
     }
 
     /// Sets whether each shard is a source of its own.
-    pub(crate) fn with_source_per_shard(self, is_per_shard: bool) -> Self {
-        Self { is_per_shard, ..self }
+    pub(crate) fn with_source_per_shard(self, has_source_per_shard: bool) -> Self {
+        Self { has_source_per_shard, ..self }
     }
 
     /// Returns the `source` attribute of a shard's events, encoded as a JSON string.
     fn source_attribute_json(&self, shard: u32) -> String {
         let mut text = String::new();
-        if self.is_per_shard {
-            write_json_string(&mut text, &format!("{}/shards/{shard}", self.source.trim_end_matches('/')));
+        if self.has_source_per_shard {
+            write_json_string(
+                &mut text,
+                &format!("{}/shards/{shard}", self.event_source.trim_end_matches('/')),
+            );
         } else {
-            write_json_string(&mut text, &self.source);
+            write_json_string(&mut text, &self.event_source);
         }
         text
     }
@@ -157,12 +161,13 @@ impl RelayEventBuilder {
                 self.command_event_fields(record.stamp.get(), &data)?
             }
         };
-        let is_selected = |account: &u128| self.accounts.contains(account);
+        let is_selected = |account: &u128| self.selected_accounts.contains(account);
         // The ledger stores only the id of a rejected transfer, so a target that names this type gets all of them.
         let is_requested_rejection = parts.kind == TRANSFER_REJECTED_EVENT_TYPE
             && self.event_filter.types.iter().any(|kind| kind == TRANSFER_REJECTED_EVENT_TYPE);
-        let is_match =
-            self.accounts.is_empty() || is_requested_rejection || parts.accounts.iter().any(is_selected);
+        let is_match = self.selected_accounts.is_empty()
+            || is_requested_rejection
+            || parts.accounts.iter().any(is_selected);
         (is_match && self.event_filter.matches_type(&parts.kind)).then(|| {
             let event_position = EventPosition::for_shard(shard, position);
             self.finish(event_position.id(), &event_position, &parts)
@@ -170,10 +175,10 @@ impl RelayEventBuilder {
     }
 
     /// Extracts the event fields of a command, omitting personal text unless the target opted in.
-    fn command_event_fields(&self, time: u64, data: &str) -> Option<EventFields> {
+    fn command_event_fields(&self, timestamp_ns: u64, data: &str) -> Option<EventFields> {
         let mut fields: serde_json::Map<String, serde_json::Value> = serde_json::from_str(data).ok()?;
         let op = fields.get("op").and_then(|op| op.as_str()).unwrap_or("other").to_owned();
-        if !self.event_filter.personal_texts {
+        if !self.event_filter.includes_personal_data {
             if PERSONAL_DATA_COMMANDS.contains(&op.as_str()) {
                 return None;
             }
@@ -190,7 +195,7 @@ impl RelayEventBuilder {
             accounts: accounts.filter_map(|(_, id)| id.as_str()?.parse().ok()).collect(),
             kind: format!("fen.command.{op}").into(),
             subject: subject.unwrap_or_else(|| "books".to_owned()),
-            time,
+            timestamp_ns,
             data: serde_json::Value::Object(fields).to_string(),
         })
     }
@@ -211,15 +216,15 @@ impl RelayEventBuilder {
         let parts = EventFields {
             kind: BALANCE_CROSSED_EVENT_TYPE.into(),
             subject: format!("accounts/{}", level.account),
-            time: record.timestamp.get(),
+            timestamp_ns: record.timestamp.get(),
             accounts: vec![level.account],
             data: format!(
                 "{{\"mark\":\"{name}\",\"account_id\":\"{}\",\"ledger\":{},\"direction\":\"{}\",\"level\":\"{}\",\
                  \"balance\":\"{balance}\",\"transfer_id\":\"{}\"}}",
                 level.account,
                 level.ledger,
-                if level.is_above { "above" } else { "below" },
-                level.minor,
+                if level.triggers_when_above { "above" } else { "below" },
+                level.level_minor_units,
                 record.id
             ),
         };
@@ -238,7 +243,7 @@ impl RelayEventBuilder {
         let parts = EventFields {
             kind: "fen.history.gap".into(),
             subject: format!("shards/{}", gap_event.shard),
-            time: 0,
+            timestamp_ns: 0,
             accounts: Vec::new(),
             data,
         };
@@ -250,10 +255,12 @@ impl RelayEventBuilder {
     }
 
     fn finish(&self, id: String, event_position: &EventPosition<'_>, parts: &EventFields) -> RelayEvent {
-        let EventFields { kind, subject, time, accounts, data } = parts;
+        let EventFields { kind, subject, timestamp_ns, accounts, data } = parts;
+        let time_field = (*timestamp_ns > 0)
+            .then(|| jiff::Timestamp::from_nanosecond(i128::from(*timestamp_ns)).ok())
+            .flatten();
         let time_field =
-            (*time > 0).then(|| jiff::Timestamp::from_nanosecond(i128::from(*time)).ok()).flatten();
-        let time_field = time_field.map_or_else(String::new, |time| format!("\"time\":\"{time}\","));
+            time_field.map_or_else(String::new, |timestamp_ns| format!("\"time\":\"{timestamp_ns}\","));
         let body = format!(
             "{{\"specversion\":\"1.0\",\"id\":\"{id}\",\"source\":{},\"type\":\"{kind}\",\"subject\":\"{subject}\",{time_field}\
              \"datacontenttype\":\"application/json\",\"dataschema\":\"urn:fen:events:1\",\"shard\":{},\
@@ -261,11 +268,17 @@ impl RelayEventBuilder {
             self.source_attribute_json(event_position.shard),
             event_position.shard,
             event_position.sequence_number(),
-            event_position.position
+            event_position.all_shards_position
         );
         let customer =
             accounts.iter().map(|account| customer_number_or_zero(*account)).find(|customer| *customer != 0);
-        RelayEvent { id, shard: event_position.shard, customer: customer.unwrap_or(0), time: *time, body }
+        RelayEvent {
+            id,
+            shard: event_position.shard,
+            customer: customer.unwrap_or(0),
+            timestamp_ns: *timestamp_ns,
+            body,
+        }
     }
 }
 

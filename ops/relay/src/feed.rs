@@ -27,9 +27,9 @@ const MATCH_NOTHING_FILTER: (u32, u32) = (u32::MAX, 65_535);
 pub(crate) struct EventPage {
     pub(crate) events: Vec<RelayEvent>,
     /// The position after these events.
-    pub(crate) position: String,
+    pub(crate) end_position: String,
     /// Whether the page reached the end of the feed.
-    pub(crate) is_end: bool,
+    pub(crate) is_end_of_feed: bool,
     pub(crate) received_at: SystemTime,
 }
 
@@ -38,8 +38,8 @@ pub(crate) struct EventPage {
 pub(crate) struct EventReader {
     pub(crate) client: Client,
     pub(crate) request: wire::FeedRequest,
-    pub(crate) writer: RelayEventBuilder,
-    pub(crate) marks: ThresholdTracker,
+    pub(crate) event_builder: RelayEventBuilder,
+    pub(crate) threshold_tracker: ThresholdTracker,
     pub(crate) status: Arc<TargetStatus>,
 }
 
@@ -136,7 +136,7 @@ impl EventReader {
         for message in &page.changes {
             match fen_api::feed::change(message) {
                 Ok(Some(change)) => {
-                    events.extend(self.writer.build_event(message.shard, &message.position, &change));
+                    events.extend(self.event_builder.build_event(message.shard, &message.position, &change));
                     if let Change::Transfer(record) = &change {
                         self.check_thresholds(message, record, &mut events).await;
                     }
@@ -159,12 +159,12 @@ impl EventReader {
                 reason = gap.reason,
                 "a range of history is missing"
             );
-            events.push(self.writer.gap_event(gap, &page.position));
+            events.push(self.event_builder.gap_event(gap, &page.position));
         }
         if let Some(first) = events.first() {
-            self.status.record_pending_event_time(first.time);
+            self.status.record_pending_event_time(first.timestamp_ns);
         }
-        EventPage { events, position: page.position, is_end: page.is_end, received_at }
+        EventPage { events, end_position: page.position, is_end_of_feed: page.is_end, received_at }
     }
 
     async fn check_thresholds(
@@ -174,7 +174,7 @@ impl EventReader {
         events: &mut Vec<RelayEvent>,
     ) {
         let crossed = loop {
-            match self.marks.apply_transfer(message.shard, record).await {
+            match self.threshold_tracker.apply_transfer(message.shard, record).await {
                 Ok(crossed) => break crossed,
                 Err(error) => {
                     self.status.set_cluster_error(Some(format!(
@@ -186,7 +186,7 @@ impl EventReader {
         };
         let transfer = (message.shard, message.position.as_str(), record);
         events.extend(crossed.iter().filter_map(|mark| {
-            self.writer.threshold_event(transfer, (&mark.name, &mark.level), mark.balance)
+            self.event_builder.threshold_event(transfer, (&mark.name, &mark.threshold), mark.balance)
         }));
     }
 }

@@ -62,11 +62,11 @@ type KafkaProducer = ThreadedProducer<KafkaClientLogger>;
 /// Delivers events until it is stopped.
 pub(crate) async fn run(
     config: KafkaConfig,
-    instance: String,
+    relay_instance_id: String,
     reader: EventReader,
-    stopped: watch::Receiver<bool>,
+    stop_signal: watch::Receiver<bool>,
 ) {
-    let target = KafkaTarget { config, instance, reader, runtime: Handle::current(), stopped };
+    let target = KafkaTarget { config, relay_instance_id, reader, runtime: Handle::current(), stop_signal };
     // librdkafka calls are blocking.
     if let Err(error) = tokio::task::spawn_blocking(move || target.run()).await {
         tracing::error!(to = "kafka", %error, "the delivery task failed");
@@ -76,11 +76,11 @@ pub(crate) async fn run(
 struct KafkaTarget {
     config: KafkaConfig,
     /// The id that distinguishes this relay from others.
-    instance: String,
+    relay_instance_id: String,
     /// Cloned for each attempt.
     reader: EventReader,
     runtime: Handle,
-    stopped: watch::Receiver<bool>,
+    stop_signal: watch::Receiver<bool>,
 }
 
 /// The contents of one transaction.
@@ -94,14 +94,14 @@ struct EventBatch {
 impl EventBatch {
     fn add_page(&mut self, page: EventPage) {
         self.events.extend(page.events);
-        self.position = page.position;
-        self.caught_up_at = page.is_end.then_some(page.received_at);
+        self.position = page.end_position;
+        self.caught_up_at = page.is_end_of_feed.then_some(page.received_at);
     }
 }
 
 impl KafkaTarget {
     fn is_stopped(&self) -> bool {
-        *self.stopped.borrow()
+        *self.stop_signal.borrow()
     }
 
     fn run(&self) {
@@ -116,7 +116,7 @@ impl KafkaTarget {
     fn client_config(&self) -> ClientConfig {
         let mut client_config = ClientConfig::new();
         client_config.set("bootstrap.servers", self.config.brokers.join(",")).set("client.id", "fen-relay");
-        for (name, value) in &self.config.client {
+        for (name, value) in &self.config.client_settings {
             client_config.set(name, value);
         }
         client_config
@@ -124,14 +124,14 @@ impl KafkaTarget {
 
     /// Runs one producer until the relay stops or an error occurs.
     fn run_producer(&self) -> Result<(), DeliveryError> {
-        let positions = PositionTopic::open(&self.client_config(), &self.config.positions)?;
+        let positions = PositionTopic::open(&self.client_config(), &self.config.positions_topic)?;
         let partitions = positions.partition_count(&self.config.topic)?;
         if !self.wait_until_active(&positions)? {
             return Ok(());
         }
         let mut client_config = self.client_config();
         // All relays that share this positions topic use the same id, so Kafka fences all but the newest.
-        client_config.set("transactional.id", format!("fen-relay.{}", self.config.positions));
+        client_config.set("transactional.id", format!("fen-relay.{}", self.config.positions_topic));
         let log = KafkaClientLogger(self.reader.status.clone());
         let producer = KafkaProducer::from_config_and_context(&client_config, log)?;
         producer.init_transactions(REQUEST_TIMEOUT)?;
@@ -151,10 +151,13 @@ impl KafkaTarget {
 
     /// Waits while another relay is delivering. Returns `false` if this relay is stopped first.
     fn wait_until_active(&self, positions: &PositionTopic) -> Result<bool, DeliveryError> {
-        let is_free = || {
-            let last = positions.read_last_committed()?;
-            Ok::<bool, DeliveryError>(last.is_none_or(|last| last.relay == self.instance || last.has_left))
-        };
+        let is_free =
+            || {
+                let last = positions.read_last_committed()?;
+                Ok::<bool, DeliveryError>(last.is_none_or(|last| {
+                    last.relay_instance_id == self.relay_instance_id || last.has_shut_down
+                }))
+            };
         let (mut end_offset, mut advanced_at) = (positions.high_watermark()?, Instant::now());
         if is_free()? {
             return Ok(true);
@@ -181,13 +184,13 @@ impl KafkaTarget {
     /// Resolves the position to start from on the first run.
     fn start_position(&self, positions: &PositionTopic, partitions: i32) -> Result<String, DeliveryError> {
         let topic = &self.config.topic;
-        if self.config.from.is_none() && !positions.is_empty(topic, partitions)? {
+        if self.config.start_position.is_none() && !positions.is_empty(topic, partitions)? {
             return Err(DeliveryError::MissingPosition {
                 topic: topic.clone(),
-                positions: self.config.positions.clone(),
+                positions: self.config.positions_topic.clone(),
             });
         }
-        let from = self.config.from.as_deref().unwrap_or("beginning");
+        let from = self.config.start_position.as_deref().unwrap_or("beginning");
         let start_position = feed::start_position(&self.reader.client, &self.config.events, from);
         Ok(self.runtime.block_on(start_position)?)
     }
@@ -216,7 +219,7 @@ impl KafkaTarget {
     /// Collects the available pages into a batch, which is empty after a timeout. Returns `None` on shutdown.
     fn collect_batch(&self, position: String, pages: &mut mpsc::Receiver<EventPage>) -> Option<EventBatch> {
         let mut batch = EventBatch { events: Vec::new(), position, caught_up_at: None };
-        let mut stopped = self.stopped.clone();
+        let mut stopped = self.stop_signal.clone();
         let first = self.runtime.block_on(async {
             tokio::select! {
                 page = tokio::time::timeout(HEARTBEAT_INTERVAL, pages.recv()) => Some(page.ok().flatten()),
@@ -280,12 +283,15 @@ impl KafkaTarget {
         }
         let record = PositionRecord {
             position: batch.position.clone(),
-            relay: self.instance.clone(),
-            has_left: is_final,
+            relay_instance_id: self.relay_instance_id.clone(),
+            has_shut_down: is_final,
         };
         let text = record.to_json();
         let key = positions::POSITION_RECORD_KEY.to_owned();
-        self.send(producer, BaseRecord::to(&self.config.positions).partition(0).key(&key).payload(&text))?;
+        self.send(
+            producer,
+            BaseRecord::to(&self.config.positions_topic).partition(0).key(&key).payload(&text),
+        )?;
         self.with_retry(|| producer.commit_transaction(REQUEST_TIMEOUT))
     }
 

@@ -92,12 +92,12 @@ fn main() -> ExitCode {
 
 async fn run(relay: &FenRelay) -> Result<String, RelayError> {
     let mut config = RelayConfig::read(&relay.arguments.config)?;
-    config.token = relay.token.clone().or(config.token);
+    config.token_file = relay.token.clone().or(config.token_file);
     match &relay.arguments.task {
         None => deliver_until_shutdown(config).await.map(|()| String::new()),
         Some(RelaySubcommand::Replay(replay)) => replay::replay_events(&config, replay).await,
         Some(RelaySubcommand::Status(_)) => {
-            let report = metrics_endpoint::fetch_status(config.watch_address).await?;
+            let report = metrics_endpoint::fetch_status(config.metrics_address).await?;
             let json = || serde_json::to_string(&report).unwrap_or_default() + "\n";
             Ok(if relay.json { json() } else { metrics_endpoint::format_report(&report) })
         }
@@ -108,23 +108,24 @@ async fn run(relay: &FenRelay) -> Result<String, RelayError> {
 struct DeliveryContext {
     config: RelayConfig,
     client: Client,
-    source: String,
-    dir: StateDir,
-    statuses: Arc<StatusRegistry>,
+    event_source: String,
+    state_dir: StateDir,
+    target_statuses: Arc<StatusRegistry>,
 }
 
 /// Delivers events until a shutdown signal arrives.
 async fn deliver_until_shutdown(config: RelayConfig) -> Result<(), RelayError> {
-    let (client, source) = cluster::connect(&config).await?;
+    let (client, event_source) = cluster::connect(&config).await?;
     for webhook in &config.webhook {
-        feed::check_access(&client, &webhook.events, &webhook.from).await?;
+        feed::check_access(&client, &webhook.events, &webhook.start_position).await?;
     }
     if let Some(kafka) = &config.kafka {
-        feed::check_access(&client, &kafka.events, kafka.from.as_deref().unwrap_or("beginning")).await?;
+        feed::check_access(&client, &kafka.events, kafka.start_position.as_deref().unwrap_or("beginning"))
+            .await?;
     }
-    let dir = StateDir::open(&config.state)?;
-    let statuses = Arc::new(StatusRegistry::default());
-    metrics_endpoint::serve(config.watch_address, statuses.clone()).await?;
+    let state_dir = StateDir::open(&config.state_directory)?;
+    let target_statuses = Arc::new(StatusRegistry::default());
+    metrics_endpoint::serve(config.metrics_address, target_statuses.clone()).await?;
     let (stop, stopped) = watch::channel(false);
     let mut signals = [SignalKind::terminate(), SignalKind::interrupt()].map(signal);
     let signalled = async {
@@ -132,16 +133,16 @@ async fn deliver_until_shutdown(config: RelayConfig) -> Result<(), RelayError> {
         tokio::select! { _signal = terminated.recv() => {}, _signal = interrupted.recv() => {} }
     };
     tokio::pin!(signalled);
-    if !dir.try_lock()? {
+    if !state_dir.try_lock()? {
         tracing::info!(
             "standby: another relay holds this state directory; this one takes over when it stops"
         );
-        while !dir.try_lock()? {
+        while !state_dir.try_lock()? {
             tokio::select! { () = tokio::time::sleep(STANDBY_POLL_INTERVAL) => {}, () = &mut signalled => return Ok(()) }
         }
     }
-    statuses.set_active(true);
-    let delivery = DeliveryContext { config, client, source, dir, statuses };
+    target_statuses.set_active(true);
+    let delivery = DeliveryContext { config, client, event_source, state_dir, target_statuses };
     let mut targets = JoinSet::new();
     delivery.start(&mut targets, &stopped).await?;
     tracing::info!(targets = targets.len(), "delivering");
@@ -168,8 +169,8 @@ impl DeliveryContext {
         }
         #[cfg(feature = "kafka")]
         if let Some(kafka) = &self.config.kafka {
-            let status = self.statuses.register_target("kafka");
-            let instance = self.dir.instance_id()?;
+            let status = self.target_statuses.register_target("kafka");
+            let instance = self.state_dir.instance_id()?;
             let reader = self.create_event_reader(&kafka.events, "", status);
             targets.spawn(kafka::run(kafka.clone(), instance, reader, stopped.clone()));
         }
@@ -185,9 +186,9 @@ impl DeliveryContext {
         EventReader {
             client: self.client.clone(),
             request: feed::build_feed_request(event_filter, position, true),
-            writer: RelayEventBuilder::new(&self.source, event_filter.clone())
+            event_builder: RelayEventBuilder::new(&self.event_source, event_filter.clone())
                 .with_source_per_shard(self.config.source_per_shard),
-            marks: ThresholdTracker::new(self.client.clone(), &self.config.mark),
+            threshold_tracker: ThresholdTracker::new(self.client.clone(), &self.config.balance_thresholds),
             status,
         }
     }
@@ -198,22 +199,23 @@ impl DeliveryContext {
         targets: &mut JoinSet<()>,
         stopped: watch::Receiver<bool>,
     ) -> Result<(), RelayError> {
-        let dir = self.dir.webhook_dir(&config.name)?;
-        let io_error = |error| RelayError::unreachable(format!("{}: {error}", dir.display()));
-        let position = if let Some(position) = read_position(&dir)? {
+        let state_dir = self.state_dir.webhook_dir(&config.name)?;
+        let io_error = |error| RelayError::unreachable(format!("{}: {error}", state_dir.display()));
+        let position = if let Some(position) = read_position(&state_dir)? {
             position
         } else {
-            let position = feed::start_position(&self.client, &config.events, &config.from).await?;
+            let position = feed::start_position(&self.client, &config.events, &config.start_position).await?;
             // Save the start position now, so that it also applies after a stop before the first event.
-            state::write_position(&dir, &position).map_err(io_error)?;
+            state::write_position(&state_dir, &position).map_err(io_error)?;
             position
         };
-        let status = self.statuses.register_target(&config.name);
+        let status = self.target_statuses.register_target(&config.name);
         let pages = self.create_event_reader(&config.events, &position, status.clone()).start();
-        let dead_letters = DeadLetters::open(&dir).map_err(io_error)?;
+        let dead_letters = DeadLetters::open(&state_dir).map_err(io_error)?;
         let endpoint = WebhookEndpoint::new(config)?;
-        let pacing = RequestPacer::new(config.parallel);
-        let webhook = WebhookTarget { config: config.clone(), endpoint, pacing, dir, dead_letters, status };
+        let pacing = RequestPacer::new(config.concurrency_max);
+        let webhook =
+            WebhookTarget { config: config.clone(), endpoint, pacing, state_dir, dead_letters, status };
         targets.spawn(webhook.run(pages, stopped));
         Ok(())
     }

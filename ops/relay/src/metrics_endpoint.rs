@@ -60,13 +60,13 @@ pub(crate) fn format_report(report: &RelayReport) -> String {
         return "standby: another relay is delivering; this one takes over when it stops\n".to_owned();
     }
     let targets = report.targets.iter().map(|target| {
-        let TargetReport { target: name, up_to_date, lag_seconds, delivered, set_aside, position, .. } =
+        let TargetReport { target: name, up_to_date, lag_seconds, delivered, dead_lettered_events, position, .. } =
             target;
         let lag = if *up_to_date { "up to date".to_owned() } else { format!("{lag_seconds} s behind") };
         let error_line = target.error.as_ref().map(|error_line| format!("\n  error: {error_line}"));
-        let dead_letter_line = (*set_aside > 0).then(|| {
+        let dead_letter_line = (*dead_lettered_events > 0).then(|| {
             format!(
-                "\n  {set_aside} events are dead-lettered; resend them with `fen relay replay --webhook \
+                "\n  {dead_lettered_events} events are dead-lettered; resend them with `fen relay replay --webhook \
                  {name}`"
             )
         });

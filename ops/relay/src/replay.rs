@@ -25,7 +25,7 @@ pub(crate) async fn replay_events(
     let sent = if let Some(position) = &replay.from {
         replay_from_position(config, webhook, &endpoint, position).await?
     } else {
-        let dir = StateDir::open(&config.state)?.webhook_dir(&webhook.name)?;
+        let dir = StateDir::open(&config.state_directory)?.webhook_dir(&webhook.name)?;
         replay_dead_letters(&dir, &endpoint).await?
     };
     Ok(format!("{sent} events were resent and accepted\n"))
@@ -62,9 +62,9 @@ async fn replay_from_position(
     let request = feed::build_feed_request(&webhook.events, position, false);
     let mut pages = client.feed(request.clone());
     let mut reader = EventReader {
-        writer: RelayEventBuilder::new(&source, webhook.events.clone())
+        event_builder: RelayEventBuilder::new(&source, webhook.events.clone())
             .with_source_per_shard(config.source_per_shard),
-        marks: ThresholdTracker::new(client.clone(), &config.mark),
+        threshold_tracker: ThresholdTracker::new(client.clone(), &config.balance_thresholds),
         status: StatusRegistry::default().register_target(&webhook.name),
         client,
         request,

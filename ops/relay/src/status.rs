@@ -33,9 +33,9 @@ struct TargetState {
     /// Whether the target has been caught up at any time since this process started.
     has_caught_up: bool,
     caught_up_at: SystemTime,
-    delivered: u64,
-    failures: u64,
-    dead_lettered: u64,
+    delivered_events: u64,
+    failure_count: u64,
+    dead_lettered_events: u64,
     position: String,
     /// The current cluster error and the current target error, if any.
     cluster_error: Option<String>,
@@ -50,7 +50,8 @@ pub(crate) struct TargetReport {
     pub(crate) lag_seconds: u64,
     pub(crate) delivered: u64,
     pub(crate) failures: u64,
-    pub(crate) set_aside: u64,
+    #[serde(rename = "set_aside")]
+    pub(crate) dead_lettered_events: u64,
     pub(crate) position: String,
     #[serde(rename = "trouble")]
     pub(crate) error: Option<String>,
@@ -82,9 +83,9 @@ impl StatusRegistry {
         let state = TargetState {
             has_caught_up: false,
             caught_up_at: SystemTime::now(),
-            delivered: 0,
-            failures: 0,
-            dead_lettered: 0,
+            delivered_events: 0,
+            failure_count: 0,
+            dead_lettered_events: 0,
             position: String::new(),
             cluster_error: None,
             target_error: None,
@@ -120,7 +121,7 @@ impl StatusRegistry {
                 "fen_relay_dead_letter_events",
                 "gauge",
                 "Dead-lettered events that the target did not accept.",
-                |target| target.set_aside,
+                |target| target.dead_lettered_events,
             ),
         ];
         for (name, kind, help, value) in definitions {
@@ -162,18 +163,18 @@ impl TargetStatus {
 
     /// Records that the target accepted `events` events.
     pub(crate) fn record_delivered(&self, events: u64) {
-        lock_ignoring_poison(&self.state).delivered += events;
+        lock_ignoring_poison(&self.state).delivered_events += events;
         self.set_target_error(None);
     }
 
     /// Sets the number of dead-lettered events.
     pub(crate) fn set_dead_lettered(&self, events: u64) {
-        lock_ignoring_poison(&self.state).dead_lettered = events;
+        lock_ignoring_poison(&self.state).dead_lettered_events = events;
     }
 
     /// Records a failed attempt.
     pub(crate) fn record_failure(&self, error: String) {
-        lock_ignoring_poison(&self.state).failures += 1;
+        lock_ignoring_poison(&self.state).failure_count += 1;
         self.set_target_error(Some(error));
     }
 
@@ -217,9 +218,9 @@ impl TargetStatus {
             target: self.name.clone(),
             up_to_date: state.has_caught_up && lag_seconds < UP_TO_DATE_LAG_SECONDS_MAX,
             lag_seconds,
-            delivered: state.delivered,
-            failures: state.failures,
-            set_aside: state.dead_lettered,
+            delivered: state.delivered_events,
+            failures: state.failure_count,
+            dead_lettered_events: state.dead_lettered_events,
             position: state.position.clone(),
             error: (!errors.is_empty()).then(|| errors.join("; ")),
         }

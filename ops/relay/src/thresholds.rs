@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 #[derive(Clone)]
 pub(crate) struct ThresholdTracker {
     client: Client,
-    marks: Vec<(String, BalanceThreshold)>,
+    thresholds: Vec<(String, BalanceThreshold)>,
     balances: BTreeMap<u128, (u32, i128)>,
 }
 
@@ -22,7 +22,7 @@ pub(crate) struct ThresholdTracker {
 #[derive(PartialEq, Eq, Debug)]
 pub(crate) struct CrossedThreshold {
     pub(crate) name: String,
-    pub(crate) level: BalanceThreshold,
+    pub(crate) threshold: BalanceThreshold,
     pub(crate) balance: i128,
 }
 
@@ -41,7 +41,7 @@ fn crossed_thresholds(
     let crossed_thresholds =
         of_account.filter(|(_, level)| !level.is_breached_by(before) && level.is_breached_by(after));
     crossed_thresholds
-        .map(|(name, level)| CrossedThreshold { name: name.clone(), level: *level, balance: after })
+        .map(|(name, level)| CrossedThreshold { name: name.clone(), threshold: *level, balance: after })
         .collect()
 }
 
@@ -49,7 +49,7 @@ impl ThresholdTracker {
     /// Creates a tracker for one event stream.
     pub(crate) fn new(client: Client, marks: &[ThresholdConfig]) -> Self {
         let marks = marks.iter().filter_map(|mark| Some((mark.name.clone(), mark.parse_threshold().ok()?)));
-        Self { client, marks: marks.collect(), balances: BTreeMap::new() }
+        Self { client, thresholds: marks.collect(), balances: BTreeMap::new() }
     }
 
     /// Applies a transfer and returns the thresholds that its accounts crossed. Safe to retry after an error.
@@ -60,7 +60,7 @@ impl ThresholdTracker {
     ) -> Result<Vec<CrossedThreshold>, ClientError> {
         let delta = saturating_to_i128(Movement::of(record.flags, record.amount, Amount::default()).posted);
         let sides = [(record.debit_account_id.get(), -delta), (record.credit_account_id.get(), delta)];
-        let is_marked = |account: u128| self.marks.iter().any(|(_, level)| level.account == account);
+        let is_marked = |account: u128| self.thresholds.iter().any(|(_, level)| level.account == account);
         let sides: Vec<_> =
             sides.into_iter().filter(|(account, delta)| *delta != 0 && is_marked(*account)).collect();
         let mut crossed = Vec::new();
@@ -71,7 +71,7 @@ impl ThresholdTracker {
                 _ => self.balance_before(account, record.timestamp).await?,
             };
             let after = balance_before.saturating_add(delta);
-            crossed.extend(crossed_thresholds(&self.marks, account, balance_before, after));
+            crossed.extend(crossed_thresholds(&self.thresholds, account, balance_before, after));
             balances.push((account, (shard, after)));
         }
         self.balances.extend(balances);
@@ -102,7 +102,8 @@ mod tests {
 
     #[test]
     fn threshold_fires_once_per_breach() {
-        let level = BalanceThreshold { account: 5, ledger: 156, minor: 100, is_above: false };
+        let level =
+            BalanceThreshold { account: 5, ledger: 156, level_minor_units: 100, triggers_when_above: false };
         let marks =
             [("low".to_owned(), level), ("other".to_owned(), BalanceThreshold { account: 6, ..level })];
         let fired: Vec<bool> = [120, 99, 50, 100, 99]

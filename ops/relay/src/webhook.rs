@@ -41,14 +41,14 @@ pub(crate) struct WebhookTarget {
     pub(crate) endpoint: WebhookEndpoint,
     pub(crate) pacing: RequestPacer,
     /// The webhook's subdirectory of the relay's state directory.
-    pub(crate) dir: PathBuf,
+    pub(crate) state_dir: PathBuf,
     pub(crate) dead_letters: DeadLetters,
     pub(crate) status: Arc<TargetStatus>,
 }
 
 /// The last saved position and the time of saving.
 struct SavedPosition {
-    text: String,
+    position: String,
     saved_at: Instant,
 }
 
@@ -57,7 +57,7 @@ impl WebhookTarget {
     pub(crate) async fn run(self, mut pages: mpsc::Receiver<EventPage>, mut stop: watch::Receiver<bool>) {
         let webhook = Arc::new(self);
         let (mut window, mut tasks) = (DeliveryWindow::default(), JoinSet::new());
-        let mut saved = SavedPosition { text: String::new(), saved_at: Instant::now() };
+        let mut saved = SavedPosition { position: String::new(), saved_at: Instant::now() };
         let mut reached = None;
         webhook.status.set_dead_lettered(webhook.dead_letters.count());
         loop {
@@ -95,12 +95,12 @@ impl WebhookTarget {
 
     fn save_position(&self, reached: Option<DeliveryPosition>, saved: &mut SavedPosition) {
         let Some(DeliveryPosition { position, caught_up_at: had_all_at }) = reached else { return };
-        if position != saved.text {
-            if let Err(error) = write_position(&self.dir, &position) {
+        if position != saved.position {
+            if let Err(error) = write_position(&self.state_dir, &position) {
                 self.status.set_target_error(Some(format!("cannot save the webhook's position: {error}")));
                 return;
             }
-            saved.text.clone_from(&position);
+            saved.position.clone_from(&position);
         }
         saved.saved_at = Instant::now();
         self.status.record_position(&position, had_all_at);
@@ -116,7 +116,7 @@ impl WebhookTarget {
     ) -> Result<(), (String, Duration)> {
         let result = self.endpoint.send(event).await;
         let result = result.map_err(|failure| {
-            let delay_max = Duration::from_secs(self.config.pause_seconds_max);
+            let delay_max = Duration::from_secs(self.config.retry_delay_seconds_max);
             let requested = failure.retry_delay.unwrap_or_default();
             let delay = pacing::retry_delay(backoff, requested, pacing::random_jitter_byte()).min(delay_max);
             let is_overloaded = failure.status.is_some_and(pacing::is_overload);
@@ -148,13 +148,13 @@ impl WebhookTarget {
     /// Sends an event until it is accepted or dead-lettered. The events of a disabled endpoint stay in flight, so
     /// its position does not advance.
     async fn deliver_with_retries(&self, event: &RelayEvent) {
-        let backoff_max = Duration::from_secs(self.config.pause_seconds_max);
+        let backoff_max = Duration::from_secs(self.config.retry_delay_seconds_max);
         let (mut backoff, mut attempts) = (BACKOFF_INITIAL, 0);
         let reason = loop {
             self.pacing.wait_until_ready().await;
             let Err((reason, delay)) = self.attempt_delivery(event, backoff).await else { return };
             attempts += 1;
-            if attempts >= self.config.tries && !self.pacing.is_disabled() {
+            if attempts >= self.config.attempts_max && !self.pacing.is_disabled() {
                 break reason;
             }
             tokio::time::sleep(delay).await;
@@ -192,8 +192,8 @@ mod tests {
         let config: WebhookConfig = toml::from_str(&config).unwrap();
         WebhookTarget {
             endpoint: WebhookEndpoint::new(&config).unwrap(),
-            pacing: RequestPacer::new(config.parallel),
-            dir: dir.to_owned(),
+            pacing: RequestPacer::new(config.concurrency_max),
+            state_dir: dir.to_owned(),
             dead_letters: DeadLetters::open(dir).unwrap(),
             status: statuses.register_target("shop"),
             config,
@@ -201,7 +201,13 @@ mod tests {
     }
 
     fn sample_event(status: u16) -> RelayEvent {
-        RelayEvent { id: format!("1-{status}"), shard: 1, customer: 0, time: 0, body: status.to_string() }
+        RelayEvent {
+            id: format!("1-{status}"),
+            shard: 1,
+            customer: 0,
+            timestamp_ns: 0,
+            body: status.to_string(),
+        }
     }
 
     fn is_ready(webhook: &WebhookTarget) -> bool {

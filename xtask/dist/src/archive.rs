@@ -71,7 +71,7 @@ pub(crate) fn build_tarball(
     files: &[PackageFile],
     out: &Path,
 ) -> Result<PathBuf, PackageError> {
-    let name = format!("fen-{}-{}-linux", release.version, release.machine);
+    let name = format!("fen-{}-{}-linux", release.version, release.cpu_architecture);
     let mut archive = ReproducibleTar::new();
     for file in files {
         let path = file.path.strip_prefix("usr/").unwrap_or(&file.path);

@@ -82,10 +82,10 @@ pub(crate) fn collect_package_files(release: &Release) -> Result<Vec<PackageFile
     let mut files = vec![PackageFile {
         path: "usr/bin/fen".into(),
         mode: EXECUTABLE_MODE,
-        bytes: read(&release.program)?,
+        bytes: read(&release.binary_path)?,
     }];
     for name in ["fen-interbank", "fen-relay"] {
-        let bytes = read(&release.program.with_file_name(name));
+        let bytes = read(&release.binary_path.with_file_name(name));
         let bytes = bytes.map_err(|error| format!("{error}: build the package {name} too"))?;
         files.push(PackageFile { path: format!("usr/bin/{name}"), mode: EXECUTABLE_MODE, bytes });
     }
@@ -110,7 +110,7 @@ pub(crate) fn collect_package_files(release: &Release) -> Result<Vec<PackageFile
         }
     }
     for (shell, to) in SHELL_COMPLETION_PATHS {
-        let bytes = run_fen(&release.program, &["completions", shell])?;
+        let bytes = run_fen(&release.binary_path, &["completions", shell])?;
         files.push(PackageFile { path: (*to).into(), mode: FILE_MODE, bytes });
     }
     files.extend(generate_man_pages(release)?);
@@ -123,7 +123,7 @@ pub(crate) fn collect_package_files(release: &Release) -> Result<Vec<PackageFile
 fn generate_man_pages(release: &Release) -> Result<Vec<PackageFile>, PackageError> {
     let directory = std::env::temp_dir().join(format!("fen-manual-{}", std::process::id()));
     let path = directory.to_str().ok_or("temporary directory path is not valid UTF-8")?;
-    run_fen(&release.program, &["manual", path])?;
+    run_fen(&release.binary_path, &["manual", path])?;
     let mut pages = Vec::new();
     for entry in std::fs::read_dir(&directory)? {
         let entry = entry?;

@@ -46,7 +46,7 @@ fn render_control_file(release: &Release, files: &[PackageFile]) -> Result<Strin
     let libc = libc_version(&program.bytes)
         .map(|(major, minor)| format!(" (>= {major}.{minor})"))
         .unwrap_or_default();
-    let uses_kafka = required_shared_libraries(&release.program.with_file_name("fen-relay"))?
+    let uses_kafka = required_shared_libraries(&release.binary_path.with_file_name("fen-relay"))?
         .iter()
         .any(|library| library.contains("librdkafka"));
     let kafka = if uses_kafka { ", librdkafka1" } else { "" };
@@ -57,7 +57,7 @@ fn render_control_file(release: &Release, files: &[PackageFile]) -> Result<Strin
          Description: core-banking ledger\n Accounts, transfers, loans and payment files in double-entry books that are \
          durable before\n they respond, on one machine or replicated over several.\n",
         release.version,
-        debian_architecture(release.machine),
+        debian_architecture(release.cpu_architecture),
     ))
 }
 
@@ -89,7 +89,8 @@ pub(crate) fn build_deb_package(
     append_ar_member(&mut package, "debian-binary", b"2.0\n");
     append_ar_member(&mut package, "control.tar.gz", &gzip(&control_archive.finish()?)?);
     append_ar_member(&mut package, "data.tar.gz", &gzip(&contents.finish()?)?);
-    let path = out.join(format!("fen_{}_{}.deb", release.version, debian_architecture(release.machine)));
+    let path =
+        out.join(format!("fen_{}_{}.deb", release.version, debian_architecture(release.cpu_architecture)));
     std::fs::write(&path, package)?;
     Ok(path)
 }

@@ -34,9 +34,9 @@ fn build_image_layer(release: &Release, files: &[PackageFile]) -> Result<Vec<u8>
     for file in files.iter().filter(is_included) {
         layer.add_file(&file.path, file.mode, &file.bytes)?;
     }
-    let beside = |name| required_shared_libraries(&release.program.with_file_name(name));
+    let beside = |name| required_shared_libraries(&release.binary_path.with_file_name(name));
     let all: BTreeSet<String> =
-        [required_shared_libraries(&release.program)?, beside("fen-interbank")?, beside("fen-relay")?]
+        [required_shared_libraries(&release.binary_path)?, beside("fen-interbank")?, beside("fen-relay")?]
             .into_iter()
             .flatten()
             .collect();
@@ -62,7 +62,7 @@ pub(crate) fn build_container_image(
     out: &Path,
 ) -> Result<PathBuf, PackageError> {
     let layer = build_image_layer(release, files)?;
-    let architecture = if release.machine == "x86_64" { "amd64" } else { "arm64" };
+    let architecture = if release.cpu_architecture == "x86_64" { "amd64" } else { "arm64" };
     let config = json!({
         "architecture": architecture,
         "os": "linux",
@@ -106,7 +106,7 @@ pub(crate) fn build_container_image(
     archive.add_file("index.json", 0o644, &serde_json::to_vec(&index)?)?;
     archive.add_file("manifest.json", 0o644, &serde_json::to_vec(&legacy_manifest)?)?;
     archive.add_file("oci-layout", 0o644, b"{\"imageLayoutVersion\":\"1.0.0\"}")?;
-    let path = out.join(format!("fen-{}-{}-image.tar.gz", release.version, release.machine));
+    let path = out.join(format!("fen-{}-{}-image.tar.gz", release.version, release.cpu_architecture));
     std::fs::write(&path, gzip(&archive.finish()?)?)?;
     Ok(path)
 }

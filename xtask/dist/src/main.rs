@@ -21,11 +21,11 @@ type PackageError = Box<dyn Error>;
 /// The release to package.
 struct Release {
     /// The binary.
-    program: PathBuf,
+    binary_path: PathBuf,
     /// The version, as printed by `fen --version`.
     version: String,
     /// The CPU architecture, as named by Rust and `uname`.
-    machine: &'static str,
+    cpu_architecture: &'static str,
 }
 
 /// Runs `fen`, which must succeed, and returns its standard output.
@@ -42,7 +42,8 @@ fn build_packages(program: &Path, out: &Path) -> Result<Vec<PathBuf>, PackageErr
     let version_output = String::from_utf8(run_fen(program, &["--version"])?)?;
     let version =
         version_output.split_whitespace().nth(1).ok_or("fen --version names no version")?.to_owned();
-    let release = Release { program: program.to_owned(), version, machine: std::env::consts::ARCH };
+    let release =
+        Release { binary_path: program.to_owned(), version, cpu_architecture: std::env::consts::ARCH };
     std::fs::create_dir_all(out)?;
     let files = contents::collect_package_files(&release)?;
     let packages = [

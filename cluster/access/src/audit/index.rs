@@ -67,11 +67,11 @@ pub fn query_search_term(query: &str) -> Option<String> {
 
 /// Returns all keys under which a line is indexed.
 pub(super) fn entry_index_keys(entry: &AuditEntry) -> impl Iterator<Item = u32> {
-    let names = [&entry.who, &entry.released_by]
+    let names = [&entry.principal, &entry.approved_by]
         .into_iter()
         .filter(|name| !name.is_empty())
         .map(|name| index_key(name));
-    names.chain(extract_search_terms(&entry.about).into_iter().map(|subject| index_key(&subject)))
+    names.chain(extract_search_terms(&entry.subject).into_iter().map(|subject| index_key(&subject)))
 }
 
 /// Builds the index entries by reading a log file.

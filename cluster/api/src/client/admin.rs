@@ -161,7 +161,7 @@ impl Client {
                 }
                 Err(error) => {
                     let message = format!("not all of its loans were checked: {error}");
-                    let finding = Finding::new(findings::FindingCode::NotCompared, message);
+                    let finding = Finding::new(findings::FindingCode::ComparisonIncomplete, message);
                     incomplete.push(finding.on_node(replica.node).in_shard(replica.group));
                 }
             }

@@ -69,7 +69,7 @@ impl Client {
         let started = Instant::now();
         let (in_flight, was_sent) = match batching::dispatch(self, transfers).await {
             DispatchOutcome::Merged(submitted) => return Ok(submitted),
-            DispatchOutcome::Only(in_flight) => (Some(in_flight), false),
+            DispatchOutcome::SoleCall(in_flight) => (Some(in_flight), false),
             DispatchOutcome::Unmerged { was_sent } => (None, was_sent),
         };
         let packed = records::pack_transfers(transfers);
@@ -195,7 +195,7 @@ impl BatchSender for Client {
         // Without an identity there are no approval requests, so a node of any release will do.
         let shared = &self.shared;
         let is_anonymous =
-            shared.follows_leader && shared.token.is_none() && shared.options.security.is_none();
+            shared.follows_leader_hints && shared.token.is_none() && shared.options.security.is_none();
         let (shards, is_responsive) =
             self.with_node_pool(|nodes| (nodes.announced_shard_count(index), nodes.is_responsive(index)));
         if shards.is_none() && !(is_anonymous && is_responsive) {
@@ -211,7 +211,7 @@ impl BatchSender for Client {
         let Ok(Ok(response)) = tokio::time::timeout(timeout, service.submit(request)).await else {
             return MergedRequestOutcome::Failed;
         };
-        shared.first_response.record_outcome(Some(&Ok(())));
+        shared.first_contact_timeout.record_outcome(Some(&Ok(())));
         self.record_response(index, response.metadata());
         let was_retried = response.metadata().contains_key(RETRIED_METADATA_KEY);
         records::unpack_results(&response.get_ref().results).map_or(MergedRequestOutcome::Failed, |results| {

@@ -93,9 +93,9 @@ impl Client {
             let result = tokio::select! {
                 biased;
                 result = attempt_future => result,
-                () = self.shared.first_response.wait_for_timeout(&connection, started) => None,
+                () = self.shared.first_contact_timeout.wait_for_timeout(&connection, started) => None,
             };
-            self.shared.first_response.record_outcome(result.as_ref());
+            self.shared.first_contact_timeout.record_outcome(result.as_ref());
             let (code, last_error) = match result {
                 Some(Ok(response)) => {
                     self.record_response(index, response.metadata());
@@ -134,7 +134,8 @@ impl Client {
                         .unwrap_or_else(|| (ErrorCode::Unavailable, "timed out".to_owned()))
                 }
             };
-            if Instant::now() + backoff >= deadline || self.shared.first_response.is_timed_out(started) {
+            if Instant::now() + backoff >= deadline || self.shared.first_contact_timeout.is_timed_out(started)
+            {
                 let last_error = Box::pin(self.diagnose_certificate_error()).await.unwrap_or(last_error);
                 let endpoints = self.with_node_pool(|nodes| nodes.addresses().join(", "));
                 let seconds = (started.elapsed() + Duration::from_millis(500)).as_secs();
@@ -149,7 +150,7 @@ impl Client {
 
     /// Returns why a node rejects this client, if the cause is a certificate problem.
     async fn diagnose_certificate_error(&self) -> Option<String> {
-        if !self.shared.follows_leader {
+        if !self.shared.follows_leader_hints {
             return None;
         }
         let address = self.with_node_pool(|nodes| nodes.preferred_address())?;
@@ -170,9 +171,9 @@ impl Client {
             AuthChannel {
                 channel,
                 token: self.shared.token.clone(),
-                reason: self.shared.reason.clone(),
-                reads_snapshots: self.shared.reads_snapshots,
-                is_bulk: self.shared.is_bulk,
+                approval_reason: self.shared.approval_reason.clone(),
+                uses_snapshot_reads: self.shared.uses_snapshot_reads,
+                has_bulk_priority: self.shared.has_bulk_priority,
                 server_side_timeout: None,
             },
         )
@@ -198,7 +199,7 @@ impl Client {
     /// Directs the next attempt to the leader if the node named one. Returns the retry delay that the node
     /// requested.
     fn apply_leader_and_retry_hints(&self, metadata: &tonic::metadata::MetadataMap) -> Option<Duration> {
-        let leader = metadata.get(LEADER_ADDRESS_METADATA_KEY).filter(|_| self.shared.follows_leader);
+        let leader = metadata.get(LEADER_ADDRESS_METADATA_KEY).filter(|_| self.shared.follows_leader_hints);
         if let Some(leader) = leader.and_then(|value| value.to_str().ok()) {
             self.with_node_pool(|nodes| nodes.prefer_leader(leader, self.shared.options.security.as_ref()));
         }

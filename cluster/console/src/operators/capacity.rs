@@ -19,7 +19,7 @@ pub(super) struct DiskGrowth {
     bytes_per_day: u64,
     free_bytes: u64,
     /// The time at which the free space was measured, in milliseconds since 1970.
-    at_ms: u64,
+    measured_at_ms: u64,
 }
 
 impl DiskGrowth {
@@ -30,7 +30,7 @@ impl DiskGrowth {
             last.at_ms.checked_sub(first.at_ms).filter(|elapsed| *elapsed >= DISK_GROWTH_WINDOW_MS_MIN)?;
         let bytes_per_day =
             scale_to_daily_rate(first.disk_free_bytes.saturating_sub(last.disk_free_bytes), elapsed_ms);
-        Some(Self { bytes_per_day, free_bytes: last.disk_free_bytes, at_ms: last.at_ms })
+        Some(Self { bytes_per_day, free_bytes: last.disk_free_bytes, measured_at_ms: last.at_ms })
     }
 
     /// Returns the whole days until the disk is full, or `None` if that is more than a year.
@@ -41,7 +41,7 @@ impl DiskGrowth {
     fn projected_full_date(self) -> Option<String> {
         self.days_until_full()?;
         let remaining_ms = scale_to_daily_rate(self.free_bytes, self.bytes_per_day);
-        format_timestamp(self.at_ms.saturating_add(remaining_ms)).get(..10).map(str::to_owned)
+        format_timestamp(self.measured_at_ms.saturating_add(remaining_ms)).get(..10).map(str::to_owned)
     }
 }
 

@@ -11,9 +11,9 @@ use fen_api::{Client, wire};
 const NODES_PAGE_PATH: &str = "/console/nodes";
 
 fn cluster_client_and_messages(form: &PostedForm) -> Result<(&Client, &'static Operators), Error> {
-    let messages = &form.session.messages().operators;
+    let messages = &form.session.messages().operator_pages;
     form.session
-        .cluster
+        .cluster_client
         .as_ref()
         .map(|cluster| (cluster, messages))
         .ok_or_else(|| Error::not_found(messages.local_ledger))
@@ -26,7 +26,7 @@ fn redirect_to_nodes_page(form: &PostedForm, flash: &str) -> Response {
 pub(super) async fn drain_node(form: PostedForm) -> Result<Response, Error> {
     let (client, messages) = cluster_client_and_messages(&form)?;
     let node: u64 = form.parse_number("node")?;
-    let cluster_report = form.session.host.cluster_report().await.unwrap_or_default();
+    let cluster_report = form.session.backend_host.cluster_report().await.unwrap_or_default();
     // A node's own report is the best source for the groups that it leads. A node that is down leads none.
     let node_status = cluster_report
         .reports
@@ -75,7 +75,7 @@ pub(super) async fn remove_node(form: PostedForm) -> Result<Response, Error> {
     let (client, messages) = cluster_client_and_messages(&form)?;
     let node: u64 = form.parse_number("node")?;
     if form.field_text("sure") != "yes" {
-        return Err(Error::bad_request(MessageCatalog::current().operators.remove_node_help));
+        return Err(Error::bad_request(MessageCatalog::current().operator_pages.remove_node_help));
     }
     client.remove_node(node).await?;
     Ok(redirect_to_nodes_page(&form, &fill!(messages.node_removed, node)))

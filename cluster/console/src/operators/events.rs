@@ -26,7 +26,7 @@ pub(super) struct EventFilter {
 /// An event and the nodes that observed it.
 struct MergedEvent {
     event: Event,
-    observers: BTreeSet<u64>,
+    observer_node_ids: BTreeSet<u64>,
 }
 
 const EVENT_KINDS: [EventKind; 4] =
@@ -45,27 +45,30 @@ pub(super) async fn events_page(
     session: Session,
     Query(filter): Query<EventFilter>,
 ) -> Result<Markup, Error> {
-    let messages = &session.messages().operators;
+    let messages = &session.messages().operator_pages;
     // Rejection events identify users.
-    if !session.has_permission(Permission::RunNodes) && !session.has_permission(Permission::ReadAccess) {
+    if !session.has_permission(Permission::OperateCluster)
+        && !session.has_permission(Permission::ReadGrantsAndAuditLog)
+    {
         return Err(Error::forbidden(messages.events_restricted));
     }
-    let Some(cluster_report) = session.host.cluster_report().await else {
+    let Some(cluster_report) = session.backend_host.cluster_report().await else {
         return Ok(layout::render_page(&session, messages.events, &html! { p { (messages.local_ledger) } }));
     };
     let selected_kind = EVENT_KINDS.into_iter().find(|kind| kind.name() == filter.kind);
     let merged = merge_events_latest_first(&cluster_report, selected_kind);
     let columns =
         [messages.when, messages.kind, messages.description, messages.observed_by].map(TableColumn::Text);
-    let rows = merged.iter().take(EVENTS_PER_PAGE_MAX).map(|MergedEvent { event, observers }| {
-        let at = format_timestamp(event.at_ms);
-        vec![
-            html! { (at.get(..19).unwrap_or(&at).replace('T', " ")) },
-            html! { (name(messages, event.kind())) },
-            html! { (event.text) },
-            html! { (observers.iter().map(u64::to_string).collect::<Vec<_>>().join(", ")) },
-        ]
-    });
+    let rows =
+        merged.iter().take(EVENTS_PER_PAGE_MAX).map(|MergedEvent { event, observer_node_ids: observers }| {
+            let at = format_timestamp(event.at_ms);
+            vec![
+                html! { (at.get(..19).unwrap_or(&at).replace('T', " ")) },
+                html! { (name(messages, event.kind())) },
+                html! { (event.text) },
+                html! { (observers.iter().map(u64::to_string).collect::<Vec<_>>().join(", ")) },
+            ]
+        });
     let body = html! {
         p.quiet { (messages.events_since) }
         p {
@@ -101,12 +104,14 @@ fn merge_events_latest_first(
         // If one node reports an event twice, it happened twice.
         let duplicate = recent
             .into_iter()
-            .find(|merged| merged.event.text == event.text && !merged.observers.contains(&node));
+            .find(|merged| merged.event.text == event.text && !merged.observer_node_ids.contains(&node));
         match duplicate {
             Some(merged) => {
-                merged.observers.insert(node);
+                merged.observer_node_ids.insert(node);
             }
-            None => merged.push(MergedEvent { event: event.clone(), observers: BTreeSet::from([node]) }),
+            None => {
+                merged.push(MergedEvent { event: event.clone(), observer_node_ids: BTreeSet::from([node]) });
+            }
         }
     }
     merged.reverse();
@@ -130,7 +135,7 @@ mod tests {
         let cluster_report = ClusterReport { reports, ..ClusterReport::default() };
         let merged = merge_events_latest_first(&cluster_report, None);
         let merged: Vec<_> =
-            merged.iter().map(|merged| (merged.event.at_ms, merged.observers.len())).collect();
+            merged.iter().map(|merged| (merged.event.at_ms, merged.observer_node_ids.len())).collect();
         assert_eq!(merged, [(90_000, 1), (60_000, 1), (1_000, 2)]);
         assert!(merge_events_latest_first(&cluster_report, Some(EventKind::Order)).is_empty());
     }

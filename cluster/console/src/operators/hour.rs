@@ -103,10 +103,10 @@ fn render_minute_chart(
     let format_value = |value: i128| format_value(u64::try_from(value).unwrap_or(0));
     render_line_chart(&Chart {
         title,
-        labels: &labels,
+        x_axis_labels: &labels,
         series,
         format_value: &format_value,
-        has_table: false,
+        page_shows_values: false,
     })
 }
 

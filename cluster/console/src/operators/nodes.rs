@@ -17,8 +17,8 @@ use fen_terms::shown::count;
 use maud::{Markup, html};
 
 pub(super) async fn nodes_page(session: Session) -> Markup {
-    let messages = &session.messages().operators;
-    let body = match session.host.cluster_report().await {
+    let messages = &session.messages().operator_pages;
+    let body = match session.backend_host.cluster_report().await {
         None => html! { p { (messages.local_ledger) } },
         Some(cluster_report) => html! {
             div #nodes data-live {
@@ -33,7 +33,7 @@ pub(super) async fn nodes_page(session: Session) -> Markup {
                 (render_shards_table(messages, &cluster_report.standing))
                 (capacity::render_capacity_table(messages, &cluster_report.reports))
             }
-            @if session.has_permission(Permission::RunNodes) { (render_operator_actions(&session, messages, &cluster_report.standing)) }
+            @if session.has_permission(Permission::OperateCluster) { (render_operator_actions(&session, messages, &cluster_report.standing)) }
             div #hour.charts data-live { (render_last_hour_charts(messages, &cluster_report)) }
         },
     };

@@ -19,15 +19,15 @@ use maud::{Markup, html};
 pub(super) async fn overview_page(session: Session) -> Result<Markup, Error> {
     Ok(layout::render_page(
         &session,
-        session.messages().operators.overview,
+        session.messages().operator_pages.overview,
         &render_overview(&session).await?,
     ))
 }
 
 /// Renders the overview without the page layout, for the start page.
 pub(crate) async fn render_overview(session: &Session) -> Result<Markup, Error> {
-    let messages = &session.messages().operators;
-    match session.host.cluster_report().await {
+    let messages = &session.messages().operator_pages;
+    match session.backend_host.cluster_report().await {
         Some(cluster_report) => Ok(cluster_overview(session, messages, &cluster_report)),
         None => embedded_overview(session, messages).await,
     }
@@ -97,7 +97,7 @@ fn render_alerts(
         @if let Some(versions) = cluster_status.versions() {
             div.message.careful {
                 p { (versions) }
-                @if session.has_permission(Permission::RunNodes) {
+                @if session.has_permission(Permission::OperateCluster) {
                     (layout::render_post_form(session, "/console/nodes/upgrade", &html! { button { (messages.upgrade) } }))
                 }
             }

@@ -27,7 +27,7 @@ async fn send_access_request(client: &Client, request: &AccessControlRequest) ->
 
 /// Returns the cluster client. An embedded ledger has neither proposals nor an audit trail.
 fn cluster_client(session: &Session) -> Option<&Client> {
-    session.cluster.as_ref()
+    session.cluster_client.as_ref()
 }
 
 fn unexpected_reply_error(messages: &Staff) -> Error {
@@ -50,7 +50,7 @@ pub(super) async fn attach_reason_to_proposal(
     // If this fails, the proposal still exists, and its page prompts for the reason.
     send_access_request(
         cluster_client(session)?,
-        &AccessControlRequest::Reason { id, reason: reason.to_owned() },
+        &AccessControlRequest::SetProposalReason { id, reason: reason.to_owned() },
     )
     .await
     .ok()?;
@@ -60,7 +60,7 @@ pub(super) async fn attach_reason_to_proposal(
 }
 
 pub(super) async fn proposals_page(session: Session) -> PageResult {
-    let messages = &session.messages().staff;
+    let messages = &session.messages().staff_pages;
     let Some(client) = cluster_client(&session) else {
         return Ok(layout::render_page(
             &session,
@@ -70,7 +70,7 @@ pub(super) async fn proposals_page(session: Session) -> PageResult {
         .into_response());
     };
     let AccessReply::Proposals(mut all) =
-        send_access_request(client, &AccessControlRequest::Proposals).await?
+        send_access_request(client, &AccessControlRequest::ListProposals).await?
     else {
         return Err(unexpected_reply_error(messages));
     };
@@ -88,8 +88,8 @@ pub(super) async fn proposals_page(session: Session) -> PageResult {
 }
 
 fn render_pending_proposal(session: &Session, view: &ProposalView) -> Markup {
-    let (messages, proposal) = (&session.messages().staff, &view.proposal);
-    let principal = proposal.by.to_string();
+    let (messages, proposal) = (&session.messages().staff_pages, &view.proposal);
+    let principal = proposal.requester.to_string();
     let action = |verb: &str| format!("/console/proposals/{}/{verb}", proposal.id);
     // The hash ensures that exactly the displayed proposal is approved, whatever changes in the meantime.
     let approve_fields = html! {
@@ -98,15 +98,15 @@ fn render_pending_proposal(session: &Session, view: &ProposalView) -> Markup {
     };
     html! {
         section id=(proposal.id) {
-            h2 { (proposal.id) ": " (show::message_with_customer_names(&proposal.text)) }
-            p { (fill!(messages.requested_at, principal, made_at = truncate_to_minute(&format_timestamp(proposal.made_at)), expires_at = truncate_to_minute(&format_timestamp(proposal.expires_at)))) }
-            @if !proposal.reason.is_empty() { p { (messages.reason) ": " (proposal.reason) } }
+            h2 { (proposal.id) ": " (show::message_with_customer_names(&proposal.description)) }
+            p { (fill!(messages.requested_at, principal, made_at = truncate_to_minute(&format_timestamp(proposal.created_at_ms)), expires_at = truncate_to_minute(&format_timestamp(proposal.expires_at_ms)))) }
+            @if !proposal.justification.is_empty() { p { (messages.reason) ": " (proposal.justification) } }
             @if !view.effects.is_empty() { (render_proposal_effects(messages, &view.effects)) }
             @if principal == session.principal {
                 p.quiet { (messages.own_proposal) }
-                @if proposal.reason.is_empty() { (proposal_reason_form(session, proposal.id)) }
+                @if proposal.justification.is_empty() { (proposal_reason_form(session, proposal.id)) }
             }
-            @if view.may_release { (layout::render_post_form(session, &action("release"), &approve_fields)) }
+            @if view.may_approve { (layout::render_post_form(session, &action("release"), &approve_fields)) }
             @if view.may_withdraw {
                 (layout::render_post_form(session, &action("withdraw"), &html! { button.plain { (messages.withdraw) } }))
             }
@@ -116,7 +116,7 @@ fn render_pending_proposal(session: &Session, view: &ProposalView) -> Markup {
 
 /// Renders a form that prompts the proposal's author for a reason.
 pub(crate) fn proposal_reason_form(session: &Session, proposal: u64) -> Markup {
-    let messages = &session.messages().staff;
+    let messages = &session.messages().staff_pages;
     let fields = html! {
         (layout::render_required_field(messages.reason, "reason", "text", ""))
         button.plain { (messages.give_reason) }
@@ -132,7 +132,7 @@ fn render_proposal_effects(messages: &Staff, effects: &[ProposalEffect]) -> Mark
         TableColumn::Number(messages.after),
     ];
     let row = |effect: &ProposalEffect| {
-        vec![html! { (effect.what) }, html! { (effect.before) }, html! { (effect.after) }]
+        vec![html! { (effect.subject) }, html! { (effect.value_before) }, html! { (effect.value_after) }]
     };
     render_responsive_table(&columns, &effects.iter().map(row).collect::<Vec<_>>())
 }
@@ -155,8 +155,8 @@ fn render_closed_proposals(messages: &Staff, proposals: &[&ProposalView], now: u
         let reason = proposal.rejection_reason().filter(|reason| !reason.is_empty());
         vec![
             html! { span id=(proposal.id) { (proposal.id) } },
-            html! { (proposal.text) },
-            html! { (proposal.by) },
+            html! { (proposal.description) },
+            html! { (proposal.requester) },
             html! { @if let Some(principal) = proposal.decided_by() { (principal.to_string()) } },
             html! { (proposal.status_at(now)) @if let Some(reason) = reason { ": " (crate::i18n::rejection_field_and_message(reason).1) } },
         ]
@@ -165,12 +165,14 @@ fn render_closed_proposals(messages: &Staff, proposals: &[&ProposalView], now: u
 }
 
 pub(super) async fn decide_proposal(Path((id, verb)): Path<(u64, String)>, form: PostedForm) -> PageResult {
-    let (session, messages) = (&form.session, &form.session.messages().staff);
+    let (session, messages) = (&form.session, &form.session.messages().staff_pages);
     let client = cluster_client(session).ok_or_else(Error::page_not_found)?;
     let request = match verb.as_str() {
-        "release" => AccessControlRequest::Release { id, hash: form.field_text("hash").to_owned() },
-        "withdraw" => AccessControlRequest::Withdraw { id },
-        "reason" => AccessControlRequest::Reason { id, reason: form.field_text("reason").to_owned() },
+        "release" => AccessControlRequest::ApproveProposal { id, hash: form.field_text("hash").to_owned() },
+        "withdraw" => AccessControlRequest::WithdrawProposal { id },
+        "reason" => {
+            AccessControlRequest::SetProposalReason { id, reason: form.field_text("reason").to_owned() }
+        }
         _ => return Err(Error::page_not_found()),
     };
     let AccessReply::Done { text } = send_access_request(client, &request).await? else {
@@ -180,26 +182,34 @@ pub(super) async fn decide_proposal(Path((id, verb)): Path<(u64, String)>, form:
 }
 
 pub(super) async fn audit_page(session: Session, params: PageQuery) -> PageResult {
-    let messages = &session.messages().staff;
+    let messages = &session.messages().staff_pages;
     let Some(client) = cluster_client(&session) else {
         return Ok(layout::render_page(&session, messages.audit, &html! { p { (messages.no_audit) } })
             .into_response());
     };
     let text = |name: &str| query_param(&params, name).to_owned();
-    let who = match text("who") {
-        who if who.is_empty() || who.contains('/') => who,
-        who => format!("person/{who}"),
+    let principal = match text("who") {
+        principal if principal.is_empty() || principal.contains('/') => principal,
+        principal => format!("person/{principal}"),
     };
-    let about = match show::read(&text("about")) {
+    let subject = match show::read(&text("about")) {
         Some(number) => number.to_string(),
         None => text("about"),
     };
     // One extra line reveals whether there are more.
     let limit = AUDIT_LINES_PER_PAGE + 1;
-    let (op, from, to) = (text("op"), text("from"), text("to"));
-    let query = AuditQuery { who, op, from, to, about, limit, ..AuditQuery::default() };
-    let request = AccessControlRequest::AuditOfAll(query);
-    let AccessReply::AuditOfAll { mut lines, silent: unresponsive } =
+    let (op, earliest_time, latest_time) = (text("op"), text("from"), text("to"));
+    let query = AuditQuery {
+        principal,
+        operation: op,
+        earliest_time,
+        latest_time,
+        subject,
+        limit,
+        ..AuditQuery::default()
+    };
+    let request = AccessControlRequest::QueryAllAuditLogs(query);
+    let AccessReply::ClusterAuditEntries { mut lines, unresponsive_nodes: unresponsive } =
         send_access_request(client, &request).await?
     else {
         return Err(unexpected_reply_error(messages));
@@ -228,7 +238,7 @@ pub(super) async fn audit_page(session: Session, params: PageQuery) -> PageResul
         @if !unresponsive.is_empty() {
             (layout::render_message(MessageSeverity::Warning, &html! {
                 (messages.audit_unresponsive)
-                ul { @for (node, reason) in &unresponsive { li { (session.messages().operators.node) " " (node) ": " (reason) } } }
+                ul { @for (node, reason) in &unresponsive { li { (session.messages().operator_pages.node) " " (node) ": " (reason) } } }
             }))
         }
         @if has_more { (layout::render_message(MessageSeverity::Warning, &html! { p { (fill!(messages.audit_more, lines_max = AUDIT_LINES_PER_PAGE)) } })) }
@@ -254,14 +264,14 @@ fn audit_table(messages: &Staff, lines: &[AuditEntry]) -> Markup {
     ]
     .map(TableColumn::Text);
     let row = |entry: &AuditEntry| {
-        let at = entry.at.get(..19).unwrap_or(&entry.at).replace('T', " ");
+        let at = entry.timestamp.get(..19).unwrap_or(&entry.timestamp).replace('T', " ");
         vec![
             html! { (at) },
-            html! { (entry.who) },
-            html! { (show::localized_ledger_term(&entry.op)) },
-            show::message_with_customer_names(&entry.about),
-            html! { (show::localized_ledger_term(&entry.ended)) },
-            html! { (entry.why) },
+            html! { (entry.principal) },
+            html! { (show::localized_ledger_term(&entry.operation)) },
+            show::message_with_customer_names(&entry.subject),
+            html! { (show::localized_ledger_term(&entry.outcome)) },
+            html! { (entry.rejection_reason) },
             html! { (entry.node) },
         ]
     };

@@ -4,7 +4,7 @@ use super::agreements::{self, AccountAgreements, AccountContext};
 use super::cash;
 use super::deposit_products;
 use super::documents;
-use super::forms::{FieldKind, FormInput, PageResult};
+use super::forms::{FormFieldKind, FormInput, PageResult};
 use super::payment_forms::{render_payment_form, render_reserve_funds_form};
 use super::show::format_timestamp;
 use super::show::{self, PageQuery, parse_path_id, query_param};
@@ -46,15 +46,15 @@ const CHART_DAYS_MAX: usize = 120;
 
 /// The data shown on the page.
 struct AccountView {
-    position: Position,
+    account_position: Position,
     statement: Statement,
-    next: Option<String>,
+    next_page_cursor: Option<String>,
     /// The most recent entries, newest first.
-    latest: Vec<StatementLine>,
+    latest_entries: Vec<StatementLine>,
     /// The pending transfers.
     reservations: Vec<Option<Transfer>>,
-    agreed: AccountAgreements,
-    today: Option<BusinessDate>,
+    agreements: AccountAgreements,
+    business_date: Option<BusinessDate>,
 }
 
 /// The user who opened an account, and the requesters of its entries.
@@ -64,7 +64,7 @@ type OpenerAndRequesters = (Option<String>, Vec<Option<String>>);
 struct StatementPageRequest {
     account: AccountId,
     period: Period,
-    after: Option<String>,
+    page_cursor: Option<String>,
 }
 
 /// Fetches an account's pending transfers. They are `None` if that takes too long, so that a counterparty's
@@ -93,20 +93,28 @@ async fn load_account_view(
         after: None,
         limit: STATEMENT_LINES_PER_PAGE,
     };
-    let (account_state, statement_page, latest, agreed, today) = tokio::try_join!(
+    let (account_state, statement_page, latest_entries, agreements, business_date) = tokio::try_join!(
         session.query_ledger(move |connection| connection.account_position(account)),
-        session.query_ledger(move |connection| connection.statement(request, page.after)),
+        session.query_ledger(move |connection| connection.statement(request, page.page_cursor)),
         session.query_ledger(move |connection| connection
             .statement(StatementQuery { limit: BALANCE_CHART_ENTRIES_MAX, ..request }, None)),
         session.query_ledger(move |connection| AccountAgreements::load(connection, account)),
         session.query_ledger(move |connection| Ok(connection.day_end_status()?.business_date)),
     )?;
-    let Some((position, (statement, next))) = account_state.zip(statement_page) else {
+    let Some((account_position, (statement, next_page_cursor))) = account_state.zip(statement_page) else {
         return Ok(None);
     };
-    let reservations = load_reservations(session, &position).await?;
-    let latest = latest.map(|(statement, _)| statement.lines).unwrap_or_default();
-    Ok(Some(AccountView { position, statement, next, latest, reservations, agreed, today }))
+    let reservations = load_reservations(session, &account_position).await?;
+    let latest_entries = latest_entries.map(|(statement, _)| statement.lines).unwrap_or_default();
+    Ok(Some(AccountView {
+        account_position,
+        statement,
+        next_page_cursor,
+        latest_entries,
+        reservations,
+        agreements,
+        business_date,
+    }))
 }
 
 /// Looks up who opened an account and who requested its entries, newest first, for as long as the lookups are
@@ -132,7 +140,7 @@ fn parse_period(query: &PageQuery) -> Result<Period, Error> {
     let bound = |name: &str, default: Day| match query_param(query, name) {
         "" => Ok(BusinessDate::new(default.number())),
         text => Day::parse(text).map(|day| BusinessDate::new(day.number())).ok_or_else(|| {
-            Error::bad_request(format!("{name}: {}", MessageCatalog::current().staff.invalid_date))
+            Error::bad_request(format!("{name}: {}", MessageCatalog::current().staff_pages.invalid_date))
         }),
     };
     if query_param(query, "from").is_empty() && query_param(query, "to").is_empty() {
@@ -146,10 +154,11 @@ pub(super) async fn account_page(
     Path(account_param): Path<String>,
     query: PageQuery,
 ) -> PageResult {
-    let (strings, started) = (&session.messages().staff, Instant::now());
+    let (strings, started) = (&session.messages().staff_pages, Instant::now());
     let account = AccountId::new(parse_path_id(&account_param)?);
-    let after = Some(query_param(&query, "after").to_owned()).filter(|after| !after.is_empty());
-    let page = StatementPageRequest { account, period: parse_period(&query)?, after };
+    let page_cursor =
+        Some(query_param(&query, "after").to_owned()).filter(|page_cursor| !page_cursor.is_empty());
+    let page = StatementPageRequest { account, period: parse_period(&query)?, page_cursor };
     let found = load_account_view(&session, page).await?;
     let view = found.ok_or_else(|| Error::not_found(fill!(strings.no_account, account = account_param)))?;
     let lines: Vec<TransferId> = view.statement.lines.iter().map(|line| line.transfer.id).collect();
@@ -159,7 +168,7 @@ pub(super) async fn account_page(
         lines.len()
     );
     let (cash, lookup) = tokio::join!(
-        cash::internal_account_choices(&session, view.position.account.ledger.get()),
+        cash::internal_account_choices(&session, view.account_position.account.ledger.get()),
         session.cached_history_lookup((name, started), move |connection| look_up_opener_and_requesters(
             connection, account, &lines
         ))
@@ -180,24 +189,24 @@ pub(super) async fn account_page(
     let products = deposit_products::cached_deposit_products(&session).await;
     let context = AccountContext {
         account: &account_param,
-        ledger: view.position.account.ledger.get(),
-        limit: view.position.limit.get(),
-        agreed: &view.agreed,
-        products: &products,
+        ledger: view.account_position.account.ledger.get(),
+        overdraft_limit: view.account_position.limit.get(),
+        agreements: &view.agreements,
+        deposit_products: &products,
     };
     let body = html! {
-        (render_account_summary(strings, &view.position, &view.agreed))
+        (render_account_summary(strings, &view.account_position, &view.agreements))
         @if callers.is_some() || refresh.is_some() {
             p.quiet #opener data-live=[refresh] {
                 (strings.opened_by) " "
                 @match callers { Some((opened_by, _)) => (show::requester_name(opened_by.as_deref())), None => "…" }
             }
         }
-        @if session.cluster.is_some() && session.has_permission(Permission::ReadAccess) {
+        @if session.cluster_client.is_some() && session.has_permission(Permission::ReadGrantsAndAuditLog) {
             p { (show::render_link(&format!("/console/audit?about={}", format_id(account.get())), strings.audit_history)) }
         }
         (layout::render_action_row(&html! {
-            @if session.has_permission(Permission::Pay) { (render_payment_forms(&session, &view.position, &cash)) }
+            @if session.has_permission(Permission::Pay) { (render_payment_forms(&session, &view.account_position, &cash)) }
             (agreements::render_agreement_forms(&session, &context))
         }))
         (balance_chart(strings, &view))
@@ -209,7 +218,7 @@ pub(super) async fn account_page(
         @for error in &view.statement.faults { (layout::render_message(MessageSeverity::Error, &html! { p { (error) } })) }
         div #entries data-live=[refresh] { (entries) }
         (documents::render_document_links(&statement_download_links(&session, &account_param, &query)))
-        @if let Some(next) = &view.next { p { (render_next_page_link(&session, &account_param, &query, next)) } }
+        @if let Some(next) = &view.next_page_cursor { p { (render_next_page_link(&session, &account_param, &query, next)) } }
     };
     Ok(layout::render_page(&session, &format!("{} {}", strings.account, show::name(account.get())), &body)
         .into_response())
@@ -252,21 +261,22 @@ fn signed_balance(is_asset: bool, balances: &Balances) -> i128 {
 
 /// Renders the end-of-day balances, as far back as the recent entries and the chart's range allow.
 fn balance_chart(strings: &Staff, view: &AccountView) -> Markup {
-    let account = &view.position.account;
+    let account = &view.account_position.account;
     let (ledger, is_asset) =
         (account.ledger.get(), account.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS));
-    let (labels, values) =
-        daily_closing_balances(&view.latest, view.today, |balances| signed_balance(is_asset, balances));
+    let (labels, values) = daily_closing_balances(&view.latest_entries, view.business_date, |balances| {
+        signed_balance(is_asset, balances)
+    });
     if labels.len() < 2 {
         return html! {};
     }
     let series = [Series { name: strings.balance.to_owned(), values }];
     charts::render_line_chart(&Chart {
         title: strings.balance_over_time,
-        labels: &labels,
+        x_axis_labels: &labels,
         series: &series,
         format_value: &|value| money(ledger, value),
-        has_table: false,
+        page_shows_values: false,
     })
 }
 
@@ -295,7 +305,7 @@ fn daily_closing_balances(
 }
 
 fn render_payment_forms(session: &Session, position: &Position, cash: &[(String, String)]) -> Markup {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let (account, ledger) = (format_id(position.account.id.get()), position.account.ledger.get());
     let is_internal = !position.account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
     html! {
@@ -313,7 +323,7 @@ fn render_payment_forms(session: &Session, position: &Position, cash: &[(String,
         }
         @if standing::may_create_standing_instructions(session) {
             details name="act" {
-                summary { (session.messages().people.standing_new) }
+                summary { (session.messages().customer_pages.standing_new) }
                 (standing::render_standing_order_form(session, &account, ledger, FormInput::default()))
             }
         }
@@ -325,8 +335,8 @@ fn render_payment_forms(session: &Session, position: &Position, cash: &[(String,
 }
 
 fn render_reservations(session: &Session, view: &AccountView) -> Markup {
-    let strings = &session.messages().staff;
-    let pendings = &view.position.pendings;
+    let strings = &session.messages().staff_pages;
+    let pendings = &view.account_position.pendings;
     if pendings.is_empty() {
         return html! {};
     }
@@ -351,7 +361,7 @@ fn render_reservations(session: &Session, view: &AccountView) -> Markup {
             html! { @if let Some(transfer) = transfer { (show::transfer_link(transfer)) } },
             side(|transfer| transfer.debit_account_id).unwrap_or_default(),
             side(|transfer| transfer.credit_account_id).unwrap_or_default(),
-            html! { (unsigned_money(view.position.account.ledger.get(), pending.amount.get())) },
+            html! { (unsigned_money(view.account_position.account.ledger.get(), pending.amount.get())) },
             html! { (until) },
             super::payment_forms::render_post_and_void_forms(session, &format_id(pending.id.get())),
         ]
@@ -362,8 +372,8 @@ fn render_reservations(session: &Session, view: &AccountView) -> Markup {
 fn period_form(strings: &Staff, account: &str, query: &PageQuery) -> Markup {
     html! {
         form method="get" action=(format!("/console/accounts/{account}")) {
-            (FormInput::default().render_optional_field(strings.from_day, "from", FieldKind::Date, query_param(query, "from")))
-            (FormInput::default().render_optional_field(strings.to_day, "to", FieldKind::Date, query_param(query, "to")))
+            (FormInput::default().render_optional_field(strings.from_day, "from", FormFieldKind::Date, query_param(query, "from")))
+            (FormInput::default().render_optional_field(strings.to_day, "to", FormFieldKind::Date, query_param(query, "to")))
             button.plain { (strings.show) }
         }
     }
@@ -376,7 +386,7 @@ fn statement_download_links(
     query: &PageQuery,
 ) -> [(String, &'static str); 2] {
     let (from, to, strings) =
-        (query_param(query, "from"), query_param(query, "to"), &session.messages().people);
+        (query_param(query, "from"), query_param(query, "to"), &session.messages().customer_pages);
     let file =
         |extension: &str| format!("/console/accounts/{account}/statement.{extension}?from={from}&to={to}");
     [(file("pdf"), strings.statement_pdf), (file("csv"), strings.statement_csv)]
@@ -385,7 +395,7 @@ fn statement_download_links(
 fn render_next_page_link(session: &Session, account: &str, query: &PageQuery, next: &str) -> Markup {
     let (from, to) = (query_param(query, "from"), query_param(query, "to"));
     let to = format!("/console/accounts/{account}?from={from}&to={to}&after={next}");
-    show::render_link(&to, session.messages().frame.next)
+    show::render_link(&to, session.messages().page_layout.next)
 }
 
 async fn render_statement(
@@ -393,7 +403,7 @@ async fn render_statement(
     statement: &Statement,
     (cash, callers): (&[(String, String)], Option<&OpenerAndRequesters>),
 ) -> Result<Markup, Error> {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let account = statement.account;
     let ledger = account.ledger.get();
     let is_asset = account.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS);
@@ -406,7 +416,7 @@ async fn render_statement(
         TableColumn::Number(strings.debit),
         TableColumn::Number(strings.credit),
         TableColumn::Number(strings.balance),
-        TableColumn::OptionalNumber(strings.requested_by),
+        TableColumn::WideScreenNumber(strings.requested_by),
     ];
     let requesters = |index: usize| callers.and_then(|(_, names)| names.get(index));
     let rows = statement.lines.iter().zip(&reasons).enumerate().map(|(index, (line, reason))| {

@@ -28,7 +28,7 @@ pub(super) fn routes() -> Router<ConsoleState> {
 
 /// Returns the chart of accounts, or a notice that explains how to provide one.
 fn chart_of_accounts_or_notice() -> Result<Arc<Chart>, Markup> {
-    BankSettings::current().chart.clone().ok_or_else(|| {
+    BankSettings::current().chart_of_accounts.clone().ok_or_else(|| {
         let notice = html! { p { (MessageCatalog::current().reports.no_chart) } };
         html! { (layout::render_message(MessageSeverity::Warning, &notice)) (show::render_settings_errors()) }
     })

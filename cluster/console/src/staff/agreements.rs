@@ -2,7 +2,7 @@
 
 use super::deposit_products;
 use super::forms::{
-    self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
+    self, ActionError, FormError, FormFieldKind, FormInput, PageResult, check_outcome, confirmation_message,
     render_rejected_form_page, run_action,
 };
 use super::show::{self, parse_path_id};
@@ -31,21 +31,22 @@ use std::collections::BTreeMap;
 /// The agreements on an account.
 pub(super) struct AccountAgreements {
     pub(super) deposit: Option<DepositResponse>,
-    pub(super) purpose: SpendingRestrictions,
+    pub(super) spending_restrictions: SpendingRestrictions,
 }
 
 impl AccountAgreements {
     pub(super) fn load(connection: &dyn Connection, account: AccountId) -> Result<Self, ConnectionError> {
-        let (deposit, purpose) = (
+        let (deposit, spending_restrictions) = (
             agreement::latest_deposit(connection, account)?,
             agreement::spending_restrictions(connection, account)?,
         );
-        Ok(Self { deposit, purpose })
+        Ok(Self { deposit, spending_restrictions })
     }
 
     /// Returns the part of an amount that is not on hold.
     pub(super) fn subtract_holds(&self, minor: u128) -> u128 {
-        let held = self.purpose.holds.iter().map(|hold| hold.held_minor_units().unwrap_or(u128::MAX));
+        let held =
+            self.spending_restrictions.holds.iter().map(|hold| hold.held_minor_units().unwrap_or(u128::MAX));
         minor.saturating_sub(held.fold(0, u128::saturating_add))
     }
 
@@ -59,10 +60,10 @@ pub(super) struct AccountContext<'a> {
     pub(super) account: &'a str,
     pub(super) ledger: u32,
     /// The overdraft limit in minor units.
-    pub(super) limit: u128,
-    pub(super) agreed: &'a AccountAgreements,
+    pub(super) overdraft_limit: u128,
+    pub(super) agreements: &'a AccountAgreements,
     /// The deposit products available to the account.
-    pub(super) products: &'a [DepositProductResponse],
+    pub(super) deposit_products: &'a [DepositProductResponse],
 }
 
 /// The forms that create or end an agreement.
@@ -70,10 +71,10 @@ pub(super) struct AccountContext<'a> {
 enum AgreementForm {
     OpenDeposit,
     CloseDeposit,
-    Limit,
-    Rule,
-    EndRule,
-    Hold,
+    SetOverdraftLimit,
+    SetSpendingRule,
+    EndSpendingRule,
+    PlaceHold,
     ReleaseHold,
 }
 
@@ -81,10 +82,10 @@ impl AgreementForm {
     const ALL: [Self; 7] = [
         Self::OpenDeposit,
         Self::CloseDeposit,
-        Self::Limit,
-        Self::Rule,
-        Self::EndRule,
-        Self::Hold,
+        Self::SetOverdraftLimit,
+        Self::SetSpendingRule,
+        Self::EndSpendingRule,
+        Self::PlaceHold,
         Self::ReleaseHold,
     ];
 
@@ -93,10 +94,10 @@ impl AgreementForm {
         match self {
             Self::OpenDeposit => "open_deposit",
             Self::CloseDeposit => "close_deposit",
-            Self::Limit => "set_limits",
-            Self::Rule => "set_rule",
-            Self::EndRule => "end_rule",
-            Self::Hold => "hold",
+            Self::SetOverdraftLimit => "set_limits",
+            Self::SetSpendingRule => "set_rule",
+            Self::EndSpendingRule => "end_rule",
+            Self::PlaceHold => "hold",
             Self::ReleaseHold => "release",
         }
     }
@@ -105,10 +106,10 @@ impl AgreementForm {
         match self {
             Self::OpenDeposit => strings.open_deposit,
             Self::CloseDeposit => strings.close_deposit,
-            Self::Limit => strings.change_limit,
-            Self::Rule => strings.spending_rule,
-            Self::EndRule => strings.end_rule,
-            Self::Hold => strings.hold,
+            Self::SetOverdraftLimit => strings.change_limit,
+            Self::SetSpendingRule => strings.spending_rule,
+            Self::EndSpendingRule => strings.end_rule,
+            Self::PlaceHold => strings.hold,
             Self::ReleaseHold => strings.release_hold,
         }
     }
@@ -119,8 +120,8 @@ impl AgreementForm {
         match self {
             Self::OpenDeposit => may_open && !agreed.is_earning_interest(),
             Self::CloseDeposit => may_open && agreed.is_earning_interest(),
-            Self::Limit | Self::Rule | Self::Hold => may_lend,
-            Self::EndRule => may_lend && agreed.purpose.rule.is_some(),
+            Self::SetOverdraftLimit | Self::SetSpendingRule | Self::PlaceHold => may_lend,
+            Self::EndSpendingRule => may_lend && agreed.spending_restrictions.rule.is_some(),
             // This form is shown next to each hold instead.
             Self::ReleaseHold => false,
         }
@@ -129,10 +130,10 @@ impl AgreementForm {
 
 /// Renders the forms that are available for an account.
 pub(super) fn render_agreement_forms(session: &Session, context: &AccountContext<'_>) -> Markup {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     html! {
         @for kind in AgreementForm::ALL {
-            @if kind.is_offered(session, context.agreed) {
+            @if kind.is_offered(session, context.agreements) {
                 details name="act" { summary { (kind.title(strings)) } (render_agreement_form(session, context, kind, FormInput::default())) }
             }
         }
@@ -145,26 +146,26 @@ fn render_agreement_form(
     kind: AgreementForm,
     previous_input: FormInput<'_>,
 ) -> Markup {
-    let (strings, input) = (&session.messages().staff, previous_input);
-    let amount = FieldKind::Amount(context.ledger);
+    let (strings, input) = (&session.messages().staff_pages, previous_input);
+    let amount = FormFieldKind::Amount(context.ledger);
     let fields = match kind {
         AgreementForm::OpenDeposit => html! {
             p.quiet { (strings.open_deposit_help) }
             (product_field(strings, context, input))
-            (input.render_optional_field(strings.value_date, "on", FieldKind::Date, ""))
+            (input.render_optional_field(strings.value_date, "on", FormFieldKind::Date, ""))
             label.line { input type="checkbox" name="renews" value="yes"; span { (strings.renews) } }
         },
         AgreementForm::CloseDeposit => html! { p.quiet { (strings.close_deposit_help) } },
-        AgreementForm::Limit => html! {
+        AgreementForm::SetOverdraftLimit => html! {
             p.quiet { (strings.change_limit_help) }
-            (input.render_required_field(strings.limit, "limit", amount, &format_amount_for_input(context.ledger, context.limit)))
+            (input.render_required_field(strings.limit, "limit", amount, &format_amount_for_input(context.ledger, context.overdraft_limit)))
         },
-        AgreementForm::Rule => render_spending_rule_fields(strings, context, input),
-        AgreementForm::EndRule => html! { p.quiet { (strings.end_rule_help) } },
-        AgreementForm::Hold => html! {
+        AgreementForm::SetSpendingRule => render_spending_rule_fields(strings, context, input),
+        AgreementForm::EndSpendingRule => html! { p.quiet { (strings.end_rule_help) } },
+        AgreementForm::PlaceHold => html! {
             p.quiet { (strings.hold_help) }
             (input.render_optional_field(strings.amount_or_all, "amount", amount, ""))
-            (input.render_optional_field(strings.reference, "reference", FieldKind::Id, ""))
+            (input.render_optional_field(strings.reference, "reference", FormFieldKind::Id, ""))
         },
         AgreementForm::ReleaseHold => html! {},
     };
@@ -174,10 +175,13 @@ fn render_agreement_form(
 
 /// Renders a list of products with their rates, or an id field if no list is available.
 fn product_field(strings: &Staff, context: &AccountContext<'_>, input: FormInput<'_>) -> Markup {
-    let choices =
-        deposit_products::deposit_product_choices(context.products, Some(context.ledger), strings.choose);
+    let choices = deposit_products::deposit_product_choices(
+        context.deposit_products,
+        Some(context.ledger),
+        strings.choose,
+    );
     if choices.is_empty() {
-        return input.render_required_field(strings.product, "product_id", FieldKind::Id, "");
+        return input.render_required_field(strings.product, "product_id", FormFieldKind::Id, "");
     }
     input.render_select(strings.product, "product_id", &choices, "")
 }
@@ -192,25 +196,25 @@ fn render_spending_rule_fields(
     context: &AccountContext<'_>,
     input: FormInput<'_>,
 ) -> Markup {
-    let rule = context.agreed.purpose.rule.as_ref();
+    let rule = context.agreements.spending_restrictions.rule.as_ref();
     let sum = |getter: fn(&RuleResponse) -> Option<fen_workflows::loan::MinorUnits<u128>>| {
         let minor = rule.and_then(getter).map(|minor| minor.0);
         minor.map_or_else(String::new, |minor| format_amount_for_input(context.ledger, minor))
     };
     let text = |getter: fn(&RuleResponse) -> Option<String>| rule.and_then(getter).unwrap_or_default();
-    let amount = FieldKind::Amount(context.ledger);
+    let amount = FormFieldKind::Amount(context.ledger);
     html! {
         p.quiet { (strings.rule_help) }
-        (input.render_optional_field(strings.payees, "payees", FieldKind::Text, &text(|rule| Some(rule.payees.join(", ")))))
-        (input.render_optional_field(strings.payee_codes, "payee_codes", FieldKind::Text, &text(|rule| Some(format_payee_codes(rule)))))
+        (input.render_optional_field(strings.payees, "payees", FormFieldKind::Text, &text(|rule| Some(rule.payees.join(", ")))))
+        (input.render_optional_field(strings.payee_codes, "payee_codes", FormFieldKind::Text, &text(|rule| Some(format_payee_codes(rule)))))
         (input.render_optional_field(strings.payment_max, "payment_max", amount, &sum(|rule| rule.payment_max)))
         (input.render_optional_field(strings.day_max, "day_max", amount, &sum(|rule| rule.day_max)))
         (input.render_optional_field(strings.total_max, "total_max", amount, &sum(|rule| rule.total_max)))
-        (input.render_optional_field(strings.payments_max, "payments_max", FieldKind::Count,
+        (input.render_optional_field(strings.payments_max, "payments_max", FormFieldKind::Integer,
             &text(|rule| rule.payments_max.map(|maximum| maximum.to_string()))))
-        (input.render_optional_field(strings.first_day, "from", FieldKind::Date, &text(|rule| rule.from.clone())))
-        (input.render_optional_field(strings.last_day, "until", FieldKind::Date, &text(|rule| rule.until.clone())))
-        (input.render_optional_field(strings.remainder_account, "rest_to", FieldKind::Id, &text(|rule| rule.rest_to.clone())))
+        (input.render_optional_field(strings.first_day, "from", FormFieldKind::Date, &text(|rule| rule.from.clone())))
+        (input.render_optional_field(strings.last_day, "until", FormFieldKind::Date, &text(|rule| rule.until.clone())))
+        (input.render_optional_field(strings.remainder_account, "rest_to", FormFieldKind::Id, &text(|rule| rule.rest_to.clone())))
     }
 }
 
@@ -220,9 +224,9 @@ fn format_payee_codes(rule: &RuleResponse) -> String {
 
 /// Renders an account's agreements. Empty if it has none.
 pub(super) fn render(session: &Session, context: &AccountContext<'_>) -> Markup {
-    let (strings, purpose) = (&session.messages().staff, &context.agreed.purpose);
+    let (strings, purpose) = (&session.messages().staff_pages, &context.agreements.spending_restrictions);
     html! {
-        @if let Some(deposit) = &context.agreed.deposit { (render_deposit(strings, context.ledger, deposit)) }
+        @if let Some(deposit) = &context.agreements.deposit { (render_deposit(strings, context.ledger, deposit)) }
         @if let Some(rule) = &purpose.rule { (render_spending_rule(strings, context.ledger, rule)) }
         @if !purpose.holds.is_empty() { (render_holds(session, context, &purpose.holds)) }
     }
@@ -288,7 +292,7 @@ fn render_spending_rule(strings: &Staff, ledger: u32, rule: &RuleResponse) -> Ma
 }
 
 fn render_holds(session: &Session, context: &AccountContext<'_>, holds: &[HoldResponse]) -> Markup {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let columns = [
         TableColumn::Text(strings.reference),
         TableColumn::Number(strings.amount),
@@ -316,8 +320,8 @@ struct AgreementRequest {
     kind: AgreementForm,
     account: u128,
     /// The form's id.
-    form: u128,
-    fields: BTreeMap<&'static str, String>,
+    form_id: u128,
+    form_fields: BTreeMap<&'static str, String>,
 }
 
 const FORM_FIELD_NAMES: [&str; 15] = [
@@ -340,12 +344,12 @@ const FORM_FIELD_NAMES: [&str; 15] = [
 
 impl AgreementRequest {
     fn field_text(&self, field: &str) -> &str {
-        self.fields.get(field).map_or("", String::as_str)
+        self.form_fields.get(field).map_or("", String::as_str)
     }
 
     /// Parses an id field. Returns `None` if it is empty.
     fn id(&self, field: &str) -> Result<Option<u128>, FormError> {
-        let error = || FormError::for_field(field, MessageCatalog::current().staff.invalid_id);
+        let error = || FormError::for_field(field, MessageCatalog::current().staff_pages.invalid_id);
         let text = self.field_text(field);
         if text.is_empty() { Ok(None) } else { show::read(text).map(Some).ok_or_else(error) }
     }
@@ -362,7 +366,8 @@ impl AgreementRequest {
     }
 
     fn parse_integer<N: std::str::FromStr>(field: &str, text: &str) -> Result<N, FormError> {
-        text.parse().map_err(|_| FormError::for_field(field, MessageCatalog::current().staff.invalid_count))
+        text.parse()
+            .map_err(|_| FormError::for_field(field, MessageCatalog::current().staff_pages.invalid_count))
     }
 
     /// Splits a field into values separated by commas, semicolons or spaces.
@@ -372,7 +377,7 @@ impl AgreementRequest {
 
     /// Submits the command to the ledger.
     fn submit(&self, connection: &dyn Connection, ledger: u32) -> Result<CommandOutcome, ActionError> {
-        let strings = &MessageCatalog::current().staff;
+        let strings = &MessageCatalog::current().staff_pages;
         let required_id =
             |field| self.id(field)?.ok_or_else(|| FormError::for_field(field, strings.invalid_id));
         let action = match self.kind {
@@ -381,8 +386,8 @@ impl AgreementRequest {
                 renews: self.field_text("renews") == "yes",
             },
             AgreementForm::CloseDeposit => AgreementAction::CloseDeposit,
-            AgreementForm::EndRule => AgreementAction::EndRule,
-            AgreementForm::Limit => {
+            AgreementForm::EndSpendingRule => AgreementAction::EndRule,
+            AgreementForm::SetOverdraftLimit => {
                 let limit = fen_workflows::formatting::parse_grouped_amount(self.field_text("limit"), ledger);
                 let error = || {
                     forms::parse_positive_amount(self.field_text("limit"), "limit", ledger)
@@ -391,9 +396,11 @@ impl AgreementRequest {
                 };
                 return Ok(order::set_limit(connection, self.account, limit.ok_or_else(error)?)?);
             }
-            AgreementForm::Rule => AgreementAction::SetRule(Box::new(self.parse_spending_rule(ledger)?)),
-            AgreementForm::Hold => AgreementAction::Hold {
-                reference: self.id("reference")?.unwrap_or_else(|| short_number_from_id(self.form)),
+            AgreementForm::SetSpendingRule => {
+                AgreementAction::SetRule(Box::new(self.parse_spending_rule(ledger)?))
+            }
+            AgreementForm::PlaceHold => AgreementAction::Hold {
+                reference: self.id("reference")?.unwrap_or_else(|| short_number_from_id(self.form_id)),
                 amount: self.parse_optional_amount("amount", ledger)?.unwrap_or(Amount::MAX),
                 released_by: Vec::new(),
             },
@@ -411,7 +418,7 @@ impl AgreementRequest {
     }
 
     fn parse_spending_rule(&self, ledger: u32) -> Result<SpendingRule, FormError> {
-        let strings = &MessageCatalog::current().staff;
+        let strings = &MessageCatalog::current().staff_pages;
         let payee = |text: &str| show::read(text).map(AccountId::new);
         let payees: Option<Vec<AccountId>> = self.split_field_values("payees").map(payee).collect();
         let codes = self
@@ -437,7 +444,7 @@ impl AgreementRequest {
     }
 
     fn send(&self, connection: &dyn Connection) -> Result<CommandOutcome, ActionError> {
-        let strings = &MessageCatalog::current().staff;
+        let strings = &MessageCatalog::current().staff_pages;
         let found = connection.account(AccountId::new(self.account))?;
         let found = found.ok_or_else(|| {
             FormError::for_field("", fill!(strings.no_account, account = format_id(self.account)))
@@ -458,7 +465,7 @@ async fn full_balance_lockup_warnings(posted: &PostedForm, number: u128) -> Resu
     let has_money = |account: &Account| account.credits_posted > account.debits_posted;
     let warning = |account: Account| {
         let sum = format!("{} {}", format_balance(&account), currency(account.ledger.get()));
-        html! { (fill!(session.messages().people.locked, sum, term)) }
+        html! { (fill!(session.messages().customer_pages.locked, sum, term)) }
     };
     Ok(account.filter(has_money).map(warning).into_iter().collect())
 }
@@ -495,14 +502,19 @@ pub(super) async fn handle_agreement_form(
     Path((account, form_name)): Path<(String, String)>,
     posted: PostedForm,
 ) -> PageResult {
-    let (session, strings) = (&posted.session, &posted.session.messages().staff);
+    let (session, strings) = (&posted.session, &posted.session.messages().staff_pages);
     let chosen = AgreementForm::ALL
         .into_iter()
         .find(|kind| kind.name() == form_name)
         .ok_or_else(Error::page_not_found)?;
-    let fields = FORM_FIELD_NAMES.iter().map(|name| (*name, posted.field_text(name).to_owned())).collect();
-    let request =
-        AgreementRequest { kind: chosen, account: parse_path_id(&account)?, form: posted.id()?, fields };
+    let form_fields =
+        FORM_FIELD_NAMES.iter().map(|name| (*name, posted.field_text(name).to_owned())).collect();
+    let request = AgreementRequest {
+        kind: chosen,
+        account: parse_path_id(&account)?,
+        form_id: posted.id()?,
+        form_fields,
+    };
     let number = request.account;
     let back = format!("/console/accounts/{}", format_id(number));
     if let Some(page) = posted.response_if_already_processed(&back)? {
@@ -536,11 +548,16 @@ pub(super) async fn handle_agreement_form(
                 Ok((connection.account_position(number)?, AccountAgreements::load(connection, number)?))
             });
             let (position, agreed) = lookup.await?;
-            let (ledger, limit) =
+            let (ledger, overdraft_limit) =
                 position.map_or((0, 0), |position| (position.account.ledger.get(), position.limit.get()));
             let products = deposit_products::cached_deposit_products(session).await;
-            let context =
-                AccountContext { account: &account, ledger, limit, agreed: &agreed, products: &products };
+            let context = AccountContext {
+                account: &account,
+                ledger,
+                overdraft_limit,
+                agreements: &agreed,
+                deposit_products: &products,
+            };
             let form = html! {
                 (show::render_holder_and_balance(session, number).await)
                 (render_agreement_form(session, &context, chosen, FormInput::from_rejected_form(&posted, &error)))

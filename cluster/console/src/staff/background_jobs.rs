@@ -29,7 +29,7 @@ pub(super) enum JobState {
 /// A running or finished day-end job.
 #[derive(Clone, Debug)]
 pub(super) struct DayEndJob {
-    pub(super) through: BusinessDate,
+    pub(super) last_date_to_close: BusinessDate,
     pub(super) progress: DayEndProgress,
     /// Whether the job is still running and, if it stopped, why.
     pub(super) state: Option<JobState>,
@@ -41,9 +41,9 @@ pub(super) struct BackgroundJobs(Arc<JobRegistry>);
 
 #[derive(Default)]
 struct JobRegistry {
-    files: Mutex<BTreeMap<u128, JobState>>,
-    days: Mutex<Option<DayEndJob>>,
-    submitted: Mutex<SubmittedUploads>,
+    payment_file_jobs: Mutex<BTreeMap<u128, JobState>>,
+    day_end_job: Mutex<Option<DayEndJob>>,
+    submitted_uploads: Mutex<SubmittedUploads>,
 }
 
 /// Submitted uploads, so that a resubmission is recognised even after the uploaded file was removed.
@@ -77,40 +77,42 @@ pub(super) fn lock_file_registration() -> MutexGuard<'static, ()> {
 
 /// Returns a connection for jobs of many commands, each of which completes before the next starts.
 fn sequential_connection(session: &Session) -> Arc<dyn Connection> {
-    match &session.cluster {
+    match &session.cluster_client {
         Some(client) => Arc::new(Network::on(Handle::current(), client.clone()).with_sequential_commands()),
-        None => session.books.clone(),
+        None => session.ledger_connection.clone(),
     }
 }
 
 impl BackgroundJobs {
     /// Locks the record of submitted uploads, so that a form that is sent twice submits its file once.
     pub(super) fn lock_submitted_uploads(&self) -> MutexGuard<'_, SubmittedUploads> {
-        lock_ignoring_poison(&self.0.submitted)
+        lock_ignoring_poison(&self.0.submitted_uploads)
     }
 
     /// Returns this process's job state for a file: running, or why it stopped.
     pub(super) fn file_job_state(&self, key: u128) -> Option<JobState> {
-        lock_ignoring_poison(&self.0.files).get(&key).cloned()
+        lock_ignoring_poison(&self.0.payment_file_jobs).get(&key).cloned()
     }
 
     /// Returns the running or most recent day-end job of this process.
     pub(super) fn day_end_job(&self) -> Option<DayEndJob> {
-        lock_ignoring_poison(&self.0.days).clone()
+        lock_ignoring_poison(&self.0.day_end_job).clone()
     }
 
     /// Executes the due items of a file, unless a job for it is already running.
     pub(super) fn start_file_job(&self, session: &Session, directory: PathBuf, entry: BatchEntry) {
         let (connection, jobs, key) = (sequential_connection(session), self.clone(), entry.file.key);
-        let (sums, user) = (session.sums.clone(), session.principal.clone());
-        if lock_ignoring_poison(&self.0.files).insert(key, JobState::Running) == Some(JobState::Running) {
+        let (sums, user) = (session.aggregate_cache.clone(), session.principal.clone());
+        if lock_ignoring_poison(&self.0.payment_file_jobs).insert(key, JobState::Running)
+            == Some(JobState::Running)
+        {
             return;
         }
         tokio::task::spawn_blocking(move || {
             let result =
                 run_at_low_priority(|| PaymentFiles::new(&*connection, directory).execute_due_items(&entry));
             sums.invalidate_for_user(&user);
-            let mut files = lock_ignoring_poison(&jobs.0.files);
+            let mut files = lock_ignoring_poison(&jobs.0.payment_file_jobs);
             match result {
                 Ok(_finished) => files.remove(&key),
                 Err(error) => files.insert(key, JobState::Stopped(error.to_string())),
@@ -118,19 +120,23 @@ impl BackgroundJobs {
         });
     }
 
-    /// Closes all days through `through`. Returns `false` if a day-end job is already running.
+    /// Closes all days through `last_date_to_close`. Returns `false` if a day-end job is already running.
     pub(super) fn start_day_end_job(
         &self,
         session: &Session,
         directory: PathBuf,
         import_rules: LoadedRules,
-        through: BusinessDate,
+        last_date_to_close: BusinessDate,
     ) -> bool {
         let (connection, jobs) = (sequential_connection(session), self.clone());
-        let (sums, user) = (session.sums.clone(), session.principal.clone());
-        let job = DayEndJob { through, progress: DayEndProgress::default(), state: Some(JobState::Running) };
+        let (sums, user) = (session.aggregate_cache.clone(), session.principal.clone());
+        let job = DayEndJob {
+            last_date_to_close,
+            progress: DayEndProgress::default(),
+            state: Some(JobState::Running),
+        };
         {
-            let mut days = lock_ignoring_poison(&self.0.days);
+            let mut days = lock_ignoring_poison(&self.0.day_end_job);
             if days.as_ref().is_some_and(|day_end_job| day_end_job.state == Some(JobState::Running)) {
                 return false;
             }
@@ -138,15 +144,21 @@ impl BackgroundJobs {
         }
         tokio::task::spawn_blocking(move || {
             let report_progress = |progress: &DayEndProgress, state: Option<JobState>| {
-                *lock_ignoring_poison(&jobs.0.days) =
+                *lock_ignoring_poison(&jobs.0.day_end_job) =
                     Some(DayEndJob { progress: progress.clone(), state, ..job.clone() });
             };
             // Day-end includes the payment files that are due on these days.
             let closed = run_at_low_priority(|| {
                 let bank = PaymentFiles::new(&*connection, directory);
-                day_end::close_days_through(&*connection, &bank, &import_rules, through, &mut |progress| {
-                    report_progress(progress, Some(JobState::Running));
-                })
+                day_end::close_days_through(
+                    &*connection,
+                    &bank,
+                    &import_rules,
+                    last_date_to_close,
+                    &mut |progress| {
+                        report_progress(progress, Some(JobState::Running));
+                    },
+                )
             });
             sums.invalidate_for_user(&user);
             match closed {

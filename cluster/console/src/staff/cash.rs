@@ -1,7 +1,7 @@
 //! Cash deposits and withdrawals. These are payments to or from one of the bank's own accounts, which is
 //! selected by its type.
 
-use super::forms::{FieldKind, FormInput};
+use super::forms::{FormFieldKind, FormInput};
 use super::show;
 use crate::layout;
 use crate::session::Session;
@@ -40,10 +40,14 @@ fn internal_accounts(connection: &dyn Connection) -> Result<Vec<Account>, Connec
 /// running.
 pub(super) async fn internal_account_choices(session: &Session, ledger: u32) -> Vec<(String, String)> {
     let found = session
-        .cached_aggregate("the bank's own accounts", FreshnessPolicy::For(CACHE_TTL), internal_accounts)
+        .cached_aggregate(
+            "the bank's own accounts",
+            FreshnessPolicy::FixedDuration(CACHE_TTL),
+            internal_accounts,
+        )
         .await;
     let Some((found, _)) = found.ok().and_then(|found| found.value_with_age) else { return Vec::new() };
-    let code = session.messages().staff.account_code;
+    let code = session.messages().staff_pages.account_code;
     let in_currency = found.iter().filter(|account| account.ledger.get() == ledger);
     let choice = |account: &Account| {
         let label = format!("{}, {code} {}", show::name(account.id.get()), account.code);
@@ -61,7 +65,7 @@ pub(super) fn render_counterparty(
     let is_internal = choices.iter().any(|(number, _)| *number == format_id(party.get()));
     html! {
         (show::render_counterparty(party))
-        @if is_internal { " " span.person { (session.messages().people.the_bank) } }
+        @if is_internal { " " span.person { (session.messages().customer_pages.the_bank) } }
     }
 }
 
@@ -72,11 +76,11 @@ pub(super) fn render_cash_form(
     choices: &[(String, String)],
     input: FormInput<'_>,
 ) -> Markup {
-    let (strings, staff) = (&session.messages().people, &session.messages().staff);
+    let (strings, staff) = (&session.messages().customer_pages, &session.messages().staff_pages);
     let fields = html! {
         input type="hidden" name="ledger" value=(ledger);
         input type="hidden" name="way" value=(direction);
-        (input.render_required_field(staff.amount, "amount", FieldKind::Amount(ledger), ""))
+        (input.render_required_field(staff.amount, "amount", FormFieldKind::Amount(ledger), ""))
         (input.render_select(strings.cash_account, "cash", choices, choices.first().map_or("", |(id, _)| id)))
         button { (cash_form_title(session, direction)) }
     };
@@ -84,6 +88,6 @@ pub(super) fn render_cash_form(
 }
 
 pub(super) fn cash_form_title(session: &Session, direction: &str) -> &'static str {
-    let strings = &session.messages().people;
+    let strings = &session.messages().customer_pages;
     if direction == "in" { strings.cash_in } else { strings.cash_out }
 }

@@ -25,7 +25,7 @@ pub(super) fn routes() -> Router<ConsoleState> {
 
 /// Renders the state of a promise to pay as a badge.
 fn promise_state_badge(promise: &PaymentPromise) -> Markup {
-    let strings = &MessageCatalog::current().collections;
+    let strings = &MessageCatalog::current().debt_collection;
     let text = match promise.state.as_str() {
         "open" => strings.promise_open,
         "kept" => strings.promise_kept,

@@ -43,7 +43,7 @@ fn load_accounts_and_loans(
 }
 
 pub(super) async fn customer_page(session: Session, Path(customer_id): Path<String>) -> PageResult {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let customer_id = customer::customer_number(parse_path_id(&customer_id)?);
     let (accounts, loans) =
         session.query_ledger(move |connection| load_accounts_and_loans(connection, customer_id)).await?;
@@ -138,12 +138,12 @@ fn loan_table(strings: &crate::i18n::Staff, loans: &[(u32, LoanResponse)]) -> Ma
 /// The submitted fields for opening an account.
 struct AccountOpeningForm {
     /// The form's id.
-    form: u128,
+    form_id: u128,
     customer: Option<u64>,
     currency: String,
-    limit: String,
+    overdraft_limit: String,
     /// The deposit product and its currency.
-    product: Option<(String, u32)>,
+    deposit_product: Option<(String, u32)>,
 }
 
 impl AccountOpeningForm {
@@ -151,27 +151,27 @@ impl AccountOpeningForm {
     /// customer's account gets its own number. Further accounts get the customer number with a suffix, such
     /// as `1003/2`.
     fn open(&self, connection: &dyn Connection) -> Result<(u128, CommandOutcome), ActionError> {
-        let strings = &MessageCatalog::current().staff;
+        let strings = &MessageCatalog::current().staff_pages;
         let currency = Currency::from_code(&self.currency.to_uppercase());
         let currency = currency.filter(|currency| currency.replaced_by().is_none());
         let ledger =
             currency.ok_or_else(|| FormError::for_field("currency", strings.invalid_currency))?.number();
         if let Some((_, product_ledger)) =
-            self.product.as_ref().filter(|(_, product_ledger)| *product_ledger != ledger)
+            self.deposit_product.as_ref().filter(|(_, product_ledger)| *product_ledger != ledger)
         {
             let message = fill!(
-                MessageCatalog::current().people.product_currency_differs,
+                MessageCatalog::current().customer_pages.product_currency_differs,
                 currency = self::currency(*product_ledger)
             );
             return Err(FormError::for_field("product_id", message).into());
         }
-        let limit = if self.limit.is_empty() {
+        let limit = if self.overdraft_limit.is_empty() {
             0
         } else {
-            forms::parse_positive_amount(&self.limit, "limit", ledger)?
+            forms::parse_positive_amount(&self.overdraft_limit, "limit", ledger)?
         };
         let mut number = match self.customer.map(u128::from) {
-            None => short_number_from_id(self.form),
+            None => short_number_from_id(self.form_id),
             Some(customer) => {
                 let has_first = connection.account(AccountId::new(customer))?.is_some();
                 customer << 64 | if has_first { 2 } else { 1 }
@@ -183,13 +183,13 @@ impl AccountOpeningForm {
                 ledger: LedgerCode::new(ledger),
                 code: Code::new(1),
                 flags: AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS,
-                user_data_128: self.form,
+                user_data_128: self.form_id,
                 ..Account::default()
             };
             let outcome = open_account(connection, account, (limit > 0).then_some(limit))?;
             if !outcome.status.starts_with("exists_with_different") {
                 let outcome = check_outcome(outcome)?;
-                if let Some((product, _)) = &self.product {
+                if let Some((product, _)) = &self.deposit_product {
                     agreements::open_deposit(connection, number, product)?;
                 }
                 return Ok((number, outcome));
@@ -210,7 +210,7 @@ async fn duplicate_identity_warnings(
     let plain = |text: &str| {
         text.chars().filter(|character| character.is_alphanumeric()).collect::<String>().to_lowercase()
     };
-    let identity = plain(details.get(DetailField::Identity));
+    let identity = plain(details.get(DetailField::IdentityNumber));
     if identity.is_empty() {
         return Vec::new();
     }
@@ -221,42 +221,42 @@ async fn duplicate_identity_warnings(
         .ok()
         .flatten();
     let duplicates = found.into_iter().flatten().filter(|found| {
-        let mut numbers = found.details.get(DetailField::Identity).split([',', ';']);
+        let mut numbers = found.details.get(DetailField::IdentityNumber).split([',', ';']);
         found.customer != own_number && numbers.any(|number| plain(number) == identity)
     });
     let warnings = duplicates.map(|found| {
         let label = format!("{} · {}", found.details.get(DetailField::Name), found.customer);
         let link = show::render_link(&format!("/console/customers/{}", found.customer), &label);
-        html! { (session.messages().people.identity_exists) " " (link) }
+        html! { (session.messages().customer_pages.identity_exists) " " (link) }
     });
     warnings.collect()
 }
 
 pub(super) async fn open(posted: PostedForm) -> PageResult {
-    let (session, strings) = (&posted.session, &posted.session.messages().staff);
+    let (session, strings) = (&posted.session, &posted.session.messages().staff_pages);
     let customer = posted.field_text("customer").parse().ok();
     let products = deposit_products::cached_deposit_products(session).await;
     let product = products.iter().find(|product| product.product_id == posted.field_text("product_id"));
     let opening = AccountOpeningForm {
-        form: posted.id()?,
+        form_id: posted.id()?,
         customer,
         currency: posted.field_text("currency").to_owned(),
-        limit: posted.field_text("limit").to_owned(),
-        product: product.map(|product| (product.product_id.clone(), product.ledger)),
+        overdraft_limit: posted.field_text("limit").to_owned(),
+        deposit_product: product.map(|product| (product.product_id.clone(), product.ledger)),
     };
     // A user who may not open accounts gets that error first, whatever fields are missing.
     let may_open = session.has_permission(Permission::OpenAccounts);
-    let needs_details = customer.is_none() && session.customers.is_some() && may_open;
+    let needs_details = customer.is_none() && session.customer_file.is_some() && may_open;
     let customer_details = if needs_details { details::parse_details(&posted).map(Some) } else { Ok(None) };
     if let Ok(Some(details)) = &customer_details {
         let warnings = duplicate_identity_warnings(
             session,
             details,
-            customer::customer_number(short_number_from_id(opening.form)),
+            customer::customer_number(short_number_from_id(opening.form_id)),
         )
         .await;
         let summary =
-            html! { p { (details.get(DetailField::Name)) ", " (details.get(DetailField::Identity)) } };
+            html! { p { (details.get(DetailField::Name)) ", " (details.get(DetailField::IdentityNumber)) } };
         let pages = ("/console/accounts", "/console/customers");
         if let Some(confirmation) = forms::confirmation_page_if_needed(&posted, pages, (&summary, &warnings))
         {
@@ -297,5 +297,5 @@ pub(super) async fn open(posted: PostedForm) -> PageResult {
 /// Renders the customers page before any search.
 pub(super) async fn customers_start_page(session: Session) -> Markup {
     let body = super::search::render_customers_start(&session).await;
-    layout::render_page(&session, session.messages().staff.customers, &body)
+    layout::render_page(&session, session.messages().staff_pages.customers, &body)
 }

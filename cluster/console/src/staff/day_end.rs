@@ -18,10 +18,10 @@ use fen_terms::shown::count;
 use maud::{Markup, html};
 
 pub(super) async fn day_end_page(session: Session, Extension(jobs): Extension<BackgroundJobs>) -> PageResult {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     // Users who close days can see which files are due, but no other details of them.
-    let may_see_files =
-        session.has_permission(Permission::ReadFiles) || session.has_permission(Permission::RunNodes);
+    let may_see_files = session.has_permission(Permission::ReadPaymentFiles)
+        || session.has_permission(Permission::OperateCluster);
     // Read this before querying the ledger, so that days reported as closed are also closed in the displayed
     // values.
     let closing = jobs.day_end_job();
@@ -51,7 +51,7 @@ pub(super) async fn day_end_page(session: Session, Extension(jobs): Extension<Ba
         }
         @if !is_running {
             (render_day_end_preview(&session, today, &files))
-            @if session.has_permission(Permission::RunNodes) { (render_day_end_form(&session, today, "")) }
+            @if session.has_permission(Permission::OperateCluster) { (render_day_end_form(&session, today, "")) }
         }
     };
     Ok(layout::render_page(&session, strings.day_end, &body).into_response())
@@ -59,7 +59,7 @@ pub(super) async fn day_end_page(session: Session, Extension(jobs): Extension<Ba
 
 /// Renders a preview of what closing the business date does.
 fn render_day_end_preview(session: &Session, today: Option<BusinessDate>, files: &[BatchEntry]) -> Markup {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let is_due = |entry: &&BatchEntry| {
         let is_active = matches!(
             entry.state,
@@ -79,7 +79,7 @@ fn render_day_end_preview(session: &Session, today: Option<BusinessDate>, files:
         @if unreleased > 0 {
             (layout::render_message(MessageSeverity::Warning, &html! { p { (fill!(strings.files_unapproved, unreleased)) } }))
         }
-        @if !due.is_empty() && session.has_permission(Permission::ReadFiles) {
+        @if !due.is_empty() && session.has_permission(Permission::ReadPaymentFiles) {
             h3 { (strings.files_due) } (files::render_files_table(session, &due))
         } @else if !due.is_empty() {
             h3 { (strings.files_due_elsewhere) }
@@ -89,7 +89,7 @@ fn render_day_end_preview(session: &Session, today: Option<BusinessDate>, files:
 }
 
 fn render_day_end_form(session: &Session, today: Option<BusinessDate>, entered: &str) -> Markup {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let today = today.map(show::format_business_date).unwrap_or_default();
     let initial = if entered.is_empty() { &today } else { entered };
     let fields = html! {
@@ -106,7 +106,7 @@ fn render_day_end_form(session: &Session, today: Option<BusinessDate>, entered: 
 fn render_progress(strings: &Staff, closing: &DayEndJob) -> Markup {
     let progress = &closing.progress;
     let (through, today) = (
-        show::format_business_date(closing.through),
+        show::format_business_date(closing.last_date_to_close),
         progress.business_date.map(show::format_business_date).unwrap_or_default(),
     );
     let (tone, message) = match (&closing.state, progress.rejection) {
@@ -120,16 +120,20 @@ fn render_progress(strings: &Staff, closing: &DayEndJob) -> Markup {
         (None, Some(status)) => {
             (MessageSeverity::Error, crate::i18n::rejection_field_and_message(status.name()).1)
         }
-        (None, None) => {
-            (MessageSeverity::Success, fill!(strings.closed_days, through, loans = count(progress.loans)))
-        }
+        (None, None) => (
+            MessageSeverity::Success,
+            fill!(strings.closed_days, through, loans = count(progress.changed_loan_count)),
+        ),
     };
     let columns = [TableColumn::Text(strings.file), TableColumn::Text(strings.audit_reason)];
-    let skipped: Vec<Vec<Markup>> =
-        progress.skipped.iter().map(|(name, reason)| vec![html! { (name) }, html! { (reason) }]).collect();
+    let skipped: Vec<Vec<Markup>> = progress
+        .skipped_files
+        .iter()
+        .map(|(name, reason)| vec![html! { (name) }, html! { (reason) }])
+        .collect();
     html! {
         (layout::render_message(tone, &html! { p { (message) } }))
-        @if !progress.files.is_empty() { p { (strings.files_done) " " (progress.files.join(", ")) } }
+        @if !progress.processed_files.is_empty() { p { (strings.files_done) " " (progress.processed_files.join(", ")) } }
         @if !skipped.is_empty() { h3 { (strings.files_skipped) } (render_scrolling_table(&columns, &skipped)) }
     }
 }
@@ -138,7 +142,7 @@ pub(super) async fn start_day_end(
     Extension(jobs): Extension<BackgroundJobs>,
     posted: PostedForm,
 ) -> PageResult {
-    let (session, strings) = (&posted.session, &posted.session.messages().staff);
+    let (session, strings) = (&posted.session, &posted.session.messages().staff_pages);
     let today = session.query_ledger(|connection| connection.day_end_status()).await?.business_date;
     let reject = |error: &FormError| {
         Ok(render_rejected_form_page(

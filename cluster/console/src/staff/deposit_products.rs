@@ -48,7 +48,7 @@ fn format_rate_range(terms: &Value) -> String {
 
 /// Formats the product's fixed term, or returns `None` for an instant-access product.
 pub(super) fn format_fixed_term(product: &DepositProductResponse) -> Option<String> {
-    let (term, strings) = (&product.terms["term"], &MessageCatalog::current().people);
+    let (term, strings) = (&product.terms["term"], &MessageCatalog::current().customer_pages);
     let months = term["months"].as_u64().map(|months| fill!(strings.for_months, months));
     months.or_else(|| term["matures_on"].as_str().map(|day| fill!(strings.until_day, day)))
 }
@@ -67,7 +67,7 @@ pub(super) fn deposit_product_choices(
     let settings = BankSettings::current();
     let line = |product: &&DepositProductResponse| {
         let term = format_fixed_term(product)
-            .unwrap_or_else(|| MessageCatalog::current().people.any_time.to_owned());
+            .unwrap_or_else(|| MessageCatalog::current().customer_pages.any_time.to_owned());
         let parts = [currency(product.ledger), format_rate_range(&product.terms), term];
         let name = settings.deposit_product_name(&product.product_id).unwrap_or(&product.product_id);
         (product.product_id.clone(), format!("{name}: {}", parts.join(", ")))

@@ -1,6 +1,6 @@
 //! Displays, changes and erases a customer's details in the customer file.
 
-use super::forms::{FieldKind, FormError, FormInput, PageResult, render_rejected_form_page};
+use super::forms::{FormError, FormFieldKind, FormInput, PageResult, render_rejected_form_page};
 use super::show::parse_path_id;
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, People, fill};
@@ -18,7 +18,7 @@ pub(super) fn field_label(strings: &People, field: DetailField) -> &'static str 
     match field {
         DetailField::Name => strings.name,
         DetailField::OtherName => strings.other_name,
-        DetailField::Identity => strings.identity,
+        DetailField::IdentityNumber => strings.identity,
         DetailField::Address => strings.address,
         DetailField::Phone => strings.phone,
         DetailField::Email => strings.email,
@@ -36,9 +36,9 @@ pub(super) fn render_detail_fields(
         @for field in DetailField::ALL {
             @let (label, initial) = (field_label(strings, field), details.get(field));
             @if field == DetailField::Name {
-                (input.render_required_field(label, field.name(), FieldKind::Text, initial))
+                (input.render_required_field(label, field.name(), FormFieldKind::Text, initial))
             } @else {
-                (input.render_optional_field(label, field.name(), FieldKind::Text, initial))
+                (input.render_optional_field(label, field.name(), FormFieldKind::Text, initial))
             }
         }
     }
@@ -50,8 +50,9 @@ pub(super) fn parse_details(posted: &PostedForm) -> Result<CustomerDetails, Form
     for field in DetailField::ALL {
         details = details.with(field, posted.field_text(field.name()));
     }
-    let missing =
-        || FormError::for_field(DetailField::Name.name(), MessageCatalog::current().people.name_missing);
+    let missing = || {
+        FormError::for_field(DetailField::Name.name(), MessageCatalog::current().customer_pages.name_missing)
+    };
     if details.get(DetailField::Name).is_empty() { Err(missing()) } else { Ok(details) }
 }
 
@@ -64,13 +65,13 @@ pub(super) async fn save_customer_details(
     let missing =
         session.query_customer_file(move |file| file.upsert_customers(vec![(customer, details)])).await?;
     let is_replicated = missing.is_none_or(|missing| missing.is_empty());
-    Ok(if is_replicated { "" } else { session.messages().people.not_yet_replicated })
+    Ok(if is_replicated { "" } else { session.messages().customer_pages.not_yet_replicated })
 }
 
 /// Renders a customer's details and the forms that change them.
 pub(super) fn render(session: &Session, customer: u64, details: Option<&CustomerDetails>) -> Markup {
-    let strings = &session.messages().people;
-    if session.customers.is_none() {
+    let strings = &session.messages().customer_pages;
+    if session.customer_file.is_none() {
         return html! {};
     }
     let empty = CustomerDetails::default();
@@ -100,13 +101,13 @@ fn render_details_form(
     details: &CustomerDetails,
     input: FormInput<'_>,
 ) -> Markup {
-    let strings = &session.messages().people;
+    let strings = &session.messages().customer_pages;
     let body = html! { (render_detail_fields(strings, details, input)) button { (strings.save) } };
     layout::render_post_form(session, &format!("/console/customers/{customer}/details"), &body)
 }
 
 fn render_erase_customer_form(session: &Session, customer: u64) -> Markup {
-    let strings = &session.messages().people;
+    let strings = &session.messages().customer_pages;
     let body = html! { p { (strings.erase_help) } button.grave { (strings.erase_confirm) } };
     layout::render_post_form(session, &format!("/console/customers/{customer}/erase"), &body)
 }
@@ -115,7 +116,7 @@ pub(super) async fn update_customer_details(
     Path(customer_param): Path<String>,
     posted: PostedForm,
 ) -> PageResult {
-    let (session, strings) = (&posted.session, &posted.session.messages().people);
+    let (session, strings) = (&posted.session, &posted.session.messages().customer_pages);
     let customer = customer::customer_number(parse_path_id(&customer_param)?);
     let back = format!("/console/customers/{customer}");
     if let Some(page) = posted.response_if_already_processed(&back)? {
@@ -145,7 +146,7 @@ pub(super) async fn update_customer_details(
 
 /// Erases a customer who has no remaining balances or loans at the bank.
 pub(super) async fn erase_customer(Path(customer_param): Path<String>, posted: PostedForm) -> PageResult {
-    let (session, strings) = (&posted.session, &posted.session.messages().people);
+    let (session, strings) = (&posted.session, &posted.session.messages().customer_pages);
     let number = customer::customer_number(parse_path_id(&customer_param)?);
     let back = format!("/console/customers/{number}");
     if let Some(page) = posted.response_if_already_processed(&back)? {

@@ -54,9 +54,10 @@ async fn download_documents(
     format: DocumentFormat,
     build: impl FnOnce(&DocumentSource<'_>) -> Result<DocumentSet, DocumentError> + Send + 'static,
 ) -> PageResult {
-    let files = session.host.files_directory();
+    let files = session.backend_host.files_directory();
     // Users who may not see customer names get documents without them.
-    let customers = session.customers.clone().filter(|_| session.has_permission(Permission::ReadCustomers));
+    let customers =
+        session.customer_file.clone().filter(|_| session.has_permission(Permission::ReadCustomers));
     let written = session.query_ledger(move |books| {
         let write = || -> Result<(String, Vec<u8>), DocumentError> {
             let settings = files
@@ -65,7 +66,7 @@ async fn download_documents(
             let source = DocumentSource {
                 connection: books,
                 customers: customers.as_deref(),
-                files: files.as_deref(),
+                payment_files_dir: files.as_deref(),
                 settings: &settings,
                 language: MessageCatalog::current().language,
             };
@@ -104,7 +105,7 @@ fn parse_date_range(query: &PageQuery) -> Result<StatementDateRange, Error> {
         "" => Ok(None),
         text => Day::parse(text)
             .map(Some)
-            .ok_or_else(|| Error::bad_request(MessageCatalog::current().staff.invalid_date)),
+            .ok_or_else(|| Error::bad_request(MessageCatalog::current().staff_pages.invalid_date)),
     };
     Ok((day("from")?, day("to")?))
 }
@@ -146,7 +147,7 @@ pub(super) async fn download_reminder_letters(session: Session, query: PageQuery
     let loans: Vec<u128> =
         query_param(&query, "loans").split(',').map(parse_path_id).collect::<Result<_, _>>()?;
     if loans.len() > LETTERS_MAX {
-        let limit = fill!(session.messages().collections.select_loans, loans_max = LETTERS_MAX);
+        let limit = fill!(session.messages().debt_collection.select_loans, loans_max = LETTERS_MAX);
         return Err(Error::bad_request(limit));
     }
     download_documents(&session, DocumentFormat::Pdf, move |source| {

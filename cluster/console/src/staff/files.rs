@@ -54,9 +54,9 @@ const CLEANUP_INTERVAL: Duration = Duration::from_mins(1);
 /// Returns the directory in which this console stores files.
 pub(super) fn files_directory(session: &Session) -> Result<PathBuf, Error> {
     session
-        .host
+        .backend_host
         .files_directory()
-        .ok_or_else(|| Error::not_found(MessageCatalog::current().staff.no_files_here))
+        .ok_or_else(|| Error::not_found(MessageCatalog::current().staff_pages.no_files_here))
 }
 
 /// Runs an action on the bank's payment files on a blocking thread. Files can be large, and payments take
@@ -76,13 +76,13 @@ pub(super) async fn with_payment_files<T: Send + 'static>(
 /// Converts a payment file error to the error that the page displays.
 fn file_error_to_page_error(page_error: &PaymentFilesError) -> Error {
     match page_error {
-        PaymentFilesError::Unknown => Error::not_found(page_error.to_string()),
-        PaymentFilesError::Ledger(_) | PaymentFilesError::Stopped(_) => {
+        PaymentFilesError::FileNotFound => Error::not_found(page_error.to_string()),
+        PaymentFilesError::Ledger(_) | PaymentFilesError::RunInterrupted(_) => {
             Error::service_unavailable(page_error.to_string())
         }
-        PaymentFilesError::Store(_) | PaymentFilesError::Repeats(_) | PaymentFilesError::Write(_) => {
-            Error::bad_request(page_error.to_string())
-        }
+        PaymentFilesError::Store(_)
+        | PaymentFilesError::DuplicatePayments(_)
+        | PaymentFilesError::Write(_) => Error::bad_request(page_error.to_string()),
         PaymentFilesError::Rejected(status) => {
             Error::bad_request(crate::i18n::rejection_field_and_message(status.name()).1)
         }
@@ -127,7 +127,7 @@ pub(super) async fn counterparties_and_purposes(
 
 /// Returns the names of the bank's rule sets, in addition to the default one.
 fn rule_set_choices(directory: &std::path::Path) -> Vec<(String, String)> {
-    let mut names = vec![(String::new(), MessageCatalog::current().staff.default_rules.to_owned())];
+    let mut names = vec![(String::new(), MessageCatalog::current().staff_pages.default_rules.to_owned())];
     let found = std::fs::read_dir(directory.join("rules")).into_iter().flatten().flatten();
     let mut found: Vec<String> =
         found.filter_map(|file| Some(file.file_name().to_str()?.strip_suffix(".toml")?.to_owned())).collect();
@@ -146,7 +146,7 @@ pub(super) fn load_payment_file_rules(
         name if rule_set_choices(directory).iter().any(|(rule_name, _)| rule_name == name) => {
             directory.join("rules").join(format!("{name}.toml"))
         }
-        _ => return Err(FormError::for_field("rules", MessageCatalog::current().staff.no_such_rules)),
+        _ => return Err(FormError::for_field("rules", MessageCatalog::current().staff_pages.no_such_rules)),
     };
     match std::fs::read(&path) {
         Ok(bytes) => LoadedRules::parse_rules(&bytes)
@@ -157,21 +157,24 @@ pub(super) fn load_payment_file_rules(
 }
 
 pub(super) async fn files_page(session: Session) -> PageResult {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let entries = session.query_ledger(|connection| connection.batches(None)).await?;
     let mut entries = entries;
     entries.sort_by_key(|entry| std::cmp::Reverse(entry.submitted_at));
     let body = html! {
-        @if session.has_permission(Permission::SubmitFiles) && session.host.files_directory().is_some() { (render_upload_form(&session)) }
+        @if session.has_permission(Permission::SubmitPaymentFiles) && session.backend_host.files_directory().is_some() { (render_upload_form(&session)) }
         div #files data-live { (render_files_table(&session, &entries)) }
     };
     Ok(layout::render_page(&session, strings.files, &body).into_response())
 }
 
 pub(super) fn render_upload_form(session: &Session) -> Markup {
-    let strings = &session.messages().staff;
-    let rules =
-        session.host.files_directory().map(|directory| rule_set_choices(&directory)).unwrap_or_default();
+    let strings = &session.messages().staff_pages;
+    let rules = session
+        .backend_host
+        .files_directory()
+        .map(|directory| rule_set_choices(&directory))
+        .unwrap_or_default();
     let fields = html! {
         label { span { (strings.file) } input type="file" name="file" required; }
         @if rules.len() > 1 { (layout::render_select(strings.rules, "rules", &rules, "")) }
@@ -187,7 +190,7 @@ pub(super) fn render_upload_form(session: &Session) -> Markup {
 
 /// Renders files as a table.
 pub(super) fn render_files_table(session: &Session, entries: &[BatchEntry]) -> Markup {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let columns = [
         TableColumn::Text(strings.file),
         TableColumn::Text(strings.state),
@@ -251,7 +254,7 @@ pub(crate) fn clean_up_uploads(host: &Arc<dyn Host>) {
 }
 
 pub(super) async fn check_uploaded_file(posted: PostedForm) -> PageResult {
-    let (session, strings) = (&posted.session, &posted.session.messages().staff);
+    let (session, strings) = (&posted.session, &posted.session.messages().staff_pages);
     let directory = files_directory(session)?;
     let reject = |error: &FormError| {
         Ok(render_rejected_form_page(
@@ -290,8 +293,8 @@ pub(super) async fn check_uploaded_file(posted: PostedForm) -> PageResult {
         Ok((check, payees)) => {
             let payee_check = payee_check::render_payee_name_mismatches(session, payees).await;
             let submitted = check_result::FileSubmissionParameters {
-                upload: format!("{name:x}"),
-                rules: posted.field_text("rules"),
+                upload_id: format!("{name:x}"),
+                rules_file_name: posted.field_text("rules"),
                 message_id: posted.field_text("message_id"),
             };
             let body = check_result::render_check_result_page(session, &check, &submitted, &payee_check);
@@ -314,12 +317,12 @@ pub(super) fn acting_user(posted: &PostedForm) -> String {
 /// Renders a name field if no named user is logged in.
 pub(super) fn render_name_field_if_anonymous(session: &Session) -> Markup {
     html! {
-        @if session.principal.is_empty() { (layout::render_required_field(session.messages().staff.your_name, "by", "text", "")) }
+        @if session.principal.is_empty() { (layout::render_required_field(session.messages().staff_pages.your_name, "by", "text", "")) }
     }
 }
 
 pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: PostedForm) -> PageResult {
-    let (session, strings) = (&posted.session, &posted.session.messages().staff);
+    let (session, strings) = (&posted.session, &posted.session.messages().staff_pages);
     posted.id()?;
     let directory = files_directory(session)?;
     let reject = |message: String| {
@@ -358,12 +361,12 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
         let _draft = lock_file_registration();
         let entered = payment_files
             .submit_with_check_result(&path, &rules, (&by, id), on_repeats)
-            .map(|entered| entered.entry);
+            .map(|entered| entered.registry_entry);
         match &entered {
             // A retry may succeed, so keep the upload.
             Err(
                 PaymentFilesError::Ledger(_)
-                | PaymentFilesError::Stopped(_)
+                | PaymentFilesError::RunInterrupted(_)
                 | PaymentFilesError::Store(FileStoreError::Io(..)),
             ) => {
                 return entered.map(Some);
@@ -386,7 +389,7 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
     spawn_remittance_replication(session, directory.clone(), entry.clone());
     let (key, is_ready) = (entry.file.key, entry.state != BatchState::AwaitsRelease);
     let notice = fill!(strings.submitted, message_id = entry.file.message_id);
-    if is_ready && !session.has_permission(Permission::ReportFiles) {
+    if is_ready && !session.has_permission(Permission::ReportFileProgress) {
         let notice = format!("{notice} {}", strings.awaits_approver);
         return Ok(redirect_with_flash(session, &format!("/console/files/{key:x}"), &notice));
     }
@@ -399,7 +402,7 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
 /// Distributes the payers' remittance texts to all nodes in the background, so that statements include them
 /// on any node.
 fn spawn_remittance_replication(session: &Session, directory: PathBuf, entry: BatchEntry) {
-    let connection = session.books.clone();
+    let connection = session.ledger_connection.clone();
     tokio::task::spawn_blocking(move || {
         let missing = match PaymentFiles::new(&*connection, directory).replicate_texts(&entry) {
             Ok(missing) if missing.is_empty() => return,
@@ -416,7 +419,7 @@ fn spawn_remittance_replication(session: &Session, directory: PathBuf, entry: Ba
 
 fn parse_file_key(text: &str) -> Result<u128, Error> {
     u128::from_str_radix(text, 16)
-        .map_err(|_| Error::not_found(MessageCatalog::current().staff.no_file_of_id))
+        .map_err(|_| Error::not_found(MessageCatalog::current().staff_pages.no_file_of_id))
 }
 
 async fn find_file_entry(session: &Session, file_param: &str) -> Result<BatchEntry, Error> {
@@ -424,7 +427,7 @@ async fn find_file_entry(session: &Session, file_param: &str) -> Result<BatchEnt
     let found = session.query_ledger(move |connection| -> Result<_, ConnectionError> {
         Ok(connection.batches(None)?.into_iter().find(|entry| entry.file.key == key))
     });
-    found.await?.ok_or_else(|| Error::not_found(MessageCatalog::current().staff.no_file_of_id))
+    found.await?.ok_or_else(|| Error::not_found(MessageCatalog::current().staff_pages.no_file_of_id))
 }
 
 pub(super) async fn file_page(
@@ -432,7 +435,7 @@ pub(super) async fn file_page(
     Extension(jobs): Extension<BackgroundJobs>,
     Path(file_param): Path<String>,
 ) -> PageResult {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     // Read this before querying the ledger, so that a job reported as finished is also finished in the
     // displayed values.
     let job_state = jobs.file_job_state(parse_file_key(&file_param)?);
@@ -467,7 +470,7 @@ pub(super) async fn file_page(
         }
         (parties)
         div #decisions data-live { (render_decision_forms(&session, &entry, &file_param, job_state.as_ref())) }
-        @if session.has_permission(Permission::ReadFiles) {
+        @if session.has_permission(Permission::ReadPaymentFiles) {
             h2 { (strings.item_results) }
             ul {
                 li { (show::render_link(&format!("/console/files/{file_param}/answer.csv"), strings.results_csv)) }
@@ -482,7 +485,7 @@ pub(super) async fn file_page(
 /// Renders a file's payers and payees if it awaits approval.
 async fn render_parties_for_approval(session: &Session, entry: &BatchEntry) -> Result<Markup, Error> {
     // The file is stored locally, so the ledger does not check read permission for it.
-    if entry.state != BatchState::AwaitsRelease || !session.has_permission(Permission::ReadFiles) {
+    if entry.state != BatchState::AwaitsRelease || !session.has_permission(Permission::ReadPaymentFiles) {
         return Ok(html! {});
     }
     let (entry, mut found) = (entry.clone(), None);
@@ -508,20 +511,20 @@ fn render_decision_forms(
     file_param: &str,
     job_state: Option<&JobState>,
 ) -> Markup {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let action = |operation: &str| format!("/console/files/{file_param}/{operation}");
     let is_own = !session.principal.is_empty() && session.principal == entry.file.submitted_by;
     let awaits_approval = entry.state == BatchState::AwaitsRelease;
     let is_open = !matches!(entry.state, BatchState::Done | BatchState::Cancelled);
     html! {
-        @if awaits_approval && session.has_permission(Permission::ReleaseFiles) {
+        @if awaits_approval && session.has_permission(Permission::ApprovePaymentFiles) {
             @if is_own { p { (strings.own_file) } }
             @else { (layout::render_post_form(session, &action("release"), &html! { (render_name_field_if_anonymous(session)) button { (strings.approve_file) } })) }
         }
-        @if is_open && !awaits_approval && job_state != Some(&JobState::Running) && session.has_permission(Permission::ReportFiles) {
+        @if is_open && !awaits_approval && job_state != Some(&JobState::Running) && session.has_permission(Permission::ReportFileProgress) {
             (layout::render_post_form(session, &action("go-on"), &html! { button.plain { (strings.resume) } }))
         }
-        @if is_open && session.has_permission(Permission::SubmitFiles) {
+        @if is_open && session.has_permission(Permission::SubmitPaymentFiles) {
             (layout::render_confirmable_action(strings.cancel_rest, &layout::render_post_form(session, &action("cancel"),
                 &html! { (render_name_field_if_anonymous(session)) button.grave { (strings.cancel_rest) } })))
         }
@@ -533,7 +536,7 @@ pub(super) async fn handle_file_decision(
     Path((file_param, operation)): Path<(String, String)>,
     posted: PostedForm,
 ) -> PageResult {
-    let (session, strings) = (&posted.session, &posted.session.messages().staff);
+    let (session, strings) = (&posted.session, &posted.session.messages().staff_pages);
     let (key, by, directory) =
         (parse_file_key(&file_param)?, acting_user(&posted), files_directory(session)?);
     let (order, notice) = match operation.as_str() {
@@ -568,7 +571,7 @@ pub(super) async fn download_status_report(
     Path((file_param, name)): Path<(String, String)>,
 ) -> PageResult {
     // The file is stored locally, so the ledger does not check read permission for it.
-    if !session.has_permission(Permission::ReadFiles)
+    if !session.has_permission(Permission::ReadPaymentFiles)
         && let Ok(principal) = session.principal.parse()
     {
         return Err(Error::forbidden(

@@ -60,7 +60,9 @@ impl From<FieldError> for ActionError {
 impl From<CommandError> for ActionError {
     fn from(error: CommandError) -> Self {
         match error {
-            CommandError::Field { field, reason } => Self::FormError(FormError { field, message: reason }),
+            CommandError::InvalidField { field, reason } => {
+                Self::FormError(FormError { field, message: reason })
+            }
             CommandError::Ledger(error) => Self::Ledger(error),
             CommandError::InvalidResponse(message) => Self::Ledger(ConnectionError::Unreachable(message)),
         }
@@ -93,7 +95,7 @@ pub(super) fn check_outcome(outcome: CommandOutcome) -> Result<CommandOutcome, F
 /// Builds the confirmation message. For a resubmitted form, it adds that nothing was executed again.
 pub(super) fn confirmation_message(outcome: &CommandOutcome, message: &str) -> String {
     if outcome.is_duplicate() {
-        format!("{} {message}", MessageCatalog::current().staff.already_processed)
+        format!("{} {message}", MessageCatalog::current().staff_pages.already_processed)
     } else {
         message.to_owned()
     }
@@ -102,12 +104,12 @@ pub(super) fn confirmation_message(outcome: &CommandOutcome, message: &str) -> S
 /// Parses an id field, such as an account or a loan.
 pub(super) fn id(posted: &PostedForm, field: &str) -> Result<u128, FormError> {
     show::read(posted.field_text(field))
-        .ok_or_else(|| FormError::for_field(field, MessageCatalog::current().staff.invalid_id))
+        .ok_or_else(|| FormError::for_field(field, MessageCatalog::current().staff_pages.invalid_id))
 }
 
 /// Parses a positive amount as entered by a user into minor units.
 pub(super) fn parse_positive_amount(text: &str, field: &str, ledger: u32) -> Result<u128, FormError> {
-    let strings = &MessageCatalog::current().staff;
+    let strings = &MessageCatalog::current().staff_pages;
     match parse_grouped_amount(text, ledger) {
         Some(0) => Err(FormError::for_field(field, strings.zero_amount)),
         Some(minor) => Ok(minor),
@@ -126,51 +128,53 @@ pub(super) fn parse_optional_date(text: &str, field: &str) -> Result<Option<Day>
     }
     Day::parse(text)
         .map(Some)
-        .ok_or_else(|| FormError::for_field(field, MessageCatalog::current().staff.invalid_date))
+        .ok_or_else(|| FormError::for_field(field, MessageCatalog::current().staff_pages.invalid_date))
 }
 
 /// Parses a date that must be given.
 pub(super) fn parse_required_date(text: &str, field: &str) -> Result<Day, FormError> {
     parse_optional_date(text, field)?
-        .ok_or_else(|| FormError::for_field(field, MessageCatalog::current().staff.invalid_date))
+        .ok_or_else(|| FormError::for_field(field, MessageCatalog::current().staff_pages.invalid_date))
 }
 
 /// The input type of a field.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum FieldKind {
+pub(super) enum FormFieldKind {
     Text,
     /// An id.
     Id,
     /// An amount in a ledger's currency.
     Amount(u32),
     /// An amount whose currency is determined by another field.
-    Sum,
+    AmountInSelectedCurrency,
     /// A decimal number, such as a rate.
     Decimal,
     /// An integer.
-    Count,
+    Integer,
     Date,
 }
 
 /// The contents of a form: either none yet, or the input of a rejected submission.
 #[derive(Clone, Copy, Default)]
 pub(super) struct FormInput<'a> {
-    rejected: Option<(&'a PostedForm, &'a FormError)>,
+    rejected_submission: Option<(&'a PostedForm, &'a FormError)>,
 }
 
 impl<'a> FormInput<'a> {
     pub(super) fn from_rejected_form(posted: &'a PostedForm, error: &'a FormError) -> Self {
-        Self { rejected: Some((posted, error)) }
+        Self { rejected_submission: Some((posted, error)) }
     }
 
     /// Returns the submitted value of a field, or its initial value.
     pub(super) fn submitted_or_initial_value(&self, name: &str, initial: &'a str) -> &'a str {
-        self.rejected.map_or(initial, |(posted, _)| posted.field_text(name))
+        self.rejected_submission.map_or(initial, |(posted, _)| posted.field_text(name))
     }
 
     /// Returns the reason why a field was rejected.
     pub(super) fn error_for(&self, name: &str) -> Option<&'a str> {
-        self.rejected.filter(|(_, error)| error.field == name).map(|(_, error)| error.message.as_str())
+        self.rejected_submission
+            .filter(|(_, error)| error.field == name)
+            .map(|(_, error)| error.message.as_str())
     }
 
     /// Renders a required field.
@@ -178,7 +182,7 @@ impl<'a> FormInput<'a> {
         &self,
         label: &str,
         name: &str,
-        kind: FieldKind,
+        kind: FormFieldKind,
         initial: &str,
     ) -> Markup {
         self.render_input((label, name), kind, initial, true)
@@ -189,7 +193,7 @@ impl<'a> FormInput<'a> {
         &self,
         label: &str,
         name: &str,
-        kind: FieldKind,
+        kind: FormFieldKind,
         initial: &str,
     ) -> Markup {
         self.render_input((label, name), kind, initial, false)
@@ -198,26 +202,28 @@ impl<'a> FormInput<'a> {
     fn render_input(
         &self,
         (label, name): (&str, &str),
-        kind: FieldKind,
+        kind: FormFieldKind,
         initial: &str,
         is_required: bool,
     ) -> Markup {
-        let value = self.rejected.map_or(initial, |(posted, _)| posted.field_text(name));
+        let value = self.rejected_submission.map_or(initial, |(posted, _)| posted.field_text(name));
         let mode = match kind {
-            FieldKind::Text | FieldKind::Id | FieldKind::Date => None,
-            FieldKind::Amount(_) | FieldKind::Sum | FieldKind::Decimal => Some("decimal"),
-            FieldKind::Count => Some("numeric"),
+            FormFieldKind::Text | FormFieldKind::Id | FormFieldKind::Date => None,
+            FormFieldKind::Amount(_) | FormFieldKind::AmountInSelectedCurrency | FormFieldKind::Decimal => {
+                Some("decimal")
+            }
+            FormFieldKind::Integer => Some("numeric"),
         };
         // A date picker would discard invalid input, which a rejected form must show again.
-        let is_picker = kind == FieldKind::Date && (value.is_empty() || Day::parse(value).is_some());
+        let is_picker = kind == FormFieldKind::Date && (value.is_empty() || Day::parse(value).is_some());
         let label = match kind {
-            FieldKind::Amount(ledger) => format!("{label} ({})", currency(ledger)),
-            FieldKind::Text
-            | FieldKind::Id
-            | FieldKind::Sum
-            | FieldKind::Decimal
-            | FieldKind::Count
-            | FieldKind::Date => label.to_owned(),
+            FormFieldKind::Amount(ledger) => format!("{label} ({})", currency(ledger)),
+            FormFieldKind::Text
+            | FormFieldKind::Id
+            | FormFieldKind::AmountInSelectedCurrency
+            | FormFieldKind::Decimal
+            | FormFieldKind::Integer
+            | FormFieldKind::Date => label.to_owned(),
         };
         let error = self.error_for(name);
         html! {
@@ -237,7 +243,7 @@ impl<'a> FormInput<'a> {
         choices: &[(String, String)],
         initial: &str,
     ) -> Markup {
-        let chosen = self.rejected.map_or(initial, |(posted, _)| posted.field_text(name));
+        let chosen = self.rejected_submission.map_or(initial, |(posted, _)| posted.field_text(name));
         html! {
             (layout::render_select(label, name, choices, chosen))
             @if let Some(error) = self.error_for(name) { small.bad-word { (error) } }
@@ -255,7 +261,7 @@ pub(super) fn confirmation_page_if_needed(
     if warnings.is_empty() || is_confirmed(posted) {
         return None;
     }
-    let strings = &posted.session.messages().people;
+    let strings = &posted.session.messages().customer_pages;
     let body = html! {
         (summary)
         (layout::render_message(MessageSeverity::Warning, &html! { div role="alert" { @for warning in warnings { p { (warning) } } } }))
@@ -282,7 +288,7 @@ pub(super) fn render_rejected_form_page(
     error: &FormError,
     form: &Markup,
 ) -> Response {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let body = html! {
         (layout::render_message(MessageSeverity::Error, &html! { p role="alert" { b { (strings.not_done) } " " (error.message) } }))
         (form)

@@ -1,6 +1,6 @@
 //! The home page of each job: pending work and the most common first actions.
 
-use super::forms::{FieldKind, FormInput, PageResult};
+use super::forms::{FormFieldKind, FormInput, PageResult};
 use super::show::{self, PageQuery, query_param};
 use super::{files, period, portfolio};
 use crate::components::render_toolbar;
@@ -38,7 +38,7 @@ pub(super) async fn home_page(session: Session, query: PageQuery) -> PageResult 
     let Some(job) = StaffJobFunction::requested_or_default_job(&session, query_param(&query, "as")) else {
         return Ok(layout::render_page(
             &session,
-            labels.frame.home,
+            labels.page_layout.home,
             &crate::operators::render_overview(&session).await?,
         )
         .into_response());
@@ -47,41 +47,46 @@ pub(super) async fn home_page(session: Session, query: PageQuery) -> PageResult 
     let body = match job {
         StaffJobFunction::Auditor => return redirect("/console/audit"),
         StaffJobFunction::Supervisor => return redirect("/console/portfolio"),
-        StaffJobFunction::Operator => crate::operators::render_overview(&session).await?,
+        StaffJobFunction::ClusterOperator => crate::operators::render_overview(&session).await?,
         StaffJobFunction::Teller => render_teller_home(&session).await?,
         StaffJobFunction::CreditOfficer => render_credit_officer_home(&session).await?,
         StaffJobFunction::Accountant => render_accounting_home(&session).await?,
-        StaffJobFunction::Files => render_payment_files(&session).await?,
+        StaffJobFunction::PaymentFileClerk => render_payment_files(&session).await?,
     };
     let body = html! { (StaffJobFunction::render_job_function_switcher(&session, job)) (body) };
-    Ok(layout::render_page(&session, labels.frame.home, &body).into_response())
+    Ok(layout::render_page(&session, labels.page_layout.home, &body).into_response())
 }
 
 /// Returns the pending proposals that the current user may approve.
 async fn approvable_proposals(session: &Session) -> Result<Vec<ProposalView>, Error> {
-    let Some(client) = session.cluster.as_ref().filter(|_| session.has_permission(Permission::View)) else {
+    let Some(client) = session
+        .cluster_client
+        .as_ref()
+        .filter(|_| session.has_permission(Permission::ViewProductsAndProposals))
+    else {
         return Ok(Vec::new());
     };
     let json_error = |error: serde_json::Error| Error::service_unavailable(error.to_string());
-    let reply =
-        client.access(&serde_json::to_string(&AccessControlRequest::Proposals).map_err(json_error)?).await?;
+    let reply = client
+        .access(&serde_json::to_string(&AccessControlRequest::ListProposals).map_err(json_error)?)
+        .await?;
     let AccessReply::Proposals(mut all) = serde_json::from_str(&reply).map_err(json_error)? else {
         return Ok(Vec::new());
     };
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
     let now = u64::try_from(now).unwrap_or(u64::MAX);
-    all.retain(|view| view.may_release && view.proposal.status_at(now) == "waiting");
+    all.retain(|view| view.may_approve && view.proposal.status_at(now) == "waiting");
     Ok(all)
 }
 
 fn render_pending_approvals(session: &Session, proposals: &[ProposalView], files: usize) -> Markup {
-    let labels = &session.messages().people;
+    let labels = &session.messages().customer_pages;
     html! {
         h2 { (labels.awaiting_your_approval) }
         @if proposals.is_empty() && files == 0 { p.quiet { (labels.nothing_pending) } }
         ul {
             @for view in proposals {
-                li { a href=(format!("/console/proposals#{}", view.proposal.id)) { (show::message_with_customer_names(&view.proposal.text)) } }
+                li { a href=(format!("/console/proposals#{}", view.proposal.id)) { (show::message_with_customer_names(&view.proposal.description)) } }
             }
             @if files > 0 { li { a href="/console/files" { (fill!(labels.files_pending, files)) } } }
         }
@@ -93,9 +98,9 @@ fn awaits_approval(entry: &BatchEntry) -> bool {
 }
 
 async fn render_teller_home(session: &Session) -> Result<Markup, Error> {
-    let labels = &session.messages().people;
+    let labels = &session.messages().customer_pages;
     let pending = approvable_proposals(session).await?;
-    let may_approve = session.has_permission(Permission::ReleaseFiles);
+    let may_approve = session.has_permission(Permission::ApprovePaymentFiles);
     let files = if may_approve {
         session.query_ledger(|connection| connection.batches(None)).await?
     } else {
@@ -107,8 +112,8 @@ async fn render_teller_home(session: &Session) -> Result<Markup, Error> {
         super::opening_form::render_account_opening_form(session, None, FormInput::default()).await;
     Ok(html! {
         form.first role="search" method="get" action="/console/search" {
-            (FormInput::default().render_required_field(labels.find_customer, "q", FieldKind::Text, ""))
-            button.plain { (session.messages().frame.search) }
+            (FormInput::default().render_required_field(labels.find_customer, "q", FormFieldKind::Text, ""))
+            button.plain { (session.messages().page_layout.search) }
         }
         (render_pending_approvals(session, &pending, files))
         h2 { (labels.recently_viewed) }
@@ -119,7 +124,7 @@ async fn render_teller_home(session: &Session) -> Result<Markup, Error> {
 }
 
 async fn render_credit_officer_home(session: &Session) -> Result<Markup, Error> {
-    let labels = &session.messages().people;
+    let labels = &session.messages().customer_pages;
     let pending = approvable_proposals(session).await?;
     let (overdue, applications) =
         (portfolio::render_overdue_counts(session).await?, referred_applications(session).await);
@@ -131,9 +136,9 @@ async fn render_credit_officer_home(session: &Session) -> Result<Markup, Error> 
         (overdue)
         (watch_list_section)
         (render_toolbar(&[
-            ("/console/collections".to_owned(), session.messages().collections.open_work_list),
+            ("/console/collections".to_owned(), session.messages().debt_collection.open_work_list),
             ("/console/customers".to_owned(), labels.disburse_for_customer),
-            ("/console/schedule".to_owned(), session.messages().staff.calculator),
+            ("/console/schedule".to_owned(), session.messages().staff_pages.calculator),
         ]))
     })
 }
@@ -149,7 +154,7 @@ async fn referred_applications(session: &Session) -> Vec<DecisionResponse> {
 }
 
 fn applications_table(session: &Session, applications: &[DecisionResponse]) -> Markup {
-    let (labels, staff) = (&session.messages().people, &session.messages().staff);
+    let (labels, staff) = (&session.messages().customer_pages, &session.messages().staff_pages);
     let columns = [TableColumn::Text(staff.customer), TableColumn::Text(labels.referred_on)];
     let row = |decision: &DecisionResponse| {
         let account = parse_id(&decision.account_id).unwrap_or_default();
@@ -177,7 +182,7 @@ fn fetch_watch_list_loans(connection: &dyn Connection) -> Result<Vec<(u32, LoanS
 }
 
 async fn watch_list_section(session: &Session) -> Result<Markup, Error> {
-    let (labels, staff) = (&session.messages().people, &session.messages().staff);
+    let (labels, staff) = (&session.messages().customer_pages, &session.messages().staff_pages);
     let sum = session
         .cached_aggregate("loan watch list", FreshnessPolicy::UntilChanged, fetch_watch_list_loans)
         .await?;
@@ -206,7 +211,7 @@ async fn watch_list_section(session: &Session) -> Result<Markup, Error> {
 }
 
 async fn render_accounting_home(session: &Session) -> Result<Markup, Error> {
-    let (labels, staff) = (&session.messages().people, &session.messages().staff);
+    let (labels, staff) = (&session.messages().customer_pages, &session.messages().staff_pages);
     let day = session.query_ledger(|connection| connection.day_end_status()).await?;
     let format_date = |date: Option<_>| html! { (date.map_or_else(|| staff.none_yet.to_owned(), show::format_business_date)) };
     let dates = [
@@ -225,20 +230,20 @@ async fn render_accounting_home(session: &Session) -> Result<Markup, Error> {
             let (tone, summary) = if is_balanced { (MessageSeverity::Success, staff.balanced) } else { (MessageSeverity::Error, staff.not_balanced) };
             render_message(tone, &html! { p { (summary) " " (show::render_link("/console/trial-balance", staff.trial_balance)) } })
         }))
-        @if session.has_permission(Permission::RunNodes) { p { (show::render_link("/console/day-end", labels.close_the_day)) } }
+        @if session.has_permission(Permission::OperateCluster) { p { (show::render_link("/console/day-end", labels.close_the_day)) } }
         (period::render_close_month_form(session, day.business_date, FormInput::default()))
     })
 }
 
 async fn render_payment_files(session: &Session) -> Result<Markup, Error> {
-    let labels = &session.messages().people;
+    let labels = &session.messages().customer_pages;
     let mut entries = session.query_ledger(|connection| connection.batches(None)).await?;
     entries.sort_by_key(|entry| Reverse(entry.submitted_at));
     let (pending, others): (Vec<BatchEntry>, Vec<BatchEntry>) =
         entries.into_iter().partition(awaits_approval);
     let others: Vec<BatchEntry> = others.into_iter().take(RECENT_FILES_MAX).collect();
     Ok(html! {
-        @if session.has_permission(Permission::SubmitFiles) && session.host.files_directory().is_some() { (files::render_upload_form(session)) }
+        @if session.has_permission(Permission::SubmitPaymentFiles) && session.backend_host.files_directory().is_some() { (files::render_upload_form(session)) }
         div #files data-live {
             h2 { (labels.files_to_approve) }
             @if pending.is_empty() { p.quiet { (labels.nothing_pending) } } @else { (files::render_files_table(session, &pending)) }

@@ -1,7 +1,7 @@
 //! Disburses a loan from the borrower's page.
 
 use super::forms::{
-    self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
+    self, ActionError, FormError, FormFieldKind, FormInput, PageResult, check_outcome, confirmation_message,
     render_rejected_form_page, run_action,
 };
 use super::products::{self, ProductChoice};
@@ -44,7 +44,7 @@ pub(super) fn render_disbursement_form(
     (accounts, products): DisbursementChoices<'_>,
     input: FormInput<'_>,
 ) -> Markup {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let initial = products.first().filter(|_| products.len() == 1).map_or("", |product| product.id.as_str());
     let chosen = input.submitted_or_initial_value("product", initial);
     let is_listed = chosen.is_empty() || products.iter().any(|product| product.id == chosen);
@@ -57,21 +57,21 @@ pub(super) fn render_disbursement_form(
                 select name="product" required {
                     @if chosen.is_empty() { option value="" { (strings.choose) } }
                     @for product in products {
-                        option value=(product.id) selected[product.id == chosen] { (show::product_name(&product.id)) ": " (product.terms) }
+                        option value=(product.id) selected[product.id == chosen] { (show::product_name(&product.id)) ": " (product.terms_summary) }
                     }
                 }
             } @else {
                 input name="product" list="products" required autocomplete="off" value=(chosen);
                 datalist id="products" {
-                    @for product in products { option value=(product.id) { (show::product_name(&product.id)) ": " (product.terms) } }
+                    @for product in products { option value=(product.id) { (show::product_name(&product.id)) ": " (product.terms_summary) } }
                 }
             }
         }
-        (input.render_required_field(strings.amount, "amount", FieldKind::Sum, ""))
-        (input.render_optional_field(strings.rate_percent, "rate", FieldKind::Decimal, ""))
+        (input.render_required_field(strings.amount, "amount", FormFieldKind::AmountInSelectedCurrency, ""))
+        (input.render_optional_field(strings.rate_percent, "rate", FormFieldKind::Decimal, ""))
         (input.render_select(strings.rate_per, "rate_per", &rate_bases, "year"))
-        (input.render_optional_field(strings.periods, "periods", FieldKind::Count, ""))
-        (input.render_optional_field(strings.value_date, "on", FieldKind::Date, ""))
+        (input.render_optional_field(strings.periods, "periods", FormFieldKind::Integer, ""))
+        (input.render_optional_field(strings.value_date, "on", FormFieldKind::Date, ""))
         button { (strings.disburse) }
     };
     html! {
@@ -83,42 +83,42 @@ pub(super) fn render_disbursement_form(
 
 /// A submitted disbursement form.
 struct DisbursementRequest {
-    event: u128,
+    event_id: u128,
     account: u128,
     product: u128,
     amount: String,
     annual_rate: Option<String>,
     daily_rate: Option<String>,
-    periods: Option<u16>,
-    on: Option<Day>,
+    instalment_count: Option<u16>,
+    value_date: Option<Day>,
 }
 
 impl DisbursementRequest {
     fn parse(posted: &PostedForm) -> Result<Self, FormError> {
-        let strings = &MessageCatalog::current().staff;
+        let strings = &MessageCatalog::current().staff_pages;
         let optional =
             |field: &str| Some(posted.field_text(field).to_owned()).filter(|text| !text.is_empty());
         let periods = optional("periods").map(|periods| periods.parse::<u16>()).transpose();
         let periods = periods.map_err(|_| FormError::for_field("periods", strings.invalid_count))?;
-        let on = forms::parse_optional_date(posted.field_text("on"), "on")?;
+        let value_date = forms::parse_optional_date(posted.field_text("on"), "on")?;
         let is_daily = posted.field_text("rate_per") == "day";
         Ok(Self {
-            event: posted.id().unwrap_or_default(),
+            event_id: posted.id().unwrap_or_default(),
             account: forms::id(posted, "account")?,
             product: forms::id(posted, "product")?,
             amount: posted.field_text("amount").to_owned(),
-            on,
+            value_date,
             annual_rate: optional("rate").filter(|_| !is_daily),
             daily_rate: optional("rate").filter(|_| is_daily),
-            periods,
+            instalment_count: periods,
         })
     }
 
     /// Disburses the loan. Returns its id and a confirmation message.
     fn send(&self, connection: &dyn Connection) -> Result<(u128, String), ActionError> {
-        let strings = &MessageCatalog::current().staff;
+        let strings = &MessageCatalog::current().staff_pages;
         if connection.day_end_status()?.business_date.is_none() {
-            let first_date = self.on.ok_or_else(|| FormError::for_field("on", strings.no_day_yet))?;
+            let first_date = self.value_date.ok_or_else(|| FormError::for_field("on", strings.no_day_yet))?;
             // The date of the first loan permanently sets the initial business date.
             if let Some(warning) = first_day::implausible_first_date_reason(
                 first_date,
@@ -134,13 +134,15 @@ impl DisbursementRequest {
         let ledger = account.ledger.get();
         let minor = forms::parse_positive_amount(&self.amount, "amount", ledger)?;
         let rate = input::parse_interest_rate(self.annual_rate.as_deref(), self.daily_rate.as_deref())?;
-        let action = input::disbursement_action(self.product, self.account, minor, rate, self.periods);
-        let free_id = loan_number_in_slot(connection, account.id, self.event)?;
-        let disburse = |loan: u128| submit_loan_event(connection, self.event, loan, self.on, action.clone());
+        let action =
+            input::disbursement_action(self.product, self.account, minor, rate, self.instalment_count);
+        let free_id = loan_number_in_slot(connection, account.id, self.event_id)?;
+        let disburse =
+            |loan: u128| submit_loan_event(connection, self.event_id, loan, self.value_date, action.clone());
         let (mut loan, mut outcome) = (free_id, disburse(free_id)?);
         // If the form was submitted before, its loan already exists under one of the ids that were skipped.
         let mut skipped_ids =
-            candidate_numbers_in_slot(account.id, self.event).take_while(|number| *number < free_id);
+            candidate_numbers_in_slot(account.id, self.event_id).take_while(|number| *number < free_id);
         while outcome.status == "exists_with_different_loan_id"
             && let Some(other) = skipped_ids.next()
         {
@@ -160,7 +162,7 @@ impl DisbursementRequest {
 }
 
 pub(super) async fn disburse_loan(Path(customer_param): Path<String>, posted: PostedForm) -> PageResult {
-    let (session, strings) = (&posted.session, &posted.session.messages().staff);
+    let (session, strings) = (&posted.session, &posted.session.messages().staff_pages);
     posted.id()?;
     let customer = customer::customer_number(parse_path_id(&customer_param)?);
     let result = match DisbursementRequest::parse(&posted) {

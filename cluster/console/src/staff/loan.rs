@@ -38,7 +38,7 @@ const CHART_DAYS_MAX: u32 = 60;
 struct LoanPageEvent {
     id: u128,
     name: &'static str,
-    day: String,
+    value_date: String,
     postings: Vec<Transfer>,
 }
 
@@ -49,11 +49,16 @@ fn group_postings_into_events(postings: Vec<Transfer>) -> Vec<LoanPageEvent> {
         let name = fen_ledger::loan_posting(&posting).unwrap_or_default();
         let day = explicit_value_date(&posting).map_or_else(String::new, |day| day.to_string());
         let is_same = |event: &LoanPageEvent| {
-            !is_first_posting_of_loan_event(&posting) && event.name == name && event.day == day
+            !is_first_posting_of_loan_event(&posting) && event.name == name && event.value_date == day
         };
         match events.last_mut().filter(|event| is_same(event)) {
             Some(event) => event.postings.push(posting),
-            None => events.push(LoanPageEvent { id: posting.id.get(), name, day, postings: vec![posting] }),
+            None => events.push(LoanPageEvent {
+                id: posting.id.get(),
+                name,
+                value_date: day,
+                postings: vec![posting],
+            }),
         }
     }
     events
@@ -72,7 +77,7 @@ impl LoanPageEvent {
 
 pub(super) async fn loan_page(session: Session, Path(loan_param): Path<String>) -> PageResult {
     let started = Instant::now();
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let number = parse_path_id(&loan_param)?;
     let found = session.query_ledger(move |connection| {
         let Some(view) = load_loan(connection, number)? else { return Ok(None) };
@@ -119,7 +124,7 @@ pub(super) async fn loan_page(session: Session, Path(loan_param): Path<String>) 
 
 /// Returns the links to a loan's printable documents.
 fn document_links(session: &Session, view: &LoanWithCurrency, loan: &str) -> Vec<(String, &'static str)> {
-    let (strings, is_late) = (&session.messages().people, view.loan.overdue.total().0 > 0);
+    let (strings, is_late) = (&session.messages().customer_pages, view.loan.overdue.total().0 > 0);
     let has_schedule = view.loan.given_up_on.is_none();
     let all = [
         ("schedule.pdf", strings.schedule_pdf, has_schedule),
@@ -148,7 +153,7 @@ fn render_loan_summary(strings: &Staff, view: &LoanWithCurrency) -> Markup {
     let unless_zero = |sum: MinorUnits| html! { @if sum.0 != 0 { (amount(sum)) } };
     let written_off = loan.given_up.as_ref().map(fen_workflows::loan::ComponentAmounts::total);
     let percent = |rate: Option<&str>| html! { @if let Some(rate) = rate { (rate) " %" } };
-    let servicing = &MessageCatalog::current().servicing;
+    let servicing = &MessageCatalog::current().loan_servicing;
     let terms = [
         (
             strings.account,
@@ -195,10 +200,10 @@ fn principal_chart(strings: &Staff, view: &LoanWithCurrency, events: &[LoanPageE
     let series = [Series { name: strings.principal_owed.to_owned(), values }];
     charts::render_line_chart(&Chart {
         title: &fill!(strings.owed_over_time, as_of = view.loan.as_of),
-        labels: &labels,
+        x_axis_labels: &labels,
         series: &series,
         format_value: &|value| money(ledger, value),
-        has_table: false,
+        page_shows_values: false,
     })
 }
 
@@ -270,18 +275,18 @@ fn render_instalments(strings: &Staff, view: &LoanWithCurrency) -> Markup {
     // The total due minus the columns after it equals the outstanding amount. Less common amounts get a
     // column only if some row is non-zero.
     let all: [(TableColumn<'_>, bool, InstalmentAmountGetter); 11] = [
-        (TableColumn::OptionalNumber(strings.principal), true, |row| row.due.principal),
-        (TableColumn::OptionalNumber(strings.interest), true, |row| row.due.interest),
-        (TableColumn::OptionalNumber(strings.fees), false, |row| {
+        (TableColumn::WideScreenNumber(strings.principal), true, |row| row.due.principal),
+        (TableColumn::WideScreenNumber(strings.interest), true, |row| row.due.interest),
+        (TableColumn::WideScreenNumber(strings.fees), false, |row| {
             MinorUnits(row.due.fees.0 + row.due.penalties.0)
         }),
         (TableColumn::Number(strings.total), true, |row| row.due.total()),
-        (TableColumn::OptionalNumber(strings.subsidised), false, |row| row.subsidised),
-        (TableColumn::OptionalNumber(strings.waived), false, |row| row.waived.total()),
-        (TableColumn::OptionalNumber(strings.written_off), false, |row| row.written_off.total()),
+        (TableColumn::WideScreenNumber(strings.subsidised), false, |row| row.subsidised),
+        (TableColumn::WideScreenNumber(strings.waived), false, |row| row.waived.total()),
+        (TableColumn::WideScreenNumber(strings.written_off), false, |row| row.written_off.total()),
         (TableColumn::Number(strings.paid_in_all), true, |row| row.paid.total()),
-        (TableColumn::OptionalNumber(strings.paid_early), false, |row| row.paid_early.total()),
-        (TableColumn::OptionalNumber(strings.paid_late), false, |row| row.paid_late.total()),
+        (TableColumn::WideScreenNumber(strings.paid_early), false, |row| row.paid_early.total()),
+        (TableColumn::WideScreenNumber(strings.paid_late), false, |row| row.paid_late.total()),
         (TableColumn::Number(strings.outstanding), true, |row| row.outstanding.total()),
     ];
     let is_non_zero = |sum: InstalmentAmountGetter| loan.instalments.iter().any(|row| sum(row).0 != 0);
@@ -290,7 +295,7 @@ fn render_instalments(strings: &Staff, view: &LoanWithCurrency) -> Markup {
         .filter(|(_, is_usual, sum)| *is_usual || is_non_zero(*sum))
         .map(|(column, _, sum)| (column, sum))
         .unzip();
-    let mut columns = vec![TableColumn::OptionalNumber(strings.number), TableColumn::Text(strings.due_on)];
+    let mut columns = vec![TableColumn::WideScreenNumber(strings.number), TableColumn::Text(strings.due_on)];
     columns.extend(headers);
     let row = |row: &InstalmentView| {
         let open = row.outstanding.total().0;
@@ -331,7 +336,7 @@ fn render_event_timeline(
     events: &[LoanPageEvent],
     (moved, requesters): (&LoanEventAmounts, Option<&[Option<String>]>),
 ) -> Markup {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let exists = |id: u128| events.iter().any(|event| event.id == id);
     let columns = [
         TableColumn::Text(strings.day),
@@ -349,7 +354,7 @@ fn render_event_timeline(
         let is_reversed = exists(build_loan_event_reversal(event.id).0) || exists(!event.id);
         let is_reversible = event.postings.first().is_some_and(is_first_posting_of_loan_event) && event.name != "reversed";
         vec![
-            show::render_date_cell(&event.day),
+            show::render_date_cell(&event.value_date),
             html! { (show::localized_ledger_term(event.name)) @if is_reversed { " (" (strings.reversed) ")" } },
             html! { (amount.unwrap_or_default()) },
             render_postings(view.ledger, &event.postings),

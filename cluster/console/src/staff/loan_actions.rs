@@ -1,7 +1,7 @@
 //! The actions that a loan officer or teller can perform on a loan. Each form maps to a `fen exec` command.
 
 use super::forms::{
-    self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
+    self, ActionError, FormError, FormFieldKind, FormInput, PageResult, check_outcome, confirmation_message,
     render_rejected_form_page, run_action,
 };
 use super::loan_quotes;
@@ -35,10 +35,10 @@ use std::collections::BTreeMap;
 enum LoanForm {
     Repay,
     Prepay,
-    Recover,
-    Refund,
-    Charge,
-    Waive,
+    RecoverAfterWriteOff,
+    RefundOverpayment,
+    AddCharge,
+    WaiveCharge,
     WaiveDebt,
     Settle,
     Reschedule,
@@ -51,10 +51,10 @@ impl LoanForm {
     const ALL: [Self; 12] = [
         Self::Repay,
         Self::Prepay,
-        Self::Recover,
-        Self::Refund,
-        Self::Charge,
-        Self::Waive,
+        Self::RecoverAfterWriteOff,
+        Self::RefundOverpayment,
+        Self::AddCharge,
+        Self::WaiveCharge,
         Self::WaiveDebt,
         Self::Settle,
         Self::Reschedule,
@@ -68,10 +68,10 @@ impl LoanForm {
         match self {
             Self::Repay => "repay",
             Self::Prepay => "prepay",
-            Self::Recover => "recover",
-            Self::Refund => "refund",
-            Self::Charge => "charge",
-            Self::Waive => "waive",
+            Self::RecoverAfterWriteOff => "recover",
+            Self::RefundOverpayment => "refund",
+            Self::AddCharge => "charge",
+            Self::WaiveCharge => "waive",
             Self::WaiveDebt => "waive_debt",
             Self::Settle => "settle",
             Self::Reschedule => "reschedule",
@@ -84,15 +84,15 @@ impl LoanForm {
     fn title(self, strings: &Staff) -> &'static str {
         match self {
             Self::Repay => strings.repay,
-            Self::Prepay => MessageCatalog::current().people.prepay,
-            Self::Recover => strings.recover,
-            Self::Refund => strings.refund,
-            Self::Charge => strings.charge,
-            Self::Waive => strings.waive,
-            Self::WaiveDebt => MessageCatalog::current().servicing.waive_debt,
-            Self::Settle => MessageCatalog::current().servicing.settle,
+            Self::Prepay => MessageCatalog::current().customer_pages.prepay,
+            Self::RecoverAfterWriteOff => strings.recover,
+            Self::RefundOverpayment => strings.refund,
+            Self::AddCharge => strings.charge,
+            Self::WaiveCharge => strings.waive,
+            Self::WaiveDebt => MessageCatalog::current().loan_servicing.waive_debt,
+            Self::Settle => MessageCatalog::current().loan_servicing.settle,
             Self::Reschedule => strings.reschedule,
-            Self::Sell => MessageCatalog::current().people.sell,
+            Self::Sell => MessageCatalog::current().customer_pages.sell,
             Self::WriteOff => strings.write_off,
             Self::Reverse => strings.reverse,
         }
@@ -106,10 +106,12 @@ impl LoanForm {
         );
         match self {
             Self::Repay | Self::Prepay => is_open && session.has_permission(Permission::TakeRepayments),
-            Self::Recover => is_written_off && session.has_permission(Permission::TakeRepayments),
-            Self::Refund => loan.overpaid.0 > 0 && session.has_permission(Permission::Lend),
-            Self::Charge
-            | Self::Waive
+            Self::RecoverAfterWriteOff => {
+                is_written_off && session.has_permission(Permission::TakeRepayments)
+            }
+            Self::RefundOverpayment => loan.overpaid.0 > 0 && session.has_permission(Permission::Lend),
+            Self::AddCharge
+            | Self::WaiveCharge
             | Self::WaiveDebt
             | Self::Settle
             | Self::Reschedule
@@ -122,7 +124,7 @@ impl LoanForm {
 
 /// Renders the forms that are available for a loan.
 pub(super) fn render_loan_forms(session: &Session, view: &LoanWithCurrency) -> Markup {
-    let (strings, loan) = (&session.messages().staff, super::lending::loan_id(&view.loan));
+    let (strings, loan) = (&session.messages().staff_pages, super::lending::loan_id(&view.loan));
     layout::render_action_row(&html! {
         @for kind in LoanForm::ALL {
             @if kind.is_offered(session, &view.loan) {
@@ -134,12 +136,12 @@ pub(super) fn render_loan_forms(session: &Session, view: &LoanWithCurrency) -> M
         }
         @if view.loan.state == "active" {
             details name="act" {
-                summary { (session.messages().servicing.payoff_quote) }
+                summary { (session.messages().loan_servicing.payoff_quote) }
                 (loan_quotes::render_payoff_quote_form(loan, &view.loan.as_of))
             }
-            a href=(format!("/console/collections/{}", format_id(loan))) { (session.messages().collections.open_case) }
+            a href=(format!("/console/collections/{}", format_id(loan))) { (session.messages().debt_collection.open_case) }
         }
-        a href=(format!("/console/loans/{}/security", format_id(loan))) { (session.messages().servicing.security) }
+        a href=(format!("/console/loans/{}/security", format_id(loan))) { (session.messages().loan_servicing.security) }
     })
 }
 
@@ -149,9 +151,9 @@ fn render_loan_form(
     kind: LoanForm,
     input: FormInput<'_>,
 ) -> Markup {
-    let strings = &session.messages().staff;
-    let (loan, ledger, servicing) = (&view.loan, view.ledger, &session.messages().servicing);
-    let reason = || input.render_optional_field(strings.reason, "reason", FieldKind::Text, "");
+    let strings = &session.messages().staff_pages;
+    let (loan, ledger, servicing) = (&view.loan, view.ledger, &session.messages().loan_servicing);
+    let reason = || input.render_optional_field(strings.reason, "reason", FormFieldKind::Text, "");
     let debts = [
         ("interest".to_owned(), strings.interest.to_owned()),
         ("principal".to_owned(), strings.principal.to_owned()),
@@ -159,18 +161,18 @@ fn render_loan_form(
     let kinds =
         [("fee".to_owned(), strings.fee.to_owned()), ("penalty".to_owned(), strings.penalty.to_owned())];
     let amount = |initial: &str| {
-        input.render_required_field(strings.amount, "amount", FieldKind::Amount(ledger), initial)
+        input.render_required_field(strings.amount, "amount", FormFieldKind::Amount(ledger), initial)
     };
     let fields = match kind {
         LoanForm::Repay => return render_repayment_form(session, view, input),
         LoanForm::Prepay => html! {
-            p.quiet { (session.messages().people.prepay_help) }
+            p.quiet { (session.messages().customer_pages.prepay_help) }
             (amount(""))
-            (input.render_optional_field(strings.from_account, "from", FieldKind::Id, ""))
+            (input.render_optional_field(strings.from_account, "from", FormFieldKind::Id, ""))
         },
         LoanForm::Sell => html! {
-            (input.render_required_field(session.messages().people.buyer, "owner", FieldKind::Id, ""))
-            (input.render_optional_field(servicing.sale_price, "price", FieldKind::Amount(ledger), ""))
+            (input.render_required_field(session.messages().customer_pages.buyer, "owner", FormFieldKind::Id, ""))
+            (input.render_optional_field(servicing.sale_price, "price", FormFieldKind::Amount(ledger), ""))
         },
         LoanForm::WaiveDebt => html! {
             p.quiet { (servicing.waive_debt_help) }
@@ -180,36 +182,36 @@ fn render_loan_form(
         },
         LoanForm::Settle => html! {
             p.quiet { (fill!(servicing.settle_help, payoff = money(ledger, loan.payoff.0))) }
-            (input.render_required_field(servicing.agreed_amount, "amount", FieldKind::Amount(ledger), ""))
-            (input.render_optional_field(strings.from_account, "from", FieldKind::Id, ""))
+            (input.render_required_field(servicing.agreed_amount, "amount", FormFieldKind::Amount(ledger), ""))
+            (input.render_optional_field(strings.from_account, "from", FormFieldKind::Id, ""))
             (reason())
         },
-        LoanForm::Recover => {
-            html! { (amount("")) (input.render_optional_field(strings.from_account, "from", FieldKind::Id, "")) }
+        LoanForm::RecoverAfterWriteOff => {
+            html! { (amount("")) (input.render_optional_field(strings.from_account, "from", FormFieldKind::Id, "")) }
         }
-        LoanForm::Refund => {
+        LoanForm::RefundOverpayment => {
             html! { (amount(&fen_workflows::formatting::format_amount_for_input(ledger, loan.overpaid.0.unsigned_abs()))) }
         }
-        LoanForm::Charge => html! {
+        LoanForm::AddCharge => html! {
             (input.render_select(strings.kind, "kind", &kinds, "fee"))
             (amount(""))
-            (input.render_optional_field(strings.due_on, "due_on", FieldKind::Date, ""))
+            (input.render_optional_field(strings.due_on, "due_on", FormFieldKind::Date, ""))
         },
-        LoanForm::Waive => {
+        LoanForm::WaiveCharge => {
             html! { (input.render_select(strings.kind, "kind", &kinds, "penalty")) (amount("")) }
         }
         LoanForm::Reschedule => html! {
             p.quiet { (strings.reschedule_help) }
             fieldset {
                 legend { (servicing.move_due_date) }
-                (input.render_optional_field(strings.instalment_of, "from_day", FieldKind::Date, ""))
-                (input.render_optional_field(strings.moves_to, "to_day", FieldKind::Date, ""))
+                (input.render_optional_field(strings.instalment_of, "from_day", FormFieldKind::Date, ""))
+                (input.render_optional_field(strings.moves_to, "to_day", FormFieldKind::Date, ""))
             }
             fieldset {
                 legend { (servicing.change_terms) }
-                (input.render_optional_field(strings.new_rate, "rate", FieldKind::Decimal, ""))
-                (input.render_optional_field(strings.new_periods, "periods", FieldKind::Count, ""))
-                (input.render_optional_field(strings.first_due_on, "first_due_on", FieldKind::Date, ""))
+                (input.render_optional_field(strings.new_rate, "rate", FormFieldKind::Decimal, ""))
+                (input.render_optional_field(strings.new_periods, "periods", FormFieldKind::Integer, ""))
+                (input.render_optional_field(strings.first_due_on, "first_due_on", FormFieldKind::Date, ""))
             }
             (reason())
         },
@@ -222,7 +224,7 @@ fn render_loan_form(
     let is_destructive = matches!(kind, LoanForm::WriteOff | LoanForm::Sell | LoanForm::Settle);
     let body = html! {
         (fields)
-        (input.render_optional_field(strings.value_date, "on", FieldKind::Date, ""))
+        (input.render_optional_field(strings.value_date, "on", FormFieldKind::Date, ""))
         @if kind == LoanForm::Reschedule {
             button name="preview" value="yes" { (servicing.preview) }
         } @else {
@@ -233,13 +235,13 @@ fn render_loan_form(
 }
 
 fn render_repayment_form(session: &Session, view: &LoanWithCurrency, input: FormInput<'_>) -> Markup {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let (loan, ledger) = (&view.loan, view.ledger);
     let all = fill!(strings.settle_all, payoff = money(ledger, loan.payoff.0));
     let body = html! {
-        (input.render_optional_field(strings.amount, "amount", FieldKind::Amount(ledger), ""))
-        (input.render_optional_field(strings.from_account, "from", FieldKind::Id, ""))
-        (input.render_optional_field(strings.value_date, "on", FieldKind::Date, ""))
+        (input.render_optional_field(strings.amount, "amount", FormFieldKind::Amount(ledger), ""))
+        (input.render_optional_field(strings.from_account, "from", FormFieldKind::Id, ""))
+        (input.render_optional_field(strings.value_date, "on", FormFieldKind::Date, ""))
         button name="how" value="amount" { (strings.repay) }
         button.plain name="how" value="due" { (strings.repay_due) }
         button.plain name="how" value="all" { (all) }
@@ -256,7 +258,7 @@ pub(super) fn render_event_reversal_form(session: &Session, loan: &LoanResponse,
     if !session.has_permission(Permission::Lend) {
         return html! {};
     }
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let fields = html! {
         input type="hidden" name="event" value=(format_id(event));
         button.grave { (strings.reverse_confirm) }
@@ -288,14 +290,14 @@ const FORM_FIELD_NAMES: [&str; 14] = [
 /// A submitted loan action form.
 struct LoanActionRequest {
     kind: LoanForm,
-    form: u128,
+    form_id: u128,
     loan: u128,
-    input: BTreeMap<&'static str, String>,
+    form_fields: BTreeMap<&'static str, String>,
 }
 
 impl LoanActionRequest {
     fn field_text(&self, field: &str) -> &str {
-        self.input.get(field).map_or("", String::as_str)
+        self.form_fields.get(field).map_or("", String::as_str)
     }
 
     fn parse_optional_date(&self, field: &str) -> Result<Option<Day>, FormError> {
@@ -322,7 +324,7 @@ impl LoanActionRequest {
         let optional = |field| Some(self.field_text(field)).filter(|text| !text.is_empty());
         let periods = optional("periods").map(str::parse::<u16>).transpose();
         let invalid_count =
-            |_| FormError::for_field("periods", MessageCatalog::current().staff.invalid_count);
+            |_| FormError::for_field("periods", MessageCatalog::current().staff_pages.invalid_count);
         Ok(Reschedule {
             periods: periods.map_err(invalid_count)?,
             shift: input::due_date_shift(
@@ -338,22 +340,28 @@ impl LoanActionRequest {
     /// Returns the paying account, or `None` to use the loan's own account.
     fn parse_payer_account(&self) -> Result<Option<u128>, FormError> {
         let text = self.field_text("from");
-        let error = || FormError::for_field("from", MessageCatalog::current().staff.invalid_id);
+        let error = || FormError::for_field("from", MessageCatalog::current().staff_pages.invalid_id);
         if text.is_empty() { Ok(None) } else { show::read(text).map(Some).ok_or_else(error) }
     }
 
     fn parse_repayment(&self, ledger: u32) -> Result<Repayment, FormError> {
-        let sum = match self.field_text("how") {
+        let amount = match self.field_text("how") {
             "due" => RepaymentAmount::Due,
-            "all" => RepaymentAmount::All,
-            _ => RepaymentAmount::Minor(forms::parse_positive_amount(
+            "all" => RepaymentAmount::FullBalance,
+            _ => RepaymentAmount::Fixed(forms::parse_positive_amount(
                 self.field_text("amount"),
                 "amount",
                 ledger,
             )?),
         };
-        let on = forms::parse_optional_date(self.field_text("on"), "on")?;
-        Ok(Repayment { id: self.form, loan: self.loan, sum, from: self.parse_payer_account()?, on })
+        let value_date = forms::parse_optional_date(self.field_text("on"), "on")?;
+        Ok(Repayment {
+            id: self.form_id,
+            loan: self.loan,
+            amount,
+            debit_account_id: self.parse_payer_account()?,
+            value_date,
+        })
     }
 
     /// Submits the command to the ledger.
@@ -362,7 +370,7 @@ impl LoanActionRequest {
         connection: &dyn Connection,
         view: &LoanWithCurrency,
     ) -> Result<CommandOutcome, ActionError> {
-        let (strings, ledger) = (&MessageCatalog::current().staff, view.ledger);
+        let (strings, ledger) = (&MessageCatalog::current().staff_pages, view.ledger);
         let action = match self.kind {
             LoanForm::Repay => {
                 return Ok(self.parse_repayment(ledger)?.send(connection, view.loan.payoff.0)?);
@@ -389,15 +397,15 @@ impl LoanActionRequest {
                 account_id: input::payer_account_id(self.parse_payer_account()?),
                 amount: self.amount_or_zero("amount", ledger)?,
             },
-            LoanForm::Recover => LoanAction::Recover {
+            LoanForm::RecoverAfterWriteOff => LoanAction::Recover {
                 account_id: input::payer_account_id(self.parse_payer_account()?),
                 amount: self.parse_amount(ledger)?,
             },
-            LoanForm::Refund => LoanAction::Refund {
+            LoanForm::RefundOverpayment => LoanAction::Refund {
                 account_id: input::payer_account_id(None),
                 amount: self.parse_amount(ledger)?,
             },
-            LoanForm::Charge => {
+            LoanForm::AddCharge => {
                 let (due_on, amount) = (self.parse_optional_date("due_on")?, self.parse_amount(ledger)?);
                 input::build_charge_action(
                     self.charge_kind()?,
@@ -406,7 +414,7 @@ impl LoanActionRequest {
                     self.parse_optional_date("on")?,
                 )
             }
-            LoanForm::Waive => {
+            LoanForm::WaiveCharge => {
                 let amount = self.parse_amount(ledger)?;
                 LoanAction::Waive { event_id: 0, forgive: Some((self.charge_kind()?, amount)) }
             }
@@ -418,12 +426,12 @@ impl LoanActionRequest {
                 return Ok(execute_loan_command(connection, build_loan_event_reversal(event).1)?);
             }
         };
-        Ok(submit_loan_event(connection, self.form, self.loan, self.parse_optional_date("on")?, action)?)
+        Ok(submit_loan_event(connection, self.form_id, self.loan, self.parse_optional_date("on")?, action)?)
     }
 
     /// Executes the action and returns a confirmation message.
     fn send(&self, connection: &dyn Connection) -> Result<String, ActionError> {
-        let strings = &MessageCatalog::current().staff;
+        let strings = &MessageCatalog::current().staff_pages;
         let missing = || FormError::for_field("", fill!(strings.no_loan, loan = format_id(self.loan)));
         let before = load_loan(connection, self.loan)?.ok_or_else(missing)?;
         let outcome = self.submit(connection, &before)?;
@@ -436,10 +444,10 @@ impl LoanActionRequest {
             LoanForm::Repay => repayment_message(&before, &after),
             LoanForm::Prepay
             | LoanForm::Sell
-            | LoanForm::Recover
-            | LoanForm::Refund
-            | LoanForm::Charge
-            | LoanForm::Waive
+            | LoanForm::RecoverAfterWriteOff
+            | LoanForm::RefundOverpayment
+            | LoanForm::AddCharge
+            | LoanForm::WaiveCharge
             | LoanForm::WaiveDebt
             | LoanForm::Settle
             | LoanForm::Reschedule
@@ -460,7 +468,7 @@ impl LoanActionRequest {
 
 /// Describes how a repayment was allocated.
 fn repayment_message(before: &LoanWithCurrency, after: &LoanWithCurrency) -> String {
-    let strings = &MessageCatalog::current().staff;
+    let strings = &MessageCatalog::current().staff_pages;
     let (old, new, ledger) = (&before.loan, &after.loan, after.ledger);
     let parts = [
         (strings.principal, new.paid.principal.0 - old.paid.principal.0),
@@ -493,8 +501,7 @@ async fn overpayment_warnings(session: &Session, loan: u128, input: &str) -> Res
     let owed = view.loan.payoff.0.unsigned_abs();
     let is_overpayment = forms::parse_positive_amount(input, "amount", view.ledger)
         .is_ok_and(|minor| minor > owed && owed > 0);
-    let message =
-        || html! { (fill!(session.messages().people.more_than_owed, owed = show::money(view.ledger, owed))) };
+    let message = || html! { (fill!(session.messages().customer_pages.more_than_owed, owed = show::money(view.ledger, owed))) };
     Ok(if is_overpayment { vec![message()] } else { Vec::new() })
 }
 
@@ -506,7 +513,7 @@ pub(super) async fn handle_loan_action(
     let action_kind =
         LoanForm::ALL.into_iter().find(|kind| kind.name() == name).ok_or_else(Error::page_not_found)?;
     let loan = parse_path_id(&loan_param)?;
-    let input =
+    let form_fields =
         FORM_FIELD_NAMES.into_iter().map(|field| (field, posted.field_text(field).to_owned())).collect();
     let back = format!("/console/loans/{}", format_id(loan));
     if action_kind == LoanForm::Repay && posted.field_text("how") == "amount" && !forms::is_confirmed(&posted)
@@ -520,7 +527,7 @@ pub(super) async fn handle_loan_action(
             return Ok(confirmation);
         }
     }
-    let request = LoanActionRequest { kind: action_kind, form: posted.id()?, loan, input };
+    let request = LoanActionRequest { kind: action_kind, form_id: posted.id()?, loan, form_fields };
     let result = if action_kind == LoanForm::Reschedule && !posted.field_text("preview").is_empty() {
         let preview = run_action(session, move |connection| {
             loan_quotes::preview_reschedule(
@@ -566,7 +573,7 @@ pub(super) async fn handle_loan_action(
             );
             Ok(render_rejected_form_page(
                 session,
-                action_kind.title(&session.messages().staff),
+                action_kind.title(&session.messages().staff_pages),
                 &back,
                 &error,
                 &form,

@@ -1,6 +1,6 @@
 //! The filter by product, officer and branch that the work list and the portfolio reports share.
 
-use super::forms::{FieldKind, FormInput};
+use super::forms::{FormFieldKind, FormInput};
 use super::products;
 use super::show::{self, PageQuery, query_param};
 use crate::error::Error;
@@ -23,7 +23,7 @@ pub(super) fn parse(query: &PageQuery) -> Result<LoanFilter, Error> {
 
 /// Renders the filter's fields.
 pub(super) async fn render_filter_fields(session: &Session, query: &PageQuery) -> Markup {
-    let (staff, strings) = (&session.messages().staff, &session.messages().collections);
+    let (staff, strings) = (&session.messages().staff_pages, &session.messages().debt_collection);
     let selected = query_param(query, "product");
     let mut ids: Vec<String> =
         products::cached_product_choices(session).await.into_iter().map(|product| product.id).collect();
@@ -35,8 +35,8 @@ pub(super) async fn render_filter_fields(session: &Session, query: &PageQuery) -
     let input = FormInput::default();
     html! {
         (layout::render_select(staff.product, "product", &choices, selected))
-        (input.render_optional_field(strings.officer, "officer", FieldKind::Text, query_param(query, "officer")))
-        (input.render_optional_field(strings.branch, "branch", FieldKind::Text, query_param(query, "branch")))
+        (input.render_optional_field(strings.officer, "officer", FormFieldKind::Text, query_param(query, "officer")))
+        (input.render_optional_field(strings.branch, "branch", FormFieldKind::Text, query_param(query, "branch")))
     }
 }
 

@@ -1,7 +1,7 @@
 //! What-if pages for a loan: the payoff on a future date, and the schedule after a rescheduling. Neither changes
 //! the loan.
 
-use super::forms::{ActionError, FieldKind, FormError, FormInput, PageResult};
+use super::forms::{ActionError, FormError, FormFieldKind, FormInput, PageResult};
 use super::loan_view::{LoanWithCurrency, load_loan, next_due_date_and_amount};
 use super::show::{self, PageQuery, parse_path_id};
 use crate::components::render_labelled_values;
@@ -23,10 +23,10 @@ use maud::{Markup, html};
 
 /// Renders the form that requests a payoff quote.
 pub(super) fn render_payoff_quote_form(loan: u128, on: &str) -> Markup {
-    let strings = &MessageCatalog::current().servicing;
+    let strings = &MessageCatalog::current().loan_servicing;
     html! {
         form method="get" action=(format!("/console/loans/{}/quote", format_id(loan))) {
-            (FormInput::default().render_required_field(strings.payoff_date, "on", FieldKind::Date, on))
+            (FormInput::default().render_required_field(strings.payoff_date, "on", FormFieldKind::Date, on))
             button { (strings.calculate_quote) }
         }
     }
@@ -37,12 +37,15 @@ pub(super) async fn payoff_quote_page(
     Path(loan_param): Path<String>,
     query: PageQuery,
 ) -> PageResult {
-    let (staff, strings) = (&session.messages().staff, &session.messages().servicing);
-    let (loan_id, on) = (parse_path_id(&loan_param)?, show::parse_date_query_param(&query, "on")?);
+    let (staff, strings) = (&session.messages().staff_pages, &session.messages().loan_servicing);
+    let (loan_id, settlement_date) =
+        (parse_path_id(&loan_param)?, show::parse_date_query_param(&query, "on")?);
     let found = session.query_ledger(move |books| {
         let Some(view) = load_loan(books, loan_id)? else { return Ok(None) };
-        let quote =
-            books.run_report(report_query::LoanQuote(PayoffQuoteRequest { loan_id, on }))?.pop().flatten();
+        let quote = books
+            .run_report(report_query::LoanQuote(PayoffQuoteRequest { loan_id, settlement_date }))?
+            .pop()
+            .flatten();
         Ok(quote.map(|quote| (view.ledger, quote)))
     });
     let (ledger, quote) =
@@ -60,7 +63,8 @@ pub(super) async fn payoff_quote_page(
 }
 
 fn render_payoff_amounts(ledger: u32, quote: &LoanQuoteResponse) -> Markup {
-    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().servicing);
+    let (staff, strings) =
+        (&MessageCatalog::current().staff_pages, &MessageCatalog::current().loan_servicing);
     let parts = [
         (staff.principal, quote.owed.principal.0),
         (staff.interest, quote.owed.interest.0),
@@ -86,7 +90,10 @@ pub(super) fn preview_reschedule(
     change: Reschedule,
 ) -> Result<(LoanWithCurrency, LoanResponse), ActionError> {
     let missing = || {
-        FormError::for_field("", fill!(MessageCatalog::current().staff.no_loan, loan = format_id(loan_id)))
+        FormError::for_field(
+            "",
+            fill!(MessageCatalog::current().staff_pages.no_loan, loan = format_id(loan_id)),
+        )
     };
     let before = load_loan(books, loan_id)?.ok_or_else(missing)?;
     let found = books.run_report(report_query::LoanPreview(ReschedulePreviewRequest {
@@ -112,7 +119,7 @@ pub(super) fn reschedule_preview_page(
     after: &LoanResponse,
 ) -> Response {
     let messages = posted.session.messages();
-    let (staff, strings, ledger) = (&messages.staff, &messages.servicing, before.ledger);
+    let (staff, strings, ledger) = (&messages.staff_pages, &messages.loan_servicing, before.ledger);
     let summary = |loan: &LoanResponse| {
         let open = outstanding_instalments(loan);
         let sum = |of: fn(&InstalmentView) -> i128| money(ledger, open.iter().map(|row| of(row)).sum());
@@ -159,7 +166,7 @@ pub(super) fn reschedule_preview_page(
                 input type="hidden" name=(name) value=(value);
             }
             button { (staff.reschedule) }
-            a.button.plain href=(back) { (messages.people.cancel) }
+            a.button.plain href=(back) { (messages.customer_pages.cancel) }
         }
         h2 { (strings.new_schedule) }
         (render_scrolling_table(&columns, &rows.collect::<Vec<_>>()))

@@ -1,6 +1,6 @@
 //! The form that opens an account.
 
-use super::forms::{FieldKind, FormInput};
+use super::forms::{FormFieldKind, FormInput};
 use super::{deposit_products, details};
 use crate::layout;
 use crate::session::Session;
@@ -14,7 +14,7 @@ pub(super) async fn render_account_opening_form(
     customer: Option<u64>,
     input: FormInput<'_>,
 ) -> Markup {
-    let (strings, people) = (&session.messages().staff, &session.messages().people);
+    let (strings, people) = (&session.messages().staff_pages, &session.messages().customer_pages);
     if !session.has_permission(Permission::OpenAccounts) {
         return html! {};
     }
@@ -22,14 +22,14 @@ pub(super) async fn render_account_opening_form(
     let products = deposit_products::deposit_product_choices(&products, None, people.no_interest);
     let customer = customer.map(|customer| customer.to_string());
     let fields = html! {
-        @if customer.is_none() && session.customers.is_some() {
+        @if customer.is_none() && session.customer_file.is_some() {
             (details::render_detail_fields(people, &CustomerDetails::default(), input))
         }
         input type="hidden" name="customer" value=(input.submitted_or_initial_value("customer", customer.as_deref().unwrap_or_default()));
-        (input.render_required_field(strings.currency, "currency", FieldKind::Text, "CNY"))
+        (input.render_required_field(strings.currency, "currency", FormFieldKind::Text, "CNY"))
         @if !products.is_empty() { (input.render_select(people.deposit_product, "product_id", &products, "")) }
         // Only users who may set limits can grant an overdraft.
-        @if session.has_permission(Permission::Lend) { (input.render_optional_field(strings.overdraft, "limit", FieldKind::Sum, "")) }
+        @if session.has_permission(Permission::Lend) { (input.render_optional_field(strings.overdraft, "limit", FormFieldKind::AmountInSelectedCurrency, "")) }
         button.plain[customer.is_some()] { (strings.open_account) }
     };
     html! {

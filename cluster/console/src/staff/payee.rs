@@ -59,16 +59,19 @@ pub(super) async fn resolve_payee_account(posted: &PostedForm) -> Result<Result<
     Ok(match (&accounts[..], number) {
         ([only], _) => Ok(only.id.get()),
         ([], Some(number)) => Ok(number),
-        ([], None) if session.customers.is_none() => {
-            Err(FormError::for_field("to", strings.staff.invalid_id))
+        ([], None) if session.customer_file.is_none() => {
+            Err(FormError::for_field("to", strings.staff_pages.invalid_id))
         }
         ([], None) => Err(FormError::for_field(
             "to",
-            fill!(strings.people.no_matching_payee, currency = currency(ledger)),
+            fill!(strings.customer_pages.no_matching_payee, currency = currency(ledger)),
         )),
         (several, _) => {
             let names: Vec<String> = several.iter().map(|account| show::name(account.id.get())).collect();
-            Err(FormError::for_field("to", fill!(strings.people.several_payees, names = names.join(", "))))
+            Err(FormError::for_field(
+                "to",
+                fill!(strings.customer_pages.several_payees, names = names.join(", ")),
+            ))
         }
     })
 }
@@ -94,7 +97,7 @@ pub(super) async fn new_payee_warnings(
         };
         Ok(connection.find_transfers(search, Period::All, None)?.0.transfers.is_empty())
     });
-    let strings = &MessageCatalog::current().people;
+    let strings = &MessageCatalog::current().customer_pages;
     let warning = html! { (strings.new_payee) " " (show::account_with_holder(AccountId::new(to))) };
     Ok(if is_new.await? { vec![warning] } else { Vec::new() })
 }
@@ -109,7 +112,7 @@ pub(super) async fn save_payment_purpose(
     if text.is_empty() {
         return Ok(());
     }
-    let request = CustomerRequest::Explain {
+    let request = CustomerRequest::SetPaymentPurpose {
         payment: payment_purpose_key(payment),
         payer: customer::customer_number(from),
         text,

@@ -1,6 +1,6 @@
 //! The forms that make a payment, and that create, post or release a reservation.
 
-use super::forms::{FieldKind, FormInput};
+use super::forms::{FormFieldKind, FormInput};
 use crate::layout;
 use crate::session::Session;
 use fen_access::role::Permission;
@@ -13,9 +13,9 @@ pub(super) fn render_payment_form(
     ledger: u32,
     input: FormInput<'_>,
 ) -> Markup {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let fields = html! {
-        (payment_fields(session, ledger, input, session.customers.is_some()))
+        (payment_fields(session, ledger, input, session.customer_file.is_some()))
         button { (strings.pay) }
     };
     layout::render_post_form(session, &format!("/console/accounts/{account}/pay"), &fields)
@@ -28,34 +28,34 @@ pub(super) fn render_reserve_funds_form(
     ledger: u32,
     input: FormInput<'_>,
 ) -> Markup {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let fields = html! {
         (payment_fields(session, ledger, input, false))
-        (input.render_optional_field(strings.hours, "hours", FieldKind::Count, ""))
+        (input.render_optional_field(strings.hours, "hours", FormFieldKind::Integer, ""))
         button { (strings.reserve) }
     };
     layout::render_post_form(session, &format!("/console/accounts/{account}/reserve"), &fields)
 }
 
 fn payment_fields(session: &Session, ledger: u32, input: FormInput<'_>, has_purpose: bool) -> Markup {
-    let (strings, people) = (&session.messages().staff, &session.messages().people);
+    let (strings, people) = (&session.messages().staff_pages, &session.messages().customer_pages);
     html! {
         input type="hidden" name="ledger" value=(ledger);
-        (input.render_required_field(people.payee, "to", FieldKind::Text, ""))
-        (input.render_required_field(strings.amount, "amount", FieldKind::Amount(ledger), ""))
-        @if has_purpose { (input.render_optional_field(people.purpose, "purpose", FieldKind::Text, "")) }
-        (input.render_optional_field(strings.reference, "reference", FieldKind::Id, ""))
+        (input.render_required_field(people.payee, "to", FormFieldKind::Text, ""))
+        (input.render_required_field(strings.amount, "amount", FormFieldKind::Amount(ledger), ""))
+        @if has_purpose { (input.render_optional_field(people.purpose, "purpose", FormFieldKind::Text, "")) }
+        (input.render_optional_field(strings.reference, "reference", FormFieldKind::Id, ""))
     }
 }
 
 /// Renders the forms that post or release a reservation.
 pub(super) fn render_post_and_void_forms(session: &Session, reservation: &str) -> Markup {
-    let labels = &session.messages().staff;
+    let labels = &session.messages().staff_pages;
     if !session.has_permission(Permission::Pay) {
         return html! {};
     }
     let pay = html! {
-        (FormInput::default().render_optional_field(labels.amount_or_all, "amount", FieldKind::Sum, ""))
+        (FormInput::default().render_optional_field(labels.amount_or_all, "amount", FormFieldKind::AmountInSelectedCurrency, ""))
         button { (labels.pay) }
     };
     html! {

@@ -1,7 +1,7 @@
 //! Closes a month or a quarter. Afterwards no entry can have a value date in that period.
 
 use super::forms::{
-    self, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
+    self, FormError, FormFieldKind, FormInput, PageResult, check_outcome, confirmation_message,
     render_rejected_form_page, run_action,
 };
 use crate::i18n::fill;
@@ -26,22 +26,22 @@ pub(super) fn render_close_month_form(
     today: Option<BusinessDate>,
     input: FormInput<'_>,
 ) -> Markup {
-    let strings = &session.messages().people;
-    if !session.has_permission(Permission::RunNodes) {
+    let strings = &session.messages().customer_pages;
+    if !session.has_permission(Permission::OperateCluster) {
         return html! {};
     }
     let initial = end_of_last_month(today).map_or_else(String::new, |day| day.to_string());
     let fields = html! {
         p { (strings.close_month_help) }
-        (input.render_required_field(strings.close_month_through, "through", FieldKind::Date, &initial))
+        (input.render_required_field(strings.close_month_through, "through", FormFieldKind::Date, &initial))
         button { (strings.close_month) }
     };
     html! { h2 { (strings.close_month) } (layout::render_post_form(session, "/console/periods", &fields)) }
 }
 
 pub(super) async fn close_accounting_period(posted: PostedForm) -> PageResult {
-    let (session, strings) = (&posted.session, &posted.session.messages().people);
-    let invalid_date = || FormError::for_field("through", session.messages().staff.invalid_date);
+    let (session, strings) = (&posted.session, &posted.session.messages().customer_pages);
+    let invalid_date = || FormError::for_field("through", session.messages().staff_pages.invalid_date);
     let through = forms::parse_optional_date(posted.field_text("through"), "through")
         .and_then(|day| day.ok_or_else(invalid_date));
     let closed = match through {

@@ -32,16 +32,16 @@ const CHART_MONTHS_MAX: usize = 24;
 
 /// The totals over a set of products in one currency.
 #[derive(Default)]
-struct CurrencyTotals {
+struct LoanTotalsInCurrency {
     ledger: u32,
-    borrowers: u64,
-    open: Slice,
+    borrower_count: u64,
+    open_loans: Slice,
     written_off: Slice,
     recovered: Money,
-    drawn: Money,
+    disbursed_amount: Money,
     non_performing: Money,
-    classes: [Slice; 5],
-    ageing: [Slice; 8],
+    by_risk_class: [Slice; 5],
+    by_days_past_due: [Slice; 8],
     vintages: BTreeMap<(i32, u32), Vintage>,
 }
 
@@ -51,20 +51,23 @@ fn add_portfolio_slice(sum: &mut Slice, other: &Slice) {
     sum.provision += other.provision;
 }
 
-impl CurrencyTotals {
+impl LoanTotalsInCurrency {
     fn add_product(&mut self, product: &ProductPortfolio) {
         self.ledger = product.ledger.get();
-        self.borrowers += product.borrowers;
-        add_portfolio_slice(&mut self.open, &product.open);
+        self.borrower_count += product.borrowers;
+        add_portfolio_slice(&mut self.open_loans, &product.open);
         add_portfolio_slice(&mut self.written_off, &product.given_up);
         self.recovered += product.recovered;
-        self.drawn += product.drawn;
+        self.disbursed_amount += product.drawn;
         self.non_performing += product.non_performing();
-        self.classes
+        self.by_risk_class
             .iter_mut()
             .zip(&product.classes)
             .for_each(|(sum, other)| add_portfolio_slice(sum, other));
-        self.ageing.iter_mut().zip(&product.ageing).for_each(|(sum, other)| add_portfolio_slice(sum, other));
+        self.by_days_past_due
+            .iter_mut()
+            .zip(&product.ageing)
+            .for_each(|(sum, other)| add_portfolio_slice(sum, other));
         for (month, vintage) in &product.vintages {
             let sum = self.vintages.entry(*month).or_default();
             sum.loans += vintage.loans;
@@ -83,7 +86,7 @@ fn has_approved_or_drawn_loans(product: &ProductPortfolio) -> bool {
 }
 
 pub(super) async fn portfolio_page(session: Session, query: PageQuery) -> PageResult {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let selected = query_param(&query, "product").to_owned();
     let product = if selected.is_empty() { None } else { Some(show::parse_path_id(&selected)?) };
     let shows_loans = session.has_permission(Permission::ReadCustomers) && product.is_none();
@@ -115,7 +118,7 @@ pub(super) async fn portfolio_page(session: Session, query: PageQuery) -> PageRe
 
 /// Renders the number of overdue loans by days past due.
 pub(super) async fn render_overdue_counts(session: &Session) -> Result<Markup, Error> {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let sum = session
         .cached_aggregate("portfolio", FreshnessPolicy::UntilChanged, |by_currency| by_currency.portfolio())
         .await?;
@@ -126,12 +129,16 @@ pub(super) async fn render_overdue_counts(session: &Session) -> Result<Markup, E
         TableColumn::Number(strings.principal),
     ];
     Ok(show::render_cached_aggregate("late", &sum, |portfolio| {
-        let mut by_currency: BTreeMap<u32, CurrencyTotals> = BTreeMap::new();
+        let mut by_currency: BTreeMap<u32, LoanTotalsInCurrency> = BTreeMap::new();
         for product in &portfolio.products {
             by_currency.entry(product.ledger.get()).or_default().add_product(product);
         }
-        let ages = |totals: &CurrencyTotals| {
-            let late = AGEING_BUCKETS.iter().zip(&totals.ageing).skip(1).filter(|(_, slice)| slice.loans > 0);
+        let ages = |totals: &LoanTotalsInCurrency| {
+            let late = AGEING_BUCKETS
+                .iter()
+                .zip(&totals.by_days_past_due)
+                .skip(1)
+                .filter(|(_, slice)| slice.loans > 0);
             let ledger = totals.ledger;
             let row = |((name, days), slice): (&(&str, u32), &Slice)| {
                 let principal = money(ledger, slice.principal.get());
@@ -146,7 +153,7 @@ pub(super) async fn render_overdue_counts(session: &Session) -> Result<Markup, E
         };
         let rows: Vec<Vec<Markup>> = by_currency.values().flat_map(ages).collect();
         if rows.is_empty() {
-            html! { p { (session.messages().people.none_overdue) } }
+            html! { p { (session.messages().customer_pages.none_overdue) } }
         } else {
             render_scrolling_table(&columns, &rows)
         }
@@ -155,7 +162,7 @@ pub(super) async fn render_overdue_counts(session: &Session) -> Result<Markup, E
 
 /// Renders the portfolio of one product or of all products.
 fn render_portfolio(strings: &Staff, portfolio: &Portfolio, selected: Option<u128>) -> Markup {
-    let mut by_currency: BTreeMap<u32, CurrencyTotals> = BTreeMap::new();
+    let mut by_currency: BTreeMap<u32, LoanTotalsInCurrency> = BTreeMap::new();
     let is_selected =
         |product: &&ProductPortfolio| selected.is_none_or(|selected| product.product_id == selected);
     for product in
@@ -193,23 +200,23 @@ fn disbursements_table(strings: &Staff, transfers: &[Transfer]) -> Markup {
     render_scrolling_table(&columns, &transfers.iter().map(row).collect::<Vec<_>>())
 }
 
-fn render_totals(strings: &Staff, totals: &CurrencyTotals) -> Markup {
+fn render_totals(strings: &Staff, totals: &LoanTotalsInCurrency) -> Markup {
     let ledger = totals.ledger;
     let money = |sum: Money| html! { (money(ledger, sum.get())) };
     let metrics = [
-        (strings.principal_outstanding, money(totals.open.principal)),
-        (strings.open_loans, html! { (count(totals.open.loans)) }),
-        (strings.borrowers, html! { (count(totals.borrowers)) }),
+        (strings.principal_outstanding, money(totals.open_loans.principal)),
+        (strings.open_loans, html! { (count(totals.open_loans.loans)) }),
+        (strings.borrowers, html! { (count(totals.borrower_count)) }),
         (
             strings.non_performing,
             html! {
-                (format_percentage(totals.non_performing.get(), totals.open.principal.get())) " " small { (money(totals.non_performing)) }
+                (format_percentage(totals.non_performing.get(), totals.open_loans.principal.get())) " " small { (money(totals.non_performing)) }
             },
         ),
-        (strings.provisions, money(totals.open.provision)),
+        (strings.provisions, money(totals.open_loans.provision)),
         (strings.written_off_total, money(totals.written_off.principal)),
         (strings.recovered, money(totals.recovered)),
-        (strings.drawn, money(totals.drawn)),
+        (strings.drawn, money(totals.disbursed_amount)),
     ];
     let ageing = AGEING_BUCKETS.map(|(name, days)| (name, StatusColour::of_days_past_due(days)));
     let classes = Class::ALL.map(|class| (class.name(), StatusColour::from_status_name(class.name())));
@@ -217,8 +224,8 @@ fn render_totals(strings: &Staff, totals: &CurrencyTotals) -> Markup {
         h2 { (currency(ledger)) }
         (render_key_metrics(&metrics))
         div.pair {
-            (render_portfolio_breakdown(strings, ledger, (strings.ageing, strings.days_past_due_column), &ageing, &totals.ageing))
-        (render_portfolio_breakdown(strings, ledger, (strings.classes, strings.class), &classes, &totals.classes))
+            (render_portfolio_breakdown(strings, ledger, (strings.ageing, strings.days_past_due_column), &ageing, &totals.by_days_past_due))
+        (render_portfolio_breakdown(strings, ledger, (strings.classes, strings.class), &classes, &totals.by_risk_class))
         }
         (render_vintages(strings, totals))
     }
@@ -236,8 +243,8 @@ fn render_portfolio_breakdown(
         TableColumn::Text(head),
         TableColumn::Number(strings.loans),
         TableColumn::Number(strings.principal),
-        TableColumn::OptionalNumber(strings.share),
-        TableColumn::OptionalNumber(strings.provisions),
+        TableColumn::WideScreenNumber(strings.share),
+        TableColumn::WideScreenNumber(strings.provisions),
     ];
     let total: i128 = slices.iter().map(|slice| slice.principal.get()).sum();
     let rows = groups.iter().zip(slices).map(|((name, tone), slice)| {
@@ -253,7 +260,7 @@ fn render_portfolio_breakdown(
 }
 
 /// Renders loans by the month of their first draw, with the share of the drawn amount that is now overdue.
-fn render_vintages(strings: &Staff, totals: &CurrencyTotals) -> Markup {
+fn render_vintages(strings: &Staff, totals: &LoanTotalsInCurrency) -> Markup {
     if totals.vintages.is_empty() {
         return html! {};
     }
@@ -277,12 +284,12 @@ fn render_vintages(strings: &Staff, totals: &CurrencyTotals) -> Markup {
     let show = |value: i128| format!("{}.{:02} %", value / 100, value % 100);
     let columns = [
         TableColumn::Text(strings.month),
-        TableColumn::OptionalNumber(strings.loans),
+        TableColumn::WideScreenNumber(strings.loans),
         TableColumn::Number(strings.drawn),
-        TableColumn::OptionalNumber(strings.outstanding),
+        TableColumn::WideScreenNumber(strings.outstanding),
         TableColumn::Number(strings.late_30),
-        TableColumn::OptionalNumber(strings.late_90),
-        TableColumn::OptionalNumber(strings.written_off),
+        TableColumn::WideScreenNumber(strings.late_90),
+        TableColumn::WideScreenNumber(strings.written_off),
     ];
     let rows = labels.iter().zip(&latest).rev().map(|(month, (_, vintage))| {
         let sums = [
@@ -296,7 +303,7 @@ fn render_vintages(strings: &Staff, totals: &CurrencyTotals) -> Markup {
         head.into_iter().chain(sums.map(money)).collect()
     });
     html! {
-        (charts::render_bar_chart(&Chart { title: strings.vintages, labels: &labels, series: &series, format_value: &show, has_table: true }))
+        (charts::render_bar_chart(&Chart { title: strings.vintages, x_axis_labels: &labels, series: &series, format_value: &show, page_shows_values: true }))
         (render_scrolling_table(&columns, &rows.collect::<Vec<_>>()))
     }
 }
@@ -304,10 +311,10 @@ fn render_vintages(strings: &Staff, totals: &CurrencyTotals) -> Markup {
 fn render_products_table(strings: &Staff, products: &[ProductPortfolio]) -> Markup {
     let columns = [
         TableColumn::Text(strings.product),
-        TableColumn::OptionalNumber(strings.open_loans),
+        TableColumn::WideScreenNumber(strings.open_loans),
         TableColumn::Number(strings.principal_outstanding),
         TableColumn::Number(strings.non_performing),
-        TableColumn::OptionalNumber(strings.provisions),
+        TableColumn::WideScreenNumber(strings.provisions),
     ];
     let row = |product: &ProductPortfolio| {
         let (id, ledger) = (product.product_id.to_string(), product.ledger.get());

@@ -35,19 +35,20 @@ const PRODUCTS_PER_LOOKUP: usize = 256;
 pub(super) struct ProductChoice {
     pub(super) id: String,
     /// A one-line summary of its terms.
-    pub(super) terms: String,
+    pub(super) terms_summary: String,
 }
 
 /// Returns the cached products that are open for lending. No page waits for the lookup, and the next page
 /// load has its result.
 pub(super) async fn cached_product_choices(session: &Session) -> Vec<ProductChoice> {
-    let Ok(CachedAggregate { value_with_age: Some((found, _)), .. }) =
-        session.cached_aggregate("products", FreshnessPolicy::For(CACHE_TTL), fetch_all_products).await
+    let Ok(CachedAggregate { value_with_age: Some((found, _)), .. }) = session
+        .cached_aggregate("products", FreshnessPolicy::FixedDuration(CACHE_TTL), fetch_all_products)
+        .await
     else {
         return Vec::new();
     };
     let open = found.iter().filter(|product| product["stopped"] != json!(true));
-    open.map(|product| build_product_choice(&session.messages().staff, product)).collect()
+    open.map(|product| build_product_choice(&session.messages().staff_pages, product)).collect()
 }
 
 /// Fetches all products in the format of `lookup_products`.
@@ -61,7 +62,12 @@ fn fetch_all_products(connection: &dyn Connection) -> Result<Vec<Value>, Connect
 }
 
 fn fetch_products_by_id(connection: &dyn Connection, ids: &[u128]) -> Result<Vec<Value>, ConnectionError> {
-    Ok(connection.products(ids.to_vec())?.into_iter().flatten().map(|stored| stored.fields).collect())
+    Ok(connection
+        .products(ids.to_vec())?
+        .into_iter()
+        .flatten()
+        .map(|stored| stored.version_and_terms_json)
+        .collect())
 }
 
 fn product_text_field<'a>(product: &'a Value, name: &str) -> &'a str {
@@ -128,11 +134,11 @@ fn build_product_choice(strings: &Staff, product: &Value) -> ProductChoice {
         periods,
     ];
     let parts: Vec<String> = parts.into_iter().filter(|part| !part.is_empty()).collect();
-    ProductChoice { id: product_text_field(product, "id").to_owned(), terms: parts.join(", ") }
+    ProductChoice { id: product_text_field(product, "id").to_owned(), terms_summary: parts.join(", ") }
 }
 
 pub(super) async fn products_page(session: Session) -> PageResult {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let products =
         session.cached_aggregate("products", FreshnessPolicy::UntilChanged, fetch_all_products).await?;
     let columns = [
@@ -171,7 +177,7 @@ async fn load_product(session: &Session, product_param: &str) -> Result<Value, E
     let found =
         session.query_ledger(move |connection| fetch_products_by_id(connection, &[number])).await?.pop();
     found.ok_or_else(|| {
-        Error::not_found(fill!(session.messages().staff.no_product, product = format_id(number)))
+        Error::not_found(fill!(session.messages().staff_pages.no_product, product = format_id(number)))
     })
 }
 
@@ -181,7 +187,7 @@ pub(super) async fn product_page(
     product_param: String,
     actions: fn(&Session, &Value) -> Markup,
 ) -> PageResult {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let product = load_product(&session, &product_param).await?;
     let names_in = |list: &str| -> Vec<&str> {
         product[list].as_array().into_iter().flatten().filter_map(Value::as_str).collect()
@@ -205,7 +211,7 @@ pub(super) async fn product_page(
         terms.into_iter().partition(|(name, _)| defaults.contains(&name.as_str()));
     let open: Vec<String> = open.iter().map(|name| show::localized_ledger_term(name)).collect();
     let body = html! {
-        p { (build_product_choice(strings, &product).terms) ". " (strings.version) " " (product["product_version"]) }
+        p { (build_product_choice(strings, &product).terms_summary) ". " (strings.version) " " (product["product_version"]) }
         (render_toolbar(&[
             (format!("/console/schedule?product={product_param}"), strings.calculator),
             (format!("/console/portfolio?product={product_param}"), strings.portfolio),
@@ -231,7 +237,7 @@ fn format_product_term_value(ledger: u32, name: &str, value: &Value) -> String {
         "per_loan",
         "amount",
     ];
-    let strings = &MessageCatalog::current().staff;
+    let strings = &MessageCatalog::current().staff_pages;
     match value {
         Value::String(text) if MONEY_FIELD_NAMES.contains(&name) => {
             text.parse().map_or_else(|_| text.clone(), |minor| unsigned_money(ledger, minor))
@@ -371,7 +377,7 @@ fn to_json_with_string_numbers(value: &Value) -> Json<'_> {
 }
 
 pub(super) async fn calculator_page(session: Session, query: PageQuery) -> PageResult {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let product = match query_param(&query, "product") {
         "" => None,
         product_param => Some(load_product(&session, product_param).await?),
@@ -446,13 +452,13 @@ fn render_calculated_schedule(strings: &Staff, terms: &Terms, of: Currency, foun
     };
     let series = [part(strings.principal, |row| row.principal), part(strings.interest, |row| row.interest)];
     let columns = [
-        TableColumn::OptionalNumber(strings.number),
+        TableColumn::WideScreenNumber(strings.number),
         TableColumn::Text(strings.due_on),
         TableColumn::Number(strings.principal),
         TableColumn::Number(strings.interest),
-        TableColumn::OptionalNumber(strings.fees),
+        TableColumn::WideScreenNumber(strings.fees),
         TableColumn::Number(strings.total),
-        TableColumn::OptionalNumber(strings.outstanding),
+        TableColumn::WideScreenNumber(strings.outstanding),
     ];
     let rows = found.instalments.iter().map(|row| {
         let sums = [row.principal, row.interest, row.fees, row.total, row.outstanding];
@@ -461,8 +467,8 @@ fn render_calculated_schedule(strings: &Staff, terms: &Terms, of: Currency, foun
     });
     html! {
         (render_key_metrics(&metrics))
-        (charts::render_stacked_chart(&Chart { title: strings.each_instalment, labels: &labels, series: &series,
-            format_value: &|value| money(ledger, value), has_table: true }))
+        (charts::render_stacked_chart(&Chart { title: strings.each_instalment, x_axis_labels: &labels, series: &series,
+            format_value: &|value| money(ledger, value), page_shows_values: true }))
         (render_scrolling_table(&columns, &rows.collect::<Vec<_>>()))
     }
 }

@@ -44,15 +44,15 @@ pub(super) fn routes() -> Router<ConsoleState> {
 /// The reports that share the page and its filter.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum RiskReport {
-    Quality,
+    PortfolioQuality,
     RollRates,
     Vintages,
 }
 
 async fn reports_page(session: Session, query: PageQuery) -> PageResult {
-    let (staff, strings) = (&session.messages().staff, &session.messages().reports);
+    let (staff, strings) = (&session.messages().staff_pages, &session.messages().reports);
     let all = [
-        (RiskReport::Quality, "", strings.quality),
+        (RiskReport::PortfolioQuality, "", strings.quality),
         (RiskReport::RollRates, "roll-rates", strings.roll_rates),
         (RiskReport::Vintages, "vintages", strings.vintage_curves),
     ];
@@ -60,7 +60,8 @@ async fn reports_page(session: Session, query: PageQuery) -> PageResult {
     let (report, name, _) = found.ok_or_else(Error::page_not_found)?;
     let by = GroupBy::ALL.into_iter().find(|by| by.name() == query_param(&query, "by")).unwrap_or_default();
     let as_of = show::parse_date_query_param(&query, "as_of")?;
-    let request = PortfolioQuery { filter: loan_filter::parse(&query)?, by, as_of, months: 0 };
+    let request =
+        PortfolioQuery { filter: loan_filter::parse(&query)?, group_by: by, as_of, earlier_month_count: 0 };
     let content =
         render(&session, report, request, url_with_query_changes(REPORTS_URL_PATH, &query, &[])).await?;
     let today = show::fetch_business_date(&session).await?;
@@ -94,11 +95,15 @@ async fn render(
     request: PortfolioQuery,
     key: String,
 ) -> Result<Markup, Error> {
-    let (by, freshness) = (request.by, FreshnessPolicy::UntilChanged);
+    let (by, freshness) = (request.group_by, FreshnessPolicy::UntilChanged);
     Ok(match report {
-        RiskReport::Quality => {
+        RiskReport::PortfolioQuality => {
             let found = session.cached_aggregate(key, freshness, move |books| {
-                let history = PortfolioQuery { by: GroupBy::Total, months: CHART_MONTHS, ..request.clone() };
+                let history = PortfolioQuery {
+                    group_by: GroupBy::Total,
+                    earlier_month_count: CHART_MONTHS,
+                    ..request.clone()
+                };
                 Ok((
                     collections::portfolio_quality(books, request.clone())?,
                     collections::portfolio_quality(books, history)?,
@@ -127,9 +132,9 @@ fn group_heading(by: GroupBy) -> &'static str {
     let messages = MessageCatalog::current();
     match by {
         GroupBy::Total => messages.reports.whole_portfolio,
-        GroupBy::Product => messages.staff.product,
-        GroupBy::Officer => messages.collections.officer,
-        GroupBy::Branch => messages.collections.branch,
+        GroupBy::Product => messages.staff_pages.product,
+        GroupBy::Officer => messages.debt_collection.officer,
+        GroupBy::Branch => messages.debt_collection.branch,
     }
 }
 
@@ -147,7 +152,7 @@ fn group_name(by: GroupBy, group: &str) -> String {
 
 /// Returns the display name of an ageing bucket, or of the way in which a loan left the portfolio.
 fn ageing_bucket_label(name: &str) -> String {
-    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
+    let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
     let text = match name {
         "current" => strings.bucket_current,
         "over 180" => "181+",

@@ -2,7 +2,7 @@
 
 use super::access::attach_reason_to_proposal;
 use super::forms::{
-    self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
+    self, ActionError, FormError, FormFieldKind, FormInput, PageResult, check_outcome, confirmation_message,
     render_rejected_form_page, run_action,
 };
 use super::show::{self, parse_path_id};
@@ -35,26 +35,26 @@ pub(super) fn render_form_if_permitted(session: &Session, product: &Value) -> Ma
     };
     let id = product["id"].as_str().unwrap_or_default();
     html! { @if session.has_permission(Operation::PutProduct.permission()) {
-        details name="act" { summary { (session.messages().servicing.reprice) } (render_repricing_form(session, id, basis, FormInput::default())) }
+        details name="act" { summary { (session.messages().loan_servicing.reprice) } (render_repricing_form(session, id, basis, FormInput::default())) }
     } }
 }
 
 fn render_repricing_form(session: &Session, product: &str, basis: &str, input: FormInput<'_>) -> Markup {
-    let (staff, strings) = (&session.messages().staff, &session.messages().servicing);
+    let (staff, strings) = (&session.messages().staff_pages, &session.messages().loan_servicing);
     let bases = [("year", staff.a_year), ("day", staff.a_day)];
     let bases = bases.map(|(name, label)| (name.to_owned(), label.to_owned()));
     let fields = html! {
         @if basis == REFERENCE_RATE_BASIS {
             p.quiet { (strings.reprice_floating_help) }
             input type="hidden" name="basis" value=(REFERENCE_RATE_BASIS);
-            (input.render_required_field(strings.new_reference_rate, "rate", FieldKind::Decimal, ""))
+            (input.render_required_field(strings.new_reference_rate, "rate", FormFieldKind::Decimal, ""))
         } @else {
             p.quiet { (strings.reprice_fixed_help) }
-            (input.render_required_field(staff.rate_percent, "rate", FieldKind::Decimal, ""))
+            (input.render_required_field(staff.rate_percent, "rate", FormFieldKind::Decimal, ""))
             (input.render_select(staff.rate_per, "basis", &bases, basis))
         }
-        (input.render_required_field(staff.from_day, "from", FieldKind::Date, ""))
-        (input.render_optional_field(staff.reason, "reason", FieldKind::Text, ""))
+        (input.render_required_field(staff.from_day, "from", FormFieldKind::Date, ""))
+        (input.render_optional_field(staff.reason, "reason", FormFieldKind::Text, ""))
         button { (strings.reprice) }
     };
     layout::render_post_form(session, &format!("/console/products/{product}/reprice"), &fields)
@@ -70,20 +70,20 @@ fn reprice_product(
     let (percent, day) =
         (input::parse_percent_field("rate", rate)?, forms::parse_required_date(from, "from")?);
     let stored = books.products(vec![id])?.pop().flatten().and_then(|stored| stored.product);
-    let mut product =
-        stored.ok_or_else(|| FormError::for_field("", fill!(messages.staff.no_product, product = id)))?;
+    let mut product = stored
+        .ok_or_else(|| FormError::for_field("", fill!(messages.staff_pages.no_product, product = id)))?;
     let pricing = &mut product.pricing;
-    match (basis.as_str(), pricing.floating) {
+    match (basis.as_str(), pricing.floating_rate) {
         (REFERENCE_RATE_BASIS, Some(floating)) => {
-            pricing.floating = Some(FloatingRate { reference: percent, from: day, ..floating });
+            pricing.floating_rate = Some(FloatingRate { reference: percent, from: day, ..floating });
         }
         ("year", None) => pricing.repricing = Some(Repricing { rate: Rate::annual(percent), from: day }),
         ("day", None) => pricing.repricing = Some(Repricing { rate: Rate::daily(percent), from: day }),
-        _ => return Err(FormError::for_field("", messages.servicing.rate_kind_changed).into()),
+        _ => return Err(FormError::for_field("", messages.loan_servicing.rate_kind_changed).into()),
     }
     let Outcome { timestamp, status } = books.put_product(product)?;
     let outcome = check_outcome(CommandOutcome::from(&Outcome { timestamp, status: status.name() }))?;
-    Ok(confirmation_message(&outcome, &fill!(messages.servicing.repriced, day)))
+    Ok(confirmation_message(&outcome, &fill!(messages.loan_servicing.repriced, day)))
 }
 
 pub(super) async fn submit(Path(product): Path<String>, posted: PostedForm) -> PageResult {
@@ -108,7 +108,8 @@ pub(super) async fn submit(Path(product): Path<String>, posted: PostedForm) -> P
         }
         Err(error) => {
             let (number, input) = (id.to_string(), FormInput::from_rejected_form(&posted, &error));
-            let title = format!("{}: {}", session.messages().servicing.reprice, show::product_name(&number));
+            let title =
+                format!("{}: {}", session.messages().loan_servicing.reprice, show::product_name(&number));
             render_rejected_form_page(
                 session,
                 &title,

@@ -37,8 +37,8 @@ struct SearchResults {
     loan: Option<u128>,
     transfer: Option<Transfer>,
     /// The transfers whose reference matches the query.
-    references: Vec<Transfer>,
-    files: Vec<BatchEntry>,
+    transfers_by_reference: Vec<Transfer>,
+    payment_files: Vec<BatchEntry>,
 }
 
 fn search_by_id(
@@ -48,7 +48,7 @@ fn search_by_id(
 ) -> Result<SearchResults, ConnectionError> {
     let mut found = SearchResults::default();
     if may_see_files {
-        found.files = connection.batches(Some(text.to_owned()))?;
+        found.payment_files = connection.batches(Some(text.to_owned()))?;
     }
     let Some(number) = show::read(text) else { return Ok(found) };
     if number == 0 {
@@ -69,9 +69,9 @@ fn search_by_id(
         direction: Direction::NewestFirst,
         ..TransferSearch::default()
     };
-    found.references = connection.find_transfers(search, Period::All, None)?.0.transfers;
+    found.transfers_by_reference = connection.find_transfers(search, Period::All, None)?.0.transfers;
     // A loan's own postings are shown on the loan page.
-    found.references.retain(|transfer| fen_ledger::loan_posting(transfer).is_none());
+    found.transfers_by_reference.retain(|transfer| fen_ledger::loan_posting(transfer).is_none());
     Ok(found)
 }
 
@@ -86,7 +86,8 @@ impl SearchResults {
         ];
         let mut urls = urls.into_iter().flatten();
         let first = urls.next()?;
-        let is_single = urls.next().is_none() && self.references.is_empty() && self.files.is_empty();
+        let is_single =
+            urls.next().is_none() && self.transfers_by_reference.is_empty() && self.payment_files.is_empty();
         is_single.then_some(first)
     }
 
@@ -95,22 +96,22 @@ impl SearchResults {
             && self.accounts.is_empty()
             && self.loan.is_none()
             && self.transfer.is_none()
-            && self.references.is_empty()
-            && self.files.is_empty()
+            && self.transfers_by_reference.is_empty()
+            && self.payment_files.is_empty()
     }
 }
 
 pub(super) async fn search_page(session: Session, query: PageQuery) -> PageResult {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let text = query_param(&query, "q").to_owned();
     if text.is_empty() {
         return Ok(layout::render_page(&session, strings.customers, &render_customers_start(&session).await)
             .into_response());
     }
     let search_text = text.clone();
-    let may_see_files = session.has_permission(Permission::ReadFiles);
-    let cursor = query_param(&query, "from").split_once('-').and_then(|(key, at)| {
-        Some(SearchCursor { key: u128::from_str_radix(key, 16).ok()?, offset: at.parse().ok()? })
+    let may_see_files = session.has_permission(Permission::ReadPaymentFiles);
+    let cursor = query_param(&query, "from").split_once('-').and_then(|(file_key, at)| {
+        Some(SearchCursor { file_key: u128::from_str_radix(file_key, 16).ok()?, offset: at.parse().ok()? })
     });
     let found = if cursor.is_some() {
         SearchResults::default()
@@ -137,13 +138,13 @@ pub(super) async fn search_page(session: Session, query: PageQuery) -> PageResul
     let body = html! {
         @if !shards.is_empty() { p { (fill!(strings.search_is_incomplete, shards)) } }
         @if is_empty { p { (strings.no_results) } }
-        @if !customers.is_empty() { h2 { (session.messages().people.found) } (customers_table(&session, &customers)) }
+        @if !customers.is_empty() { h2 { (session.messages().customer_pages.found) } (customers_table(&session, &customers)) }
         (render_search_results(&session, &found))
         @if !text_matches.payments.is_empty() { h2 { (strings.remittance) } (render_text_matches(&session, &text_matches.payments)) }
-        @if let Some(SearchCursor { key, offset: at }) = text_matches.next {
+        @if let Some(SearchCursor { file_key, offset: at }) = text_matches.next_page_cursor {
             form method="get" action="/console/search" {
                 input type="hidden" name="q" value=(text);
-                input type="hidden" name="from" value=(format!("{key:x}-{at}"));
+                input type="hidden" name="from" value=(format!("{file_key:x}-{at}"));
                 button.plain { (strings.search_earlier_files) }
             }
         }
@@ -160,8 +161,9 @@ async fn search_customers(session: &Session, text: &str) -> CustomerMatches {
 }
 
 fn customers_table(session: &Session, customers: &[CustomerSearchHit]) -> Markup {
-    let strings = &session.messages().people;
-    let fields = [DetailField::OtherName, DetailField::Identity, DetailField::Phone, DetailField::Address];
+    let strings = &session.messages().customer_pages;
+    let fields =
+        [DetailField::OtherName, DetailField::IdentityNumber, DetailField::Phone, DetailField::Address];
     let columns = [strings.name, strings.number]
         .into_iter()
         .chain(fields.map(|field| details::field_label(strings, field)));
@@ -179,7 +181,7 @@ fn customers_table(session: &Session, customers: &[CustomerSearchHit]) -> Markup
 #[derive(Default)]
 struct RemittanceMatches {
     payments: Vec<(Transfer, String)>,
-    next: Option<SearchCursor>,
+    next_page_cursor: Option<SearchCursor>,
 }
 
 /// Finds file payments whose texts contain all the given words, newest file first.
@@ -188,7 +190,8 @@ async fn search_payment_texts(
     text: &str,
     from: Option<SearchCursor>,
 ) -> Result<RemittanceMatches, Error> {
-    let (Some(terms), Some(directory)) = (SearchTerms::parse(text), session.host.files_directory()) else {
+    let (Some(terms), Some(directory)) = (SearchTerms::parse(text), session.backend_host.files_directory())
+    else {
         return Ok(RemittanceMatches::default());
     };
     let found = session.query_ledger(move |connection| {
@@ -201,20 +204,20 @@ async fn search_payment_texts(
         let posted = connection.transfers(ids)?.into_iter().zip(&found.payments);
         let payments =
             posted.filter_map(|(transfer, (_, remittance))| Some((transfer?, remittance_line(remittance))));
-        Ok(RemittanceMatches { payments: payments.collect(), next: found.next })
+        Ok(RemittanceMatches { payments: payments.collect(), next_page_cursor: found.next })
     });
     found.await
 }
 
 fn remittance_line(remittance: &RemittanceInfo) -> String {
-    let texts = &remittance.texts;
+    let texts = &remittance.payer_texts;
     let names = [&texts.debtor.name, &texts.creditor.name].into_iter();
     let all = names.chain(&texts.remittance).chain([&texts.reference, &remittance.end_to_end_id]);
     to_single_line(&all.filter(|text| !text.is_empty()).map(String::as_str).collect::<Vec<_>>().join(", "))
 }
 
 fn render_text_matches(session: &Session, payments: &[(Transfer, String)]) -> Markup {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let columns = [
         TableColumn::Text(strings.payment),
         TableColumn::Text(strings.remittance),
@@ -236,7 +239,7 @@ fn render_text_matches(session: &Session, payments: &[(Transfer, String)]) -> Ma
 
 /// Renders the customers page before any search.
 pub(super) async fn render_customers_start(session: &Session) -> Markup {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let opening =
         super::opening_form::render_account_opening_form(session, None, super::forms::FormInput::default())
             .await;
@@ -244,14 +247,14 @@ pub(super) async fn render_customers_start(session: &Session) -> Markup {
         p { (strings.search_help) }
         form method="get" action="/console/search" {
             (layout::render_required_field(strings.search_for, "q", "search", ""))
-            button { (session.messages().frame.search) }
+            button { (session.messages().page_layout.search) }
         }
         (opening)
     }
 }
 
 fn render_search_results(session: &Session, found: &SearchResults) -> Markup {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let accounts: Vec<Vec<Markup>> = found.accounts.iter().map(account_row).collect();
     html! {
         @if !accounts.is_empty() {
@@ -261,8 +264,8 @@ fn render_search_results(session: &Session, found: &SearchResults) -> Markup {
         }
         @if let Some(loan) = found.loan { h2 { (strings.loan) } p { (show::loan_link(loan)) } }
         @if let Some(transfer) = &found.transfer { h2 { (strings.payment) } (render_transfers_table(session, &[*transfer])) }
-        @if !found.references.is_empty() { h2 { (strings.references) } (render_transfers_table(session, &found.references)) }
-        @if !found.files.is_empty() { h2 { (strings.files) } (super::files::render_files_table(session, &found.files)) }
+        @if !found.transfers_by_reference.is_empty() { h2 { (strings.references) } (render_transfers_table(session, &found.transfers_by_reference)) }
+        @if !found.payment_files.is_empty() { h2 { (strings.files) } (super::files::render_files_table(session, &found.payment_files)) }
     }
 }
 
@@ -278,7 +281,7 @@ fn account_row(account: &Account) -> Vec<Markup> {
 
 /// Renders transfers as a table.
 pub(super) fn render_transfers_table(session: &Session, transfers: &[Transfer]) -> Markup {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let columns = [
         TableColumn::Text(strings.payment),
         TableColumn::Text(strings.what),

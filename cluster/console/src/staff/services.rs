@@ -71,17 +71,19 @@ impl From<DocumentError> for ServiceError {
 impl From<PaymentFilesError> for ServiceError {
     fn from(error: PaymentFilesError) -> Self {
         let code = match &error {
-            PaymentFilesError::Unknown => ErrorCode::NotFound,
+            PaymentFilesError::FileNotFound => ErrorCode::NotFound,
             PaymentFilesError::Ledger(LedgerError::Rejected(rejected))
-            | PaymentFilesError::Stopped(RunError::Ledger(LedgerError::Rejected(rejected))) => rejected.code,
+            | PaymentFilesError::RunInterrupted(RunError::Ledger(LedgerError::Rejected(rejected))) => {
+                rejected.code
+            }
             PaymentFilesError::Store(FileStoreError::Io(_, cause))
                 if cause.kind() == std::io::ErrorKind::StorageFull =>
             {
                 ErrorCode::DiskFull
             }
-            PaymentFilesError::Ledger(_) | PaymentFilesError::Stopped(_) => ErrorCode::Unavailable,
+            PaymentFilesError::Ledger(_) | PaymentFilesError::RunInterrupted(_) => ErrorCode::Unavailable,
             PaymentFilesError::Store(_)
-            | PaymentFilesError::Repeats(_)
+            | PaymentFilesError::DuplicatePayments(_)
             | PaymentFilesError::Rejected(_)
             | PaymentFilesError::Write(_) => ErrorCode::InvalidRequest,
         };
@@ -95,16 +97,16 @@ pub enum DocumentSubject {
     /// The statement of an account for a range of days.
     Statement(u128, StatementDateRange),
     /// The schedule of a loan.
-    Schedule(u128),
+    LoanSchedule(u128),
     /// The reminder for a loan that is past due.
-    Reminder(u128),
+    OverdueLoanReminder(u128),
     /// The receipt for a payment.
     Receipt(u128),
 }
 
 /// An action on a submitted payment file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum FileAction {
+pub enum PaymentFileAction {
     /// Approves the file as the checker.
     Approve,
     /// Cancels the remaining items.
@@ -127,18 +129,18 @@ pub struct Download {
 /// The workflows, on behalf of one user.
 pub struct UserWorkflows {
     user: User,
-    directory: Option<PathBuf>,
+    payment_files_directory: Option<PathBuf>,
 }
 
 impl UserWorkflows {
     /// Creates the workflows for a user and the directory of payment files and document settings.
-    pub fn new(user: User, directory: Option<PathBuf>) -> Self {
-        Self { user, directory }
+    pub fn new(user: User, payment_files_directory: Option<PathBuf>) -> Self {
+        Self { user, payment_files_directory }
     }
 
     /// Erases a customer who has no balance and no open loan. Returns the nodes that have not erased them yet.
     pub fn erase_customer(&self, number: u64) -> Result<Vec<String>, ServiceError> {
-        let books = &*self.user.books;
+        let books = &*self.user.ledger_connection;
         let obstacle = match customer::first_unsettled_obligation(
             books,
             &customer::customer_accounts(books, number)?,
@@ -148,7 +150,7 @@ impl UserWorkflows {
             }
             Some(UnsettledObligation::Loan(loan)) => format!("loan {loan} is not repaid"),
             None => {
-                let file = self.user.customers.as_deref();
+                let file = self.user.customer_file.as_deref();
                 return Ok(file
                     .ok_or_else(|| ServiceError::invalid_request("there is no customer file"))?
                     .erase(number)?);
@@ -164,13 +166,13 @@ impl UserWorkflows {
         format: DocumentFormat,
         language: Language,
     ) -> Result<Download, ServiceError> {
-        let files = self.directory.as_deref();
-        let settings =
-            files.map_or_else(|| Ok(DocumentSettings::default()), DocumentSettings::read_from_dir)?;
+        let payment_files_dir = self.payment_files_directory.as_deref();
+        let settings = payment_files_dir
+            .map_or_else(|| Ok(DocumentSettings::default()), DocumentSettings::read_from_dir)?;
         let source = DocumentSource {
-            connection: &*self.user.books,
-            customers: self.user.customers.as_deref(),
-            files,
+            connection: &*self.user.ledger_connection,
+            customers: self.user.customer_file.as_deref(),
+            payment_files_dir,
             settings: &settings,
             language,
         };
@@ -178,8 +180,8 @@ impl UserWorkflows {
             DocumentSubject::Statement(account, days) => {
                 source.build_statement(AccountId::new(account), days)
             }
-            DocumentSubject::Schedule(loan) => source.build_schedule(loan),
-            DocumentSubject::Reminder(loan) => source.build_reminder(loan),
+            DocumentSubject::LoanSchedule(loan) => source.build_schedule(loan),
+            DocumentSubject::OverdueLoanReminder(loan) => source.build_reminder(loan),
             DocumentSubject::Receipt(payment) => source.build_receipt(TransferId::new(payment)),
         }?;
         Ok(Download {
@@ -190,13 +192,13 @@ impl UserWorkflows {
     }
 
     fn directory(&self) -> Result<&Path, ServiceError> {
-        self.directory
+        self.payment_files_directory
             .as_deref()
             .ok_or_else(|| ServiceError::invalid_request("this node does not store payment files"))
     }
 
     fn payment_files(&self) -> Result<PaymentFiles<'_>, ServiceError> {
-        Ok(PaymentFiles::new(&*self.user.books, self.directory()?))
+        Ok(PaymentFiles::new(&*self.user.ledger_connection, self.directory()?))
     }
 
     /// Returns all payment files, newest first.
@@ -222,7 +224,7 @@ impl UserWorkflows {
         let rules = load_payment_file_rules(directory, rules)
             .map_err(|error| ServiceError::invalid_request(error.message))?;
         let (uploads, name) = (UploadDirectory::in_dir(directory), new_id());
-        let (books, by) = (&*self.user.books, self.user.principal.as_str());
+        let (books, by) = (&*self.user.ledger_connection, self.user.principal.as_str());
         let submitted = run_at_low_priority(|| {
             let _draft = lock_file_registration();
             let path = uploads
@@ -237,8 +239,10 @@ impl UserWorkflows {
         });
         // If this fails, the periodic cleanup removes the upload.
         drop(uploads.remove(name));
-        let entry = submitted?.entry;
-        if entry.state != BatchState::AwaitsRelease && self.user.permissions.has(Permission::ReportFiles) {
+        let entry = submitted?.registry_entry;
+        if entry.state != BatchState::AwaitsRelease
+            && self.user.permissions.has(Permission::ReportFileProgress)
+        {
             return self.execute(&entry);
         }
         // Executing a file also distributes its texts. Payments do not depend on them.
@@ -252,15 +256,19 @@ impl UserWorkflows {
     }
 
     /// Approves, cancels or resumes a payment file, and executes what is due if this node stores the file.
-    pub fn apply_file_action(&self, key: u128, action: FileAction) -> Result<BatchEntry, ServiceError> {
+    pub fn apply_file_action(
+        &self,
+        key: u128,
+        action: PaymentFileAction,
+    ) -> Result<BatchEntry, ServiceError> {
         let (files, by) = (self.payment_files()?, self.user.principal.clone());
         let known = files.find_by_key(key)?;
         let entry = match action {
-            FileAction::Approve => files.send_command(&BatchOrder::Release { key, by })?,
-            FileAction::Cancel => files.send_command(&BatchOrder::Cancel { key, by })?,
-            FileAction::Resume => return self.execute(&known),
+            PaymentFileAction::Approve => files.send_command(&BatchOrder::Release { key, by })?,
+            PaymentFileAction::Cancel => files.send_command(&BatchOrder::Cancel { key, by })?,
+            PaymentFileAction::Resume => return self.execute(&known),
         };
-        if files.is_stored_locally(&entry) && self.user.permissions.has(Permission::ReportFiles) {
+        if files.is_stored_locally(&entry) && self.user.permissions.has(Permission::ReportFileProgress) {
             return self.execute(&entry);
         }
         Ok(entry)
@@ -269,11 +277,11 @@ impl UserWorkflows {
     /// Executes the due items of a file and returns its new state.
     fn execute(&self, entry: &BatchEntry) -> Result<BatchEntry, ServiceError> {
         let directory = self.directory()?;
-        let connection: Arc<dyn Connection> = match &self.user.cluster {
+        let connection: Arc<dyn Connection> = match &self.user.cluster_client {
             Some(client) => {
                 Arc::new(Network::on(Handle::current(), client.clone()).with_sequential_commands())
             }
-            None => self.user.books.clone(),
+            None => self.user.ledger_connection.clone(),
         };
         let executed = run_at_low_priority(|| {
             let _execution = FILE_EXECUTION_LOCK.lock().unwrap_or_else(PoisonError::into_inner);

@@ -38,7 +38,7 @@ pub(super) fn query_param<'a>(query: &'a PageQuery, name: &str) -> &'a str {
 /// Parses a date in the query string. Returns `None` if it is absent.
 pub(super) fn parse_date_query_param(query: &PageQuery, name: &str) -> Result<Option<Day>, Error> {
     let text = Some(query_param(query, name)).filter(|text| !text.is_empty());
-    let invalid = || Error::bad_request(MessageCatalog::current().staff.invalid_date);
+    let invalid = || Error::bad_request(MessageCatalog::current().staff_pages.invalid_date);
     text.map(|text| Day::parse(text).ok_or_else(invalid)).transpose()
 }
 
@@ -56,7 +56,8 @@ pub(super) fn previous_month_end(day: Day) -> Option<Day> {
 
 /// Parses an id in a URL path.
 pub(super) fn parse_path_id(text: &str) -> Result<u128, Error> {
-    parse_id(text).map_err(|_| Error::not_found(fill!(MessageCatalog::current().staff.malformed_id, text)))
+    parse_id(text)
+        .map_err(|_| Error::not_found(fill!(MessageCatalog::current().staff_pages.malformed_id, text)))
 }
 
 /// Returns the display name of an account: the customer number and the account suffix, such as `1003/1`, if
@@ -111,7 +112,7 @@ pub(super) async fn render_holder_and_balance(session: &Session, number: u128) -
         .ok()
         .flatten();
     html! { @if let Some(found) = found {
-        p { (account_with_holder(found.id)) ": " (session.messages().staff.balance) " " b { (format_balance(&found)) " " (currency(found.ledger.get())) } }
+        p { (account_with_holder(found.id)) ": " (session.messages().staff_pages.balance) " " b { (format_balance(&found)) " " (currency(found.ledger.get())) } }
     } }
 }
 
@@ -153,7 +154,7 @@ pub(super) fn loan_link(loan: u128) -> Markup {
 
 /// Returns a loan product's name, or its number if the bank has not named it.
 pub(super) fn product_name(product: &str) -> String {
-    let numbered = || format!("{} {product}", MessageCatalog::current().staff.product);
+    let numbered = || format!("{} {product}", MessageCatalog::current().staff_pages.product);
     BankSettings::current().loan_product_name(product).map_or_else(numbered, str::to_owned)
 }
 
@@ -165,8 +166,8 @@ pub(super) fn product_link(product: &str) -> Markup {
 /// Renders the problems in the bank's settings files, if there are any.
 pub(super) fn render_settings_errors() -> Markup {
     let settings = BankSettings::current();
-    html! { @if !settings.errors.is_empty() {
-        (layout::render_message(MessageSeverity::Warning, &html! { @for error in &settings.errors { p { (error) } } }))
+    html! { @if !settings.load_errors.is_empty() {
+        (layout::render_message(MessageSeverity::Warning, &html! { @for error in &settings.load_errors { p { (error) } } }))
     } }
 }
 
@@ -177,7 +178,7 @@ pub(super) fn status_badge(name: &str) -> Markup {
 
 /// Renders the days past due as a badge.
 pub(super) fn arrears_badge(days_past_due: u32) -> Markup {
-    let strings = &MessageCatalog::current().staff;
+    let strings = &MessageCatalog::current().staff_pages;
     let text = match days_past_due {
         0 => strings.up_to_date.to_owned(),
         1 => strings.one_day_past_due.to_owned(),
@@ -200,7 +201,7 @@ pub(super) fn unavailable_section(error: &Error) -> Markup {
 pub(super) fn transfer_link(transfer: &Transfer) -> Markup {
     let name = format_id(transfer.id.get());
     // Long ids are not useful to display.
-    let strings = &MessageCatalog::current().staff;
+    let strings = &MessageCatalog::current().staff_pages;
     let short = if name.len() > 20 { strings.details } else { &name };
     // The label lets a screen reader distinguish the links on a page with many transfers.
     let sum = money(transfer.ledger.get(), transfer.amount.get());
@@ -224,7 +225,7 @@ pub(super) fn render_date_cell(day: impl std::fmt::Display) -> Markup {
 /// Renders a payment's counterparty. For a loan payment this is the bank.
 pub(super) fn render_counterparty(party: AccountId) -> Markup {
     if fen_ledger::control_role(party).is_some() {
-        return html! { (MessageCatalog::current().staff.banks_loans) };
+        return html! { (MessageCatalog::current().staff_pages.banks_loans) };
     }
     account_with_holder(party)
 }
@@ -236,7 +237,7 @@ pub(super) fn render_cached_aggregate<T>(
     sum: &CachedAggregate<T>,
     render: impl FnOnce(&T) -> Markup,
 ) -> Markup {
-    let strings = &MessageCatalog::current().staff;
+    let strings = &MessageCatalog::current().staff_pages;
     let seconds = sum.value_with_age.as_ref().map_or(0, |(_, age)| age.as_secs());
     html! {
         div id=(id) data-live=[sum.is_refreshing.then_some("soon")] {
@@ -260,7 +261,7 @@ pub(super) fn localized_ledger_term(name: &str) -> String {
 
 /// Formats a loan's price, such as `12 % a year; annualised cost 12.68 %`. Empty if the loan has no rate.
 pub(super) fn format_loan_price(loan: &LoanResponse) -> String {
-    let strings = &MessageCatalog::current().staff;
+    let strings = &MessageCatalog::current().staff_pages;
     let (Some(rate), Some(per)) = (&loan.rate, &loan.rate_per) else { return String::new() };
     let per = match per.as_str() {
         "year" => strings.a_year.to_owned(),
@@ -286,7 +287,7 @@ fn describe_external_payment(transfer: &Transfer) -> Option<Markup> {
 /// Renders a short description of a transfer. For a loan posting, it includes the loan and the component that
 /// was paid.
 pub(super) fn describe_transfer(transfer: &Transfer) -> Markup {
-    let (flags, strings) = (transfer.flags, &MessageCatalog::current().staff);
+    let (flags, strings) = (transfer.flags, &MessageCatalog::current().staff_pages);
     let reservation = render_link(
         &format!("/console/transfers/{}", format_id(transfer.pending_id.get())),
         strings.reservation,
@@ -324,18 +325,20 @@ pub(super) fn describe_transfer(transfer: &Transfer) -> Markup {
 /// Returns the display name of a requester recorded in history. `None` means that requesters were not
 /// recorded at the time.
 pub(super) fn requester_name(name: Option<&str>) -> &str {
-    let strings = &MessageCatalog::current().staff;
+    let strings = &MessageCatalog::current().staff_pages;
     match name {
         None => strings.not_recorded,
         Some("") => strings.system_user,
-        Some(name) if name == fen_ledger::LOCAL_CALLER_NAME => MessageCatalog::current().people.local_user,
+        Some(name) if name == fen_ledger::LOCAL_CALLER_NAME => {
+            MessageCatalog::current().customer_pages.local_user
+        }
         Some(name) => name,
     }
 }
 
 /// Returns the loan component that a control account represents.
 pub(super) fn loan_component_label(account: AccountId) -> Option<&'static str> {
-    let strings = &MessageCatalog::current().staff;
+    let strings = &MessageCatalog::current().staff_pages;
     Some(match fen_ledger::control_role(account)? {
         "principal" => strings.principal,
         "interest_receivable" | "interest_income" | "interest_accrued" | "suspense" => strings.interest,

@@ -1,7 +1,7 @@
 //! Standing instructions of an account: recurring payments that run until they are cancelled.
 
 use super::files::{self, acting_user, render_name_field_if_anonymous, with_payment_files};
-use super::forms::{self, FieldKind, FormError, FormInput, PageResult, render_rejected_form_page};
+use super::forms::{self, FormError, FormFieldKind, FormInput, PageResult, render_rejected_form_page};
 use super::payee;
 use super::show::{self, parse_path_id};
 use crate::error::Error;
@@ -41,12 +41,12 @@ fn frequency_label(labels: &People, name: &str) -> &'static str {
 
 /// Returns whether the user may create standing instructions in this console.
 pub(super) fn may_create_standing_instructions(session: &Session) -> bool {
-    session.has_permission(Permission::SubmitFiles) && session.host.files_directory().is_some()
+    session.has_permission(Permission::SubmitPaymentFiles) && session.backend_host.files_directory().is_some()
 }
 
 /// Returns the active standing instructions of an account, or none if they cannot be read.
 pub(super) async fn active_instructions(session: &Session, account: AccountId) -> Vec<Instruction> {
-    if !session.has_permission(Permission::ReadFiles) {
+    if !session.has_permission(Permission::ReadPaymentFiles) {
         return Vec::new();
     }
     let listing =
@@ -63,7 +63,7 @@ pub(super) async fn active_instructions(session: &Session, account: AccountId) -
 }
 
 pub(super) fn instructions_table(session: &Session, instructions: &[Instruction]) -> Markup {
-    let (labels, staff) = (&session.messages().people, &session.messages().staff);
+    let (labels, staff) = (&session.messages().customer_pages, &session.messages().staff_pages);
     if instructions.is_empty() {
         return html! {};
     }
@@ -103,16 +103,16 @@ pub(super) fn render_standing_order_form(
     ledger: u32,
     input: FormInput<'_>,
 ) -> Markup {
-    let (labels, staff) = (&session.messages().people, &session.messages().staff);
+    let (labels, staff) = (&session.messages().customer_pages, &session.messages().staff_pages);
     let choices = FREQUENCIES.map(|(name, ..)| (name.to_owned(), frequency_label(labels, name).to_owned()));
     let fields = html! {
         input type="hidden" name="ledger" value=(ledger);
-        (input.render_required_field(labels.payee, "to", FieldKind::Text, ""))
-        (input.render_required_field(staff.amount, "amount", FieldKind::Amount(ledger), ""))
-        (input.render_optional_field(labels.purpose, "purpose", FieldKind::Text, ""))
+        (input.render_required_field(labels.payee, "to", FormFieldKind::Text, ""))
+        (input.render_required_field(staff.amount, "amount", FormFieldKind::Amount(ledger), ""))
+        (input.render_optional_field(labels.purpose, "purpose", FormFieldKind::Text, ""))
         (input.render_select(labels.frequency, "every", &choices, "month"))
-        (input.render_optional_field(labels.first_payment, "from", FieldKind::Date, ""))
-        (input.render_optional_field(labels.last_payment, "until", FieldKind::Date, ""))
+        (input.render_optional_field(labels.first_payment, "from", FormFieldKind::Date, ""))
+        (input.render_optional_field(labels.last_payment, "until", FormFieldKind::Date, ""))
         (render_name_field_if_anonymous(session))
         button { (labels.standing_create) }
     };
@@ -134,16 +134,16 @@ fn build_standing_order_item(
     let frequency =
         FREQUENCIES.iter().find(|(name, ..)| *name == posted.field_text("every")).unwrap_or(&FREQUENCIES[0]);
     let recurring = Recurrence {
-        every: Period { unit: frequency.1, every: frequency.2 },
-        from: forms::parse_optional_date(posted.field_text("from"), "from")?,
-        until: forms::parse_optional_date(posted.field_text("until"), "until")?,
-        by: acting_user(posted),
+        interval: Period { unit: frequency.1, every: frequency.2 },
+        start_date: forms::parse_optional_date(posted.field_text("from"), "from")?,
+        end_date: forms::parse_optional_date(posted.field_text("until"), "until")?,
+        created_by: acting_user(posted),
     };
     Ok((format!("{header}\n{item}\n"), recurring))
 }
 
 pub(super) async fn create_standing_order(Path(account): Path<String>, posted: PostedForm) -> PageResult {
-    let (session, labels) = (&posted.session, &posted.session.messages().people);
+    let (session, labels) = (&posted.session, &posted.session.messages().customer_pages);
     let (from, name) = (parse_path_id(&account)?, posted.id()?);
     let back_url = format!("/console/accounts/{}", format_id(from));
     let parsed = payee::resolve_payee_account(&posted)
@@ -163,7 +163,7 @@ pub(super) async fn create_standing_order(Path(account): Path<String>, posted: P
     let import_rules = files::load_payment_file_rules(&directory, "")
         .map_err(|invalid| Error::bad_request(invalid.message))?;
     let uploads = UploadDirectory::in_dir(&directory);
-    let from_day = recurring.from.map(|day: Day| day.to_string());
+    let from_day = recurring.start_date.map(|day: Day| day.to_string());
     let result = with_payment_files(session, directory, move |bank| {
         let path = uploads.store(name, text.as_bytes());
         let path = path.map_err(|error| {
@@ -191,7 +191,7 @@ pub(super) async fn create_standing_order(Path(account): Path<String>, posted: P
 }
 
 pub(super) async fn cancel_standing_order(Path(account): Path<String>, posted: PostedForm) -> PageResult {
-    let (session, labels) = (&posted.session, &posted.session.messages().people);
+    let (session, labels) = (&posted.session, &posted.session.messages().customer_pages);
     let (name, by, directory) =
         (posted.field_text("name").to_owned(), acting_user(&posted), files::files_directory(session)?);
     let cancelled =

@@ -34,55 +34,55 @@ const MANUAL_PAYMENT_CODE: u16 = 1;
 /// A payment as entered in the form.
 struct PaymentInput {
     id: u128,
-    from: u128,
-    to: u128,
+    payer_account: u128,
+    payee_account: u128,
     amount: String,
     reference: u128,
     /// For a reservation, the timeout in seconds; 0 means until it is posted or released.
-    reservation_timeout: Option<u64>,
+    reservation_timeout_secs: Option<u64>,
 }
 
 impl PaymentInput {
     fn from_form(
         posted: &PostedForm,
-        (from, to): (u128, u128),
-        reservation_timeout: Option<u64>,
+        (payer_account, payee_account): (u128, u128),
+        reservation_timeout_secs: Option<u64>,
     ) -> Result<Self, FormError> {
         let reference =
             if posted.field_text("reference").is_empty() { 0 } else { forms::id(posted, "reference")? };
         let id = posted.id().unwrap_or_default();
         Ok(Self {
             id,
-            from,
-            to,
+            payer_account,
+            payee_account,
             amount: posted.field_text("amount").to_owned(),
             reference,
-            reservation_timeout,
+            reservation_timeout_secs,
         })
     }
 
     fn send(&self, connection: &dyn Connection) -> Result<(PaymentOrder, CommandOutcome), ActionError> {
-        let labels = &MessageCatalog::current().staff;
+        let labels = &MessageCatalog::current().staff_pages;
         let account = |number: u128, field: &str| -> Result<fen_book::Account, ActionError> {
             let found = connection.account(AccountId::new(number))?;
             Ok(found.ok_or_else(|| {
                 FormError::for_field(field, fill!(labels.no_account, account = format_id(number)))
             })?)
         };
-        let ledger = account(self.from, "from")?.ledger;
-        if account(self.to, "to")?.ledger != ledger {
+        let ledger = account(self.payer_account, "from")?.ledger;
+        if account(self.payee_account, "to")?.ledger != ledger {
             return Err(FormError::for_field("to", labels.other_currency).into());
         }
         let payment = PaymentOrder {
             id: self.id,
-            from: self.from,
-            to: self.to,
+            debit_account_id: self.payer_account,
+            credit_account_id: self.payee_account,
             amount: forms::parse_positive_amount(&self.amount, "amount", ledger.get())?,
             ledger: ledger.get(),
             code: MANUAL_PAYMENT_CODE,
             reference: self.reference,
         };
-        let transfer = match self.reservation_timeout {
+        let transfer = match self.reservation_timeout_secs {
             None => payment.to_transfer(),
             Some(seconds) => payment.to_pending_transfer(seconds)?,
         };
@@ -106,7 +106,7 @@ async fn send(
 }
 
 pub(super) async fn handle_payment_form(Path(from): Path<String>, posted: PostedForm) -> PageResult {
-    let (session, labels) = (&posted.session, &posted.session.messages().staff);
+    let (session, labels) = (&posted.session, &posted.session.messages().staff_pages);
     let payer = parse_path_id(&from)?;
     let payee_id = payee::resolve_payee_account(&posted).await?;
     let minor = forms::parse_positive_amount(
@@ -147,7 +147,7 @@ pub(super) async fn handle_payment_form(Path(from): Path<String>, posted: Posted
 
 /// Handles a cash deposit or withdrawal.
 pub(super) async fn handle_cash_form(Path(account): Path<String>, posted: PostedForm) -> PageResult {
-    let (session, labels) = (&posted.session, &posted.session.messages().staff);
+    let (session, labels) = (&posted.session, &posted.session.messages().staff_pages);
     let (account_id, direction) = (parse_path_id(&account)?, posted.field_text("way"));
     let parties = forms::id(&posted, "cash")
         .map(|bank| if direction == "in" { (bank, account_id) } else { (account_id, bank) });
@@ -164,7 +164,7 @@ pub(super) async fn handle_cash_form(Path(account): Path<String>, posted: Posted
 }
 
 pub(super) async fn handle_reservation_form(Path(from): Path<String>, posted: PostedForm) -> PageResult {
-    let (session, labels) = (&posted.session, &posted.session.messages().staff);
+    let (session, labels) = (&posted.session, &posted.session.messages().staff_pages);
     let hours = match posted.field_text("hours") {
         "" => Ok(0),
         hours => hours.parse::<u32>().map_err(|_| FormError::for_field("hours", labels.invalid_count)),
@@ -197,8 +197,8 @@ async fn respond_to_payment_form(
             let text = fill!(
                 template,
                 amount = formatted_amount,
-                from = show::name(payment.from),
-                to = show::name(payment.to)
+                from = show::name(payment.debit_account_id),
+                to = show::name(payment.credit_account_id)
             );
             let to = format!("/console/transfers/{}", format_id(payment.id));
             Ok(redirect_with_flash(&posted.session, &to, &confirmation_message(&outcome, &text)))
@@ -220,7 +220,7 @@ async fn respond_to_payment_form(
 
 pub(super) async fn transfer_page(session: Session, Path(raw_id): Path<String>) -> PageResult {
     let started_at = Instant::now();
-    let labels = &session.messages().staff;
+    let labels = &session.messages().staff_pages;
     let number = parse_path_id(&raw_id)?;
     let found = session.query_ledger(move |connection| {
         let found = connection.transfer(TransferId::new(number))?;
@@ -255,7 +255,7 @@ pub(super) async fn transfer_page(session: Session, Path(raw_id): Path<String>) 
         (requester)
         @if let Some(reversal) = &reversal { p { (labels.reversed_by) " " (show::transfer_link(reversal)) } }
         @if !transfer.flags.contains(TransferFlags::PENDING) {
-            (documents::render_document_links(&[(format!("/console/transfers/{raw_id}/receipt.pdf"), session.messages().people.receipt_pdf)]))
+            (documents::render_document_links(&[(format!("/console/transfers/{raw_id}/receipt.pdf"), session.messages().customer_pages.receipt_pdf)]))
         }
         @if is_open { (render_post_and_void_forms(&session, &raw_id)) }
         @if reversal.is_none() { (render_payment_reversal_form(&session, &transfer)) }
@@ -275,14 +275,14 @@ async fn render_requester(session: &Session, number: u128, started_at: Instant) 
     let Ok(lookup) = lookup.await else { return html! {} };
     html! {
         p #asker data-live=[lookup.is_refreshing.then_some("soon")] {
-            (session.messages().staff.requested_by) " "
+            (session.messages().staff_pages.requested_by) " "
             @match &lookup.value_with_age { Some((name, _)) => (show::requester_name(name.as_deref())), None => "…" }
         }
     }
 }
 
 async fn render_transfer_details(session: &Session, transfer: &Transfer) -> Markup {
-    let labels = &session.messages().staff;
+    let labels = &session.messages().staff_pages;
     let cash = cash::internal_account_choices(session, transfer.ledger.get()).await;
     let rows = [
         (labels.amount, html! { (show::money(transfer.ledger.get(), transfer.amount.get())) }),
@@ -304,7 +304,7 @@ async fn render_transfer_details(session: &Session, transfer: &Transfer) -> Mark
 
 /// Renders the form that reverses a payment. Loan events are reversed on the loan's page instead.
 fn render_payment_reversal_form(session: &Session, transfer: &Transfer) -> Markup {
-    let labels = &session.messages().staff;
+    let labels = &session.messages().staff_pages;
     let is_plain = fen_ledger::loan_posting(transfer).is_none()
         && !transfer.flags.intersects(TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER));
     if !is_plain || !session.has_permission(Permission::Pay) {
@@ -319,14 +319,14 @@ fn render_payment_reversal_form(session: &Session, transfer: &Transfer) -> Marku
 fn find_reservation(connection: &dyn Connection, number: u128) -> Result<Transfer, ActionError> {
     let found = connection.transfer(TransferId::new(number))?;
     let found = found.filter(|transfer| transfer.flags.contains(TransferFlags::PENDING));
-    let labels = &MessageCatalog::current().staff;
+    let labels = &MessageCatalog::current().staff_pages;
     Ok(found.ok_or_else(|| {
         FormError::for_field("", fill!(labels.no_reservation, reservation = format_id(number)))
     })?)
 }
 
 pub(super) async fn post_reservation(Path(raw_id): Path<String>, posted: PostedForm) -> PageResult {
-    let labels = &posted.session.messages().staff;
+    let labels = &posted.session.messages().staff_pages;
     let (number, amount) = (parse_path_id(&raw_id)?, posted.field_text("amount").to_owned());
     let result = run_action(&posted.session, move |connection| {
         let reserved = find_reservation(connection, number)?;
@@ -351,7 +351,7 @@ pub(super) async fn post_reservation(Path(raw_id): Path<String>, posted: PostedF
 }
 
 pub(super) async fn void_reservation(Path(raw_id): Path<String>, posted: PostedForm) -> PageResult {
-    let labels = &posted.session.messages().staff;
+    let labels = &posted.session.messages().staff_pages;
     let number = parse_path_id(&raw_id)?;
     let result = run_action(&posted.session, move |connection| {
         let reserved = find_reservation(connection, number)?;
@@ -369,7 +369,7 @@ pub(super) async fn void_reservation(Path(raw_id): Path<String>, posted: PostedF
 }
 
 pub(super) async fn reverse_transfer(Path(raw_id): Path<String>, posted: PostedForm) -> PageResult {
-    let labels = &posted.session.messages().staff;
+    let labels = &posted.session.messages().staff_pages;
     let number = parse_path_id(&raw_id)?;
     let result = run_action(&posted.session, move |connection| {
         let paid = connection.transfer(TransferId::new(number))?;
@@ -394,7 +394,7 @@ fn respond_with_result(
     raw_id: &str,
     result: Result<(u128, String), FormError>,
 ) -> PageResult {
-    let (session, labels) = (&posted.session, &posted.session.messages().staff);
+    let (session, labels) = (&posted.session, &posted.session.messages().staff_pages);
     match result {
         Ok((number, confirmation)) => Ok(redirect_with_flash(
             session,

@@ -1,6 +1,6 @@
 //! The trial balance as of any day. Each amount links to its accounts, and each account to its entries.
 
-use super::forms::{FieldKind, FormInput, PageResult};
+use super::forms::{FormFieldKind, FormInput, PageResult};
 use super::show::{self, PageQuery, query_param};
 use crate::bank_settings::BankSettings;
 use crate::error::Error;
@@ -35,13 +35,13 @@ fn parse_as_of_date(requested: &PageQuery) -> Result<Option<BusinessDate>, Error
         "" => Ok(None),
         text => match Day::parse(text) {
             Some(day) => Ok(Some(BusinessDate::new(day.number()))),
-            None => Err(Error::bad_request(MessageCatalog::current().staff.invalid_date)),
+            None => Err(Error::bad_request(MessageCatalog::current().staff_pages.invalid_date)),
         },
     }
 }
 
 pub(super) async fn trial_balance_page(session: Session, requested: PageQuery) -> PageResult {
-    let labels = &session.messages().staff;
+    let labels = &session.messages().staff_pages;
     let as_of = parse_as_of_date(&requested)?;
     let date = session.query_ledger(|connection| Ok(connection.day_end_status()?.business_date)).await?;
     let today = date.map(show::format_business_date).unwrap_or_default();
@@ -56,7 +56,7 @@ pub(super) async fn trial_balance_page(session: Session, requested: PageQuery) -
         .await?;
     let body = html! {
         form method="get" action="/console/trial-balance" {
-            (FormInput::default().render_optional_field(labels.as_of, "as_of", FieldKind::Date, query_param(&requested, "as_of")))
+            (FormInput::default().render_optional_field(labels.as_of, "as_of", FormFieldKind::Date, query_param(&requested, "as_of")))
             button.plain { (labels.show) }
         }
         p.quiet {
@@ -77,9 +77,9 @@ fn account_code_label(labels: &Staff, code: u16) -> String {
     let numbered = format!("{} {code}", labels.account_code);
     let settings = BankSettings::current();
     let account = |chart: &fen_accounting::Chart| {
-        Some(chart.accounts[chart.index_of(ChartMappingKey::Code(code))?].title())
+        Some(chart.accounts[chart.index_of(ChartMappingKey::AccountCode(code))?].title())
     };
-    match settings.chart.as_deref().and_then(account) {
+    match settings.chart_of_accounts.as_deref().and_then(account) {
         Some(title) => format!("{title} ({} {code})", labels.code),
         None => numbered,
     }
@@ -95,9 +95,9 @@ fn render_trial_balance(labels: &Staff, lines: &[TrialBalanceLine], as_of: &str)
     };
     let columns = [
         TableColumn::Text(labels.accounts),
-        TableColumn::OptionalNumber(labels.count),
-        TableColumn::OptionalNumber(labels.debits),
-        TableColumn::OptionalNumber(labels.credits),
+        TableColumn::WideScreenNumber(labels.count),
+        TableColumn::WideScreenNumber(labels.debits),
+        TableColumn::WideScreenNumber(labels.credits),
         TableColumn::Number(labels.debit_balances),
         TableColumn::Number(labels.credit_balances),
     ];
@@ -195,7 +195,7 @@ pub(super) async fn trial_balance_accounts_page(
     Path((ledger, code)): Path<(u32, u16)>,
     requested: PageQuery,
 ) -> PageResult {
-    let labels = &session.messages().staff;
+    let labels = &session.messages().staff_pages;
     let as_of = parse_as_of_date(&requested)?;
     let after = Some(query_param(&requested, "after").to_owned()).filter(|after| !after.is_empty());
     let (found, next) = session
@@ -206,8 +206,8 @@ pub(super) async fn trial_balance_accounts_page(
     let day = query_param(&requested, "as_of");
     let columns = [
         TableColumn::Text(labels.account),
-        TableColumn::OptionalNumber(labels.debits),
-        TableColumn::OptionalNumber(labels.credits),
+        TableColumn::WideScreenNumber(labels.debits),
+        TableColumn::WideScreenNumber(labels.credits),
         TableColumn::Number(labels.balance),
     ];
     let row = |(account, balances): &(Account, Option<Balances>)| {
@@ -230,7 +230,7 @@ pub(super) async fn trial_balance_accounts_page(
         p { (show::render_link(&format!("/console/trial-balance?as_of={day}"), labels.trial_balance)) }
         (render_scrolling_table(&columns, &found.iter().map(row).collect::<Vec<_>>()))
         @if let Some(next) = next {
-            p { (show::render_link(&format!("/console/trial-balance/{ledger}/{code}?as_of={day}&after={next}"), session.messages().frame.next)) }
+            p { (show::render_link(&format!("/console/trial-balance/{ledger}/{code}?as_of={day}&after={next}"), session.messages().page_layout.next)) }
         }
     };
     let title = format!("{}, {}", account_code_label(labels, code), currency(ledger));

@@ -10,65 +10,67 @@ pub enum BatchError {
     NotInitialised,
     /// An account record has the wrong size.
     #[error("invalid account record size")]
-    AccountSize,
+    InvalidAccountRecordSize,
     /// An opening record has the wrong size.
     #[error("invalid opening record size")]
-    OpeningSize,
+    InvalidOpeningRecordSize,
     /// A limit change record has the wrong size.
     #[error("invalid limit record size")]
-    LimitSize,
+    InvalidLimitRecordSize,
     /// A transfer record has the wrong size.
     #[error("invalid transfer record size")]
-    TransferSize,
+    InvalidTransferRecordSize,
     /// An account that spans all shards is opened with a limit or a balance.
     #[error(
-        "openings[{event}].account.id: the bank's own accounts are spread over all shards; open the \
+        "openings[{event_index}].account.id: the bank's own accounts are spread over all shards; open the \
          account without a limit or balance, then post transfers"
     )]
-    OpeningOfBankAccount {
+    OpeningOfAllShardAccount {
         /// The event's index in the batch.
-        event: usize,
+        event_index: usize,
     },
     /// An opening balance comes from an account on another shard.
-    #[error("openings[{event}].contra_account_id: is on another shard; use one of the bank's own accounts")]
+    #[error(
+        "openings[{event_index}].contra_account_id: is on another shard; use one of the bank's own accounts"
+    )]
     ContraAccountOnOtherShard {
         /// The event's index in the batch.
-        event: usize,
+        event_index: usize,
     },
     /// A limit is set on an account that spans all shards.
     #[error(
-        "changes[{event}].account_id: the bank's own accounts are spread over all shards and cannot have \
+        "changes[{event_index}].account_id: the bank's own accounts are spread over all shards and cannot have \
          a limit"
     )]
-    LimitOnBankAccount {
+    LimitOnAllShardAccount {
         /// The event's index in the batch.
-        event: usize,
+        event_index: usize,
     },
     /// Receipts are requested for an event that involves several shards.
     #[error(
-        "event {event} is a cross-shard transfer or is linked across shards, so its resulting balances \
+        "event {event_index} is a cross-shard transfer or is linked across shards, so its resulting balances \
          cannot be read atomically; send it without requesting receipts"
     )]
     ReceiptsAcrossShards {
         /// The event's index in the batch.
-        event: usize,
+        event_index: usize,
     },
     /// An event is linked to one on another shard.
     #[error(
         "events {event} and {} are linked but belong to different shards: a chain is atomic within one shard",
         .event + 1
     )]
-    ChainAcrossShards {
+    LinkedChainAcrossShards {
         /// The index of the first of the two events.
         event: usize,
     },
     /// An event references a clearing account.
     #[error(
-        "event {event} references a cross-shard clearing account, which is reserved for the cluster's \
+        "event {event_index} references a cross-shard clearing account, which is reserved for the cluster's \
          internal use"
     )]
-    ClearingAccount {
+    ReferencesClearingAccount {
         /// The event's index in the batch.
-        event: usize,
+        event_index: usize,
     },
 }

@@ -17,32 +17,42 @@ impl DirectoryMachine {
         change: &DirectoryChange,
     ) -> io::Result<Option<MachineResponse>> {
         let DirectoryChange::Site(site) = change else { return Ok(None) };
-        let SiteChange::Followed { after, places, reached, entries } = &**site else { return Ok(None) };
-        let applied_index = self.directory.standby.as_ref().and_then(|standby| standby.places.get(&0));
-        if applied_index != Some(after) {
+        let SiteChange::PrimaryEntriesReplicated {
+            after_log_index,
+            primary_log_indexes,
+            replicated_log_time,
+            entries,
+        } = &**site
+        else {
+            return Ok(None);
+        };
+        let applied_index =
+            self.cluster_directory.standby.as_ref().and_then(|standby| standby.primary_log_indexes.get(&0));
+        if applied_index != Some(after_log_index) {
             return Ok(Some(MachineResponse(
-                format!("the standby's directory is not at entry {after} of the primary's log").into(),
+                format!("the standby's directory is not at entry {after_log_index} of the primary's log")
+                    .into(),
             )));
         }
-        for PrimarySiteEntry { stamp: timestamp, body } in entries {
-            let body = HEXLOWER.decode(body.as_bytes()).map_err(newer_release_error)?;
-            let entry_batch = EntryBatch { timestamp: *timestamp, body: body.into() };
+        for PrimarySiteEntry { timestamp, body_hex } in entries {
+            let body_hex = HEXLOWER.decode(body_hex.as_bytes()).map_err(newer_release_error)?;
+            let entry_batch = EntryBatch { timestamp: *timestamp, body: body_hex.into() };
             if self.apply_if_registry_command(&entry_batch).transpose()?.is_some() {
                 continue;
             }
             let change = DirectoryChange::decode(&entry_batch.body).map_err(newer_release_error)?;
             if let Some(event) = SplitEvent::from_change(&change) {
-                if self.directory.has_balancer() {
-                    self.directory.apply_primary_split_event(event);
+                if self.cluster_directory.has_balancer() {
+                    self.cluster_directory.apply_primary_split_event(event);
                 }
             } else if change.is_replicated_to_standby() {
                 // A change that the primary rejected is rejected here too.
                 let _rejected = self.apply_change_atomically(change);
             }
         }
-        if let Some(standby) = &mut self.directory.standby {
-            standby.places.extend(places);
-            standby.reached = standby.reached.max(*reached);
+        if let Some(standby) = &mut self.cluster_directory.standby {
+            standby.primary_log_indexes.extend(primary_log_indexes);
+            standby.replicated_log_time = standby.replicated_log_time.max(*replicated_log_time);
         }
         Ok(Some(MachineResponse::default()))
     }

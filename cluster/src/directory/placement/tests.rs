@@ -5,11 +5,16 @@ use proptest::prelude::*;
 use proptest::sample::{Index, select};
 
 fn sample_shard(group: u32, replicas: &[u64]) -> PlacedShard {
-    PlacedShard { group, replicas: replicas.to_vec(), leader: replicas.first().copied(), is_pinned: false }
+    PlacedShard {
+        group,
+        replica_nodes: replicas.to_vec(),
+        leader: replicas.first().copied(),
+        is_pinned: false,
+    }
 }
 
 fn healthy_placement(zones: &[Option<&str>], shards: Vec<PlacedShard>) -> ClusterPlacement {
-    let node = |zone: Option<&str>| PlacedNode { zone: zone.map(str::to_owned), state: NodeState::Up };
+    let node = |zone: Option<&str>| PlacedNode { zone: zone.map(str::to_owned), availability: NodeState::Up };
     ClusterPlacement { nodes: (1..).zip(zones.iter().copied().map(node)).collect(), shards }
 }
 
@@ -20,19 +25,20 @@ fn placement_strategy(is_healthy: bool) -> impl Strategy<Value = ClusterPlacemen
     let nodes = prop::collection::vec((select(states), any::<Index>()), 1..12);
     let shards = prop::collection::vec((any::<[Index; 5]>(), 0..12_u8), 1..20);
     (nodes, shards, 0..5_usize, select(vec![3_usize, 5]), 3..12_usize).prop_map(
-        move |(nodes, shards, zones, replicas, used)| {
-            let node = |(state, zone): (NodeState, Index)| PlacedNode {
+        move |(nodes, shards, zones, replica_nodes, used)| {
+            let node = |(availability, zone): (NodeState, Index)| PlacedNode {
                 zone: (zones > 0).then(|| zone.index(zones).to_string()),
-                state,
+                availability,
             };
             let nodes: BTreeMap<u64, PlacedNode> = (1..).zip(nodes.into_iter().map(node)).collect();
             let place = |(group, (picks, flaw)): (u32, ([Index; 5], u8))| {
-                let mut free: Vec<u64> = nodes.keys().copied().take(used.max(replicas)).collect();
-                let picks = picks.into_iter().take(replicas.min(free.len()));
-                let replicas: Vec<u64> = picks.map(|pick| free.remove(pick.index(free.len()))).collect();
-                let leader = replicas.iter().copied().find(|node| nodes[node].state.is_responsive());
+                let mut free: Vec<u64> = nodes.keys().copied().take(used.max(replica_nodes)).collect();
+                let picks = picks.into_iter().take(replica_nodes.min(free.len()));
+                let replica_nodes: Vec<u64> = picks.map(|pick| free.remove(pick.index(free.len()))).collect();
+                let leader =
+                    replica_nodes.iter().copied().find(|node| nodes[node].availability.is_responsive());
                 let leader = leader.filter(|_| is_healthy || flaw != 0);
-                PlacedShard { group, replicas, leader, is_pinned: !is_healthy && flaw == 1 }
+                PlacedShard { group, replica_nodes, leader, is_pinned: !is_healthy && flaw == 1 }
             };
             let shards = (1..).zip(shards).map(place).collect();
             ClusterPlacement { nodes, shards }
@@ -42,7 +48,7 @@ fn placement_strategy(is_healthy: bool) -> impl Strategy<Value = ClusterPlacemen
 
 /// Returns the number of a shard's replicas in each of its zones.
 fn replicas_per_zone(placement: &ClusterPlacement, shard: &PlacedShard) -> Vec<usize> {
-    let mut zones: Vec<_> = shard.replicas.iter().map(|node| &placement.nodes[node].zone).collect();
+    let mut zones: Vec<_> = shard.replica_nodes.iter().map(|node| &placement.nodes[node].zone).collect();
     zones.sort_unstable();
     zones.chunk_by(|left, right| left == right).map(<[_]>::len).collect()
 }
@@ -59,17 +65,17 @@ fn run_planner_to_completion(mut placement: ClusterPlacement, successor: usize) 
         let before = placement.shards[index].clone();
         placement.apply(&planned);
         let after = placement.shards[index].clone();
-        assert_eq!(placement.nodes[&planned.to].state, NodeState::Up);
-        assert!(before.leader.is_some() && before.replicas.contains(&planned.from));
-        assert!(after.replicas.contains(&after.leader.unwrap()));
-        assert_eq!(after.replicas.iter().collect::<BTreeSet<_>>().len(), before.replicas.len());
+        assert_eq!(placement.nodes[&planned.target_node].availability, NodeState::Up);
+        assert!(before.leader.is_some() && before.replica_nodes.contains(&planned.source_node));
+        assert!(after.replica_nodes.contains(&after.leader.unwrap()));
+        assert_eq!(after.replica_nodes.iter().collect::<BTreeSet<_>>().len(), before.replica_nodes.len());
         let (zones_before, zones_after) =
             (replicas_per_zone(&placement, &before), replicas_per_zone(&placement, &after));
         assert!(zones_after.len() >= zones_before.len(), "{planned} reduces the number of zones");
         assert!(zones_after.iter().max() <= zones_before.iter().max(), "{planned} crowds a zone");
-        assert!(!before.is_pinned || placement.nodes[&planned.from].state == NodeState::Lost);
-        if planned.reason != MovePurpose::Leaders && before.leader == Some(planned.from) {
-            placement.shards[index].leader = Some(after.replicas[successor % after.replicas.len()]);
+        assert!(!before.is_pinned || placement.nodes[&planned.source_node].availability == NodeState::Lost);
+        if planned.reason != MovePurpose::BalanceLeaderCounts && before.leader == Some(planned.source_node) {
+            placement.shards[index].leader = Some(after.replica_nodes[successor % after.replica_nodes.len()]);
         }
     }
     placement
@@ -94,9 +100,9 @@ proptest! {
         let end = run_planner_to_completion(placement, successor);
         let zones: BTreeSet<_> = end.nodes.values().map(|node| &node.zone).collect();
         for shard in &end.shards {
-            prop_assert_eq!(replicas_per_zone(&end, shard).len(), zones.len().min(shard.replicas.len()));
+            prop_assert_eq!(replicas_per_zone(&end, shard).len(), zones.len().min(shard.replica_nodes.len()));
         }
-        let replicas = |node| end.shards.iter().filter(|shard| shard.replicas.contains(&node)).count();
+        let replicas = |node| end.shards.iter().filter(|shard| shard.replica_nodes.contains(&node)).count();
         for zone in &zones {
             let nodes = end.nodes.iter().filter(|(_, node)| node.zone == **zone).map(|(id, _)| *id);
             prop_assert!(node_count_imbalance(nodes, replicas) <= 1);
@@ -111,9 +117,13 @@ fn doubling_the_nodes_moves_half_of_the_replicas() {
     let shards = (1..=6).map(|group| sample_shard(group, &[1, 2, 3])).collect();
     let zones = ["a", "b", "c", "a", "b", "c"].map(Some);
     let moves = healthy_placement(&zones, shards).plan_moves(100);
-    let copies: Vec<_> = moves.iter().filter(|planned| planned.reason != MovePurpose::Leaders).collect();
+    let copies: Vec<_> =
+        moves.iter().filter(|planned| planned.reason != MovePurpose::BalanceLeaderCounts).collect();
     assert_eq!(copies.len(), 9);
-    assert!(copies.iter().all(|planned| planned.to == planned.from + 3), "a replica stays in its zone");
+    assert!(
+        copies.iter().all(|planned| planned.target_node == planned.source_node + 3),
+        "a replica stays in its zone"
+    );
 }
 
 #[test]
@@ -121,11 +131,12 @@ fn lost_replica_is_replaced_in_its_zone_only() {
     let mut placement =
         healthy_placement(&["a", "b", "c", "a", "c"].map(Some), vec![sample_shard(1, &[1, 2, 3])]);
     let mut next_with = |node: u64, state| {
-        placement.nodes.get_mut(&node).unwrap().state = state;
+        placement.nodes.get_mut(&node).unwrap().availability = state;
         placement.next_move()
     };
     assert_eq!(next_with(3, NodeState::Down), None, "the node may come back");
-    let repair = PlannedMove { group: 1, from: 3, to: 5, reason: MovePurpose::LostNode };
+    let repair =
+        PlannedMove { group: 1, source_node: 3, target_node: 5, reason: MovePurpose::ReplaceLostNode };
     assert_eq!(next_with(3, NodeState::Lost), Some(repair));
     assert_eq!(next_with(5, NodeState::Lost), None, "zone a must not get a quorum of the replicas");
 }

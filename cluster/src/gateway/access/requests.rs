@@ -37,7 +37,7 @@ const REDACTED_REJECTION_REASON: &str = "the request to the customer file was re
 fn record_failure_for_audit(error: &ServeError, is_personal: bool) {
     if let Some(caller) = Caller::current() {
         // A validation error can quote a customer's details.
-        let is_redacted = is_personal && matches!(error, ServeError::Rejected(_));
+        let is_redacted = is_personal && matches!(error, ServeError::InvalidRequest(_));
         caller.record_rejection(if is_redacted {
             REDACTED_REJECTION_REASON.to_owned()
         } else {
@@ -66,7 +66,7 @@ impl Gateway {
         request: AccessRequest,
         call: &CallContext,
     ) -> Result<AccessReply, ServeError> {
-        let is_personal = matches!(request, AccessRequest::Customers(_));
+        let is_personal = matches!(request, AccessRequest::CustomerFileRequest(_));
         let result = Box::pin(self.dispatch_access_request(request, call)).await;
         result.inspect_err(|error| record_failure_for_audit(error, is_personal))
     }
@@ -90,61 +90,67 @@ impl Gateway {
             principal.clone().ok_or_else(|| forbidden_error(AccessDenial::Unauthenticated { operation }))
         };
         match request {
-            AccessRequest::List => {
+            AccessRequest::ListGrants => {
                 self.authorize_current_caller(Operation::ReadAccess)?;
-                let directory = self.context.router.read_latest_directory(call.deadline).await?;
+                let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
                 let (mode, grants) =
-                    (directory.access.enforcement_mode(), directory.access.grants().to_vec());
-                Ok(AccessReply::List { mode: mode.name().to_owned(), you: principal, grants })
+                    (directory.access_control.enforcement_mode(), directory.access_control.grants().to_vec());
+                Ok(AccessReply::GrantList { mode: mode.name().to_owned(), caller: principal, grants })
             }
-            AccessRequest::Proposals => self.list_proposals(call).await,
-            AccessRequest::Audit(query) => {
+            AccessRequest::ListProposals => self.list_proposals(call).await,
+            AccessRequest::QueryNodeAuditLog(query) => {
                 self.authorize_current_caller(Operation::ReadAudit)?;
                 Self::set_audit_subject(|| describe_audit_query(&query));
-                let mut lines = self.context.local_audit_lines(cap_audit_query_limit(query.clone())).await?;
+                let mut lines =
+                    self.node_context.local_audit_lines(cap_audit_query_limit(query.clone())).await?;
                 self.redact_customers(&mut lines, &query);
-                Ok(AccessReply::Audit(lines))
+                Ok(AccessReply::NodeAuditEntries(lines))
             }
-            AccessRequest::AuditOfAll(query) => {
+            AccessRequest::QueryAllAuditLogs(query) => {
                 self.authorize_current_caller(Operation::ReadAudit)?;
                 Self::set_audit_subject(|| describe_audit_query(&query));
                 let (mut lines, unresponsive) =
-                    self.context.cluster_audit_lines(cap_audit_query_limit(query.clone())).await?;
+                    self.node_context.cluster_audit_lines(cap_audit_query_limit(query.clone())).await?;
                 self.redact_customers(&mut lines, &query);
-                Ok(AccessReply::AuditOfAll { lines, silent: unresponsive })
+                Ok(AccessReply::ClusterAuditEntries { lines, unresponsive_nodes: unresponsive })
             }
-            AccessRequest::Link => self.create_console_login_link(caller.as_deref()),
-            AccessRequest::Customers(request) => {
+            AccessRequest::CreateLoginLink => self.create_console_login_link(caller.as_deref()),
+            AccessRequest::CustomerFileRequest(request) => {
                 Box::pin(self.execute_customer_json_request(request, call)).await
             }
-            AccessRequest::AskedBy(ids) => {
+            AccessRequest::LookUpTransferSubmitters(ids) => {
                 self.authorize_current_caller(Operation::ReadTransfers)?;
-                Ok(AccessReply::AskedBy(self.transfer_initiators(&parse_ids(&ids)?, call).await?))
+                Ok(AccessReply::RecordedCallers(self.transfer_initiators(&parse_ids(&ids)?, call).await?))
             }
-            AccessRequest::OpenedBy(ids) => {
+            AccessRequest::LookUpAccountOpeners(ids) => {
                 self.authorize_current_caller(Operation::ReadAccounts)?;
-                Ok(AccessReply::AskedBy(self.account_initiators(&parse_ids(&ids)?, call).await?))
+                Ok(AccessReply::RecordedCallers(self.account_initiators(&parse_ids(&ids)?, call).await?))
             }
-            AccessRequest::Order(command) => self.change_grant(command, caller.as_deref(), call).await,
+            AccessRequest::GrantOrRevokeRole(command) => {
+                self.change_grant(command, caller.as_deref(), call).await
+            }
             AccessRequest::RevokeCertificates { lists } => {
                 self.authorize_current_caller(Operation::RevokeCertificates)?;
                 self.revoke_certificates(&lists, principal, call).await
             }
-            AccessRequest::Revoked => {
+            AccessRequest::GetRevocationLists => {
                 Self::set_audit_subject(|| "which certificates are revoked".to_owned());
                 self.authorize_current_caller(Operation::RevokeCertificates)?;
-                let directory = self.context.router.read_latest_directory(call.deadline).await?;
-                Ok(AccessReply::Revoked { lists: directory.access.revocation_lists_pem().to_owned() })
+                let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
+                Ok(AccessReply::RevocationLists {
+                    lists: directory.access_control.revocation_lists_pem().to_owned(),
+                })
             }
-            AccessRequest::Close => {
+            AccessRequest::EnforceGrants => {
                 self.authorize_current_caller(Operation::CloseAccess)?;
                 let by = require_principal(Operation::CloseAccess)?;
-                self.change_access(AccessChange::Close { by: by.clone(), at: self.now_ms() }, call).await?;
+                self.change_access(AccessChange::EnforceGrants { by: by.clone(), at: self.now_ms() }, call)
+                    .await?;
                 tracing::warn!(%by, "grants are now enforced");
                 self.wait_for_grants_on_all_shards(call).await?;
                 Ok(AccessReply::Done { text: "grants are in force".to_owned() })
             }
-            AccessRequest::Reason { id, reason } => {
+            AccessRequest::SetProposalReason { id, reason } => {
                 self.authorize_current_caller(Operation::ReadProposals)?;
                 self.directory_supporting_behaviour(
                     Behaviour::since(Behaviour::records_proposal_reasons),
@@ -152,17 +158,18 @@ impl Gateway {
                 )
                 .await?;
                 let by = require_principal(Operation::ReadProposals)?;
-                self.change_access(AccessChange::Reason { id, by, reason }, call).await?;
+                self.change_access(AccessChange::SetProposalReason { id, by, reason }, call).await?;
                 Ok(AccessReply::Done { text: format!("the reason is recorded with proposal {id}") })
             }
-            AccessRequest::Withdraw { id } => {
+            AccessRequest::WithdrawProposal { id } => {
                 self.authorize_current_caller(Operation::DecideProposal)?;
                 let by = require_principal(Operation::DecideProposal)?;
                 self.check_may_withdraw(id, &by, call).await?;
-                self.change_access(AccessChange::Withdraw { id, by, at: self.now_ms() }, call).await?;
+                self.change_access(AccessChange::WithdrawProposal { id, by, at: self.now_ms() }, call)
+                    .await?;
                 Ok(AccessReply::Done { text: format!("proposal {id} is withdrawn") })
             }
-            AccessRequest::Release { id, hash } => {
+            AccessRequest::ApproveProposal { id, hash } => {
                 self.authorize_current_caller(Operation::DecideProposal)?;
                 Box::pin(self.approve_proposal(id, hash, require_principal(Operation::DecideProposal)?, call))
                     .await
@@ -173,19 +180,20 @@ impl Gateway {
     /// Redacts customers and amounts for callers who may not read customer data, such as security officers.
     /// They still see who did what. If the query names a customer, they see who accessed that customer.
     fn redact_customers(&self, lines: &mut [AuditEntry], query: &AuditQuery) {
-        let directory = self.context.router.directory();
+        let directory = self.node_context.shard_router.directory();
         let caller = Caller::current();
         let principal = caller.as_ref().and_then(|caller| caller.principal.as_ref());
-        let permissions = principal.and_then(|principal| directory.access.permission_table().get(principal));
+        let permissions =
+            principal.and_then(|principal| directory.access_control.permission_table().get(principal));
         let may_read_customers =
             permissions.is_some_and(|permissions| permissions.is_unrestricted(Permission::ReadCustomers));
-        if directory.access.enforcement_mode() != EnforcementMode::Closed || may_read_customers {
+        if directory.access_control.enforcement_mode() != EnforcementMode::Enforced || may_read_customers {
             return;
         }
         for line in lines {
-            let operation = Operation::from_name(&line.op);
+            let operation = Operation::from_name(&line.operation);
             if operation.is_none_or(Operation::is_about_customers) {
-                line.about.clone_from(&query.about);
+                line.subject.clone_from(&query.subject);
             }
         }
     }
@@ -203,16 +211,16 @@ impl Gateway {
         if !caller.is_none_or(Caller::is_identified_by_connection) {
             return Err(forbidden_error("a login link requires a client certificate"));
         }
-        let console = self.context.console.get();
+        let console = self.node_context.console_url.get();
         let console =
             console.ok_or_else(|| ServeError::Unavailable("the node is still starting".to_owned()))?;
         let principal =
             caller.and_then(|caller| caller.principal.as_ref()).map(Principal::to_string).unwrap_or_default();
         let link = self
-            .context
-            .logins
+            .node_context
+            .console_logins
             .issue_link_for_certificate(&principal, certificate.map(CertificateId::as_str));
-        Ok(AccessReply::Link { url: format!("{console}{link}") })
+        Ok(AccessReply::LoginLink { url: format!("{console}{link}") })
     }
 
     /// Grants or revokes a role: immediately while grants are not enforced, otherwise after approval by a
@@ -229,16 +237,21 @@ impl Gateway {
         }
         self.authorize_current_caller(Operation::Grant)?;
         if let AccessCommand::Grant { scope, role, .. } = &command
-            && (scope.per_day.is_some() || *role == Role::Relay)
+            && (scope.daily_limit.is_some() || *role == Role::ChangeFeedRelay)
         {
             // A node of an earlier release would ignore the daily limit or not know the role.
             self.directory_supporting_behaviour(Behaviour::since(Behaviour::supports_extended_grants), call)
                 .await?;
         }
         let (by, at) = (caller.and_then(|caller| caller.principal.clone()), self.now_ms());
-        let is_enforced =
-            self.context.router.read_latest_directory(call.deadline).await?.access.enforcement_mode()
-                == EnforcementMode::Closed;
+        let is_enforced = self
+            .node_context
+            .shard_router
+            .read_latest_directory(call.deadline)
+            .await?
+            .access_control
+            .enforcement_mode()
+            == EnforcementMode::Enforced;
         if let (true, Some(caller), Some(by)) = (is_enforced, caller, &by) {
             let proposal = Proposal::new(Operation::Grant, command.to_string(), content, by.clone(), at);
             self.propose_for_approval(
@@ -253,8 +266,11 @@ impl Gateway {
             });
         }
         let text = command.to_string();
-        self.change_access(AccessChange::Order { order: command, by: by.clone(), at, proposal: None }, call)
-            .await?;
+        self.change_access(
+            AccessChange::GrantOrRevokeRole { command, by: by.clone(), at, proposal: None },
+            call,
+        )
+        .await?;
         tracing::info!(by = ?by.map(|by| by.to_string()), order = text, "grants changed");
         self.wait_for_grants_on_all_shards(call).await?;
         Ok(AccessReply::Done { text })
@@ -268,25 +284,27 @@ impl Gateway {
         by: Option<Principal>,
         call: &CallContext,
     ) -> Result<AccessReply, ServeError> {
-        let credentials = self.context.health.tls_credentials();
+        let credentials = self.node_context.health_probe.tls_credentials();
         let credentials = credentials
-            .ok_or_else(|| ServeError::Rejected("this cluster runs without certificates".to_owned()))?;
-        let to_rejection = |error: fen_net::NetError| ServeError::Rejected(error.to_string());
+            .ok_or_else(|| ServeError::InvalidRequest("this cluster runs without certificates".to_owned()))?;
+        let to_rejection = |error: fen_net::NetError| ServeError::InvalidRequest(error.to_string());
         if newest_crls(lists).map_err(to_rejection)?.is_empty() {
-            return Err(ServeError::Rejected(
+            return Err(ServeError::InvalidRequest(
                 "the input contains no certificate revocation list: create one with `fen cluster \
                  revoke --authority` on the machine that has the CA directory"
                     .to_owned(),
             ));
         }
-        let directory = self.context.router.read_latest_directory(call.deadline).await?;
-        let (before, given) =
-            (directory.access.revocation_lists_pem().to_owned(), newest_crls(lists).map_err(to_rejection)?);
+        let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
+        let (before, given) = (
+            directory.access_control.revocation_lists_pem().to_owned(),
+            newest_crls(lists).map_err(to_rejection)?,
+        );
         let merged = newest_crls(&format!("{before}\n{given}")).map_err(to_rejection)?;
         let parse = |lists: &str| revoked_certificates(lists).map_err(to_rejection);
         let (earlier, requested, later) = (parse(&before)?, parse(&given)?, parse(&merged)?);
         if !requested.is_subset(&later) {
-            return Err(ServeError::Rejected(
+            return Err(ServeError::InvalidRequest(
                 "the cluster has a later list of this authority, without these certificates: give --authority and --endpoint together, and they \
                  are added to the next list"
                     .to_owned(),
@@ -305,7 +323,7 @@ impl Gateway {
         let change = AccessChange::RevokeCertificates { lists: merged, by: by.clone(), at: self.now_ms() };
         self.change_access(change, call).await?;
         tracing::info!(by = ?by.map(|by| by.to_string()), "revoked certificates are now rejected");
-        let unresponsive = self.context.await_revocation(&new, call.deadline).await;
+        let unresponsive = self.node_context.await_revocation(&new, call.deadline).await;
         let text = if unresponsive.is_empty() {
             "every node rejects them".to_owned()
         } else {
@@ -321,8 +339,9 @@ impl Gateway {
 
 /// Parses decimal ids.
 fn parse_ids(ids: &[String]) -> Result<Vec<u128>, ServeError> {
-    let read =
-        |id: &String| id.parse().map_err(|_| ServeError::Rejected(format!("'{id}' is not a decimal id")));
+    let read = |id: &String| {
+        id.parse().map_err(|_| ServeError::InvalidRequest(format!("'{id}' is not a decimal id")))
+    };
     ids.iter().map(read).collect()
 }
 
@@ -332,11 +351,16 @@ const AUDIT_SUBJECT_KINDS: [&str; 6] = ["account", "customer", "loan", "proposal
 /// Describes an audit query, for recording in the audit stream.
 fn describe_audit_query(query: &AuditQuery) -> String {
     // Only an id, optionally preceded by its kind, is recorded. Any other text may be a customer's name.
-    let id = query.about.split_once(' ').filter(|(kind, _)| AUDIT_SUBJECT_KINDS.contains(kind));
-    let id = id.map_or(query.about.as_str(), |(_, id)| id);
+    let id = query.subject.split_once(' ').filter(|(kind, _)| AUDIT_SUBJECT_KINDS.contains(kind));
+    let id = id.map_or(query.subject.as_str(), |(_, id)| id);
     let is_id = id.bytes().all(|byte| byte.is_ascii_digit() || byte == b'/');
-    let about = if is_id { query.about.clone() } else { "a text".to_owned() };
-    let parts = [("by", &query.who), ("about", &about), ("operation", &query.op), ("from", &query.from)];
+    let about = if is_id { query.subject.clone() } else { "a text".to_owned() };
+    let parts = [
+        ("by", &query.principal),
+        ("about", &about),
+        ("operation", &query.operation),
+        ("from", &query.earliest_time),
+    ];
     let filters =
         parts.iter().filter(|(_, text)| !text.is_empty()).map(|(name, text)| format!("{name} {text}"));
     format!("the audit trail {}", filters.collect::<Vec<_>>().join(", ")).trim_end().to_owned()

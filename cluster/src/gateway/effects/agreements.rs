@@ -16,7 +16,7 @@ fn build_effect(
     before: impl Into<String>,
     after: impl Into<String>,
 ) -> ProposalEffect {
-    ProposalEffect { what: subject.into(), before: before.into(), after: after.into() }
+    ProposalEffect { subject: subject.into(), value_before: before.into(), value_after: after.into() }
 }
 
 fn saturating_to_i128(amount: Amount) -> i128 {
@@ -66,7 +66,7 @@ fn describe_sweep(sweep: &Sweep, ledger: u32) -> String {
 impl VisibleAccountsAndLoans {
     /// Describes an account's current spending rule.
     fn describe_current_rule(&self, account: u128, ledger: u32) -> String {
-        let rule = self.rules.get(&account).filter(|rule| !rule["spent"].is_null());
+        let rule = self.spending_rules_and_holds.get(&account).filter(|rule| !rule["spent"].is_null());
         rule.map_or_else(|| "none".to_owned(), |rule| describe_spending_rule(rule, ledger))
     }
 
@@ -132,7 +132,7 @@ impl VisibleAccountsAndLoans {
 
     /// Describes the amount held on an account under a reference.
     fn describe_hold(&self, account: u128, reference: u128, ledger: u32) -> String {
-        let holds = self.rules.get(&account).and_then(|rule| rule["holds"].as_array());
+        let holds = self.spending_rules_and_holds.get(&account).and_then(|rule| rule["holds"].as_array());
         let expected = reference.to_string();
         let has_reference = |hold: &&Value| hold["reference"].as_str() == Some(expected.as_str());
         let Some(hold) = holds.and_then(|holds| holds.iter().find(has_reference)) else {

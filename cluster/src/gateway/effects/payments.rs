@@ -65,9 +65,12 @@ impl VisibleAccountsAndLoans {
             }
             if index >= DESCRIBED_EVENTS_MAX {
                 omitted.push(ProposalEffect {
-                    what: format!("payment {}", describe_parties(&payment)),
-                    before: "none".to_owned(),
-                    after: format_unsigned_amount(payment.ledger.get(), Amount::new(amount.unsigned_abs())),
+                    subject: format!("payment {}", describe_parties(&payment)),
+                    value_before: "none".to_owned(),
+                    value_after: format_unsigned_amount(
+                        payment.ledger.get(),
+                        Amount::new(amount.unsigned_abs()),
+                    ),
                 });
             }
         }

@@ -46,13 +46,13 @@ impl Gateway {
         let names: BTreeSet<&String> = before.keys().chain(after.keys()).collect();
         let changed = names.into_iter().filter(|name| before.get(*name) != after.get(*name));
         let effect = |name: &String| ProposalEffect {
-            what: format!("product {}: {}", product.id, name.replace('_', " ")),
-            before: if is_new {
+            subject: format!("product {}: {}", product.id, name.replace('_', " ")),
+            value_before: if is_new {
                 "no product".to_owned()
             } else {
                 format_term(name, before.get(name), ledger)
             },
-            after: format_term(name, after.get(name), ledger),
+            value_after: format_term(name, after.get(name), ledger),
         };
         changed.map(effect).collect()
     }
@@ -66,7 +66,7 @@ pub(super) fn deposit_product_effects(
     let is_known = directory.products.iter().any(|known| known.id == product.id.to_string());
     let before = if is_known { "the current version" } else { "no product" };
     let subject = format!("deposit product {}", product.id);
-    vec![ProposalEffect { what: subject, before: before.to_owned(), after: "this version".to_owned() }]
+    vec![ProposalEffect { subject, value_before: before.to_owned(), value_after: "this version".to_owned() }]
 }
 
 /// Returns a principal's roles before and after a grant or revocation.
@@ -91,9 +91,9 @@ pub(in crate::gateway) fn effects_of_grant(
         }
     }
     vec![ProposalEffect {
-        what: format!("roles of {principal}"),
-        before: describe(&held),
-        after: describe(&after),
+        subject: format!("roles of {principal}"),
+        value_before: describe(&held),
+        value_after: describe(&after),
     }]
 }
 

@@ -25,7 +25,7 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy)]
 struct LeaderShardBacklog {
     group: u32,
-    applied: u64,
+    applied_log_index: u64,
     has_long_queue: bool,
 }
 
@@ -35,18 +35,21 @@ struct BacklogSample {
     taken_at: Option<Instant>,
     is_backlogged: bool,
     /// Each shard's applied index, and when it was first seen.
-    progress: BTreeMap<u32, (u64, Instant)>,
+    applied_index_by_shard: BTreeMap<u32, (u64, Instant)>,
 }
 
 impl BacklogSample {
     fn update(&mut self, shards: &[LeaderShardBacklog], now: Instant) {
         let seen = |shard: &LeaderShardBacklog| {
-            let earlier = self.progress.get(&shard.group).filter(|(applied, _)| *applied == shard.applied);
-            (shard.group, earlier.copied().unwrap_or((shard.applied, now)))
+            let earlier = self
+                .applied_index_by_shard
+                .get(&shard.group)
+                .filter(|(applied, _)| *applied == shard.applied_log_index);
+            (shard.group, earlier.copied().unwrap_or((shard.applied_log_index, now)))
         };
-        self.progress = shards.iter().map(seen).collect();
+        self.applied_index_by_shard = shards.iter().map(seen).collect();
         let is_progressing =
-            self.progress.values().any(|(_, since)| now.duration_since(*since) < STALL_TIMEOUT);
+            self.applied_index_by_shard.values().any(|(_, since)| now.duration_since(*since) < STALL_TIMEOUT);
         self.is_backlogged = is_progressing && shards.iter().all(|shard| shard.has_long_queue);
         self.taken_at = Some(now);
     }
@@ -55,17 +58,18 @@ impl BacklogSample {
 /// See the module documentation.
 pub(super) struct BacklogGate {
     gateway: Gateway,
-    sample: Mutex<BacklogSample>,
+    latest_sample: Mutex<BacklogSample>,
 }
 
 impl BacklogGate {
     pub(super) fn new(gateway: Gateway) -> Self {
-        Self { gateway, sample: Mutex::default() }
+        Self { gateway, latest_sample: Mutex::default() }
     }
 
     /// Returns whether payments should be rejected.
     pub(super) fn is_backlogged(&self) -> bool {
-        let (mut sample, now) = (self.sample.lock().unwrap_or_else(PoisonError::into_inner), Instant::now());
+        let (mut sample, now) =
+            (self.latest_sample.lock().unwrap_or_else(PoisonError::into_inner), Instant::now());
         if sample.taken_at.is_none_or(|at| now.duration_since(at) >= SAMPLE_INTERVAL) {
             sample.update(&self.leader_shard_backlogs(), now);
         }
@@ -74,14 +78,14 @@ impl BacklogGate {
 
     fn leader_shard_backlogs(&self) -> Vec<LeaderShardBacklog> {
         let mut shards = Vec::new();
-        for proposer in self.gateway.context.router.proposers() {
+        for proposer in self.gateway.node_context.shard_router.proposers() {
             let status = proposer.group().status();
             if status.is_leader {
                 let group = proposer.group().id();
-                let merging = self.gateway.merger.unfinished_request_count(group);
+                let merging = self.gateway.transfer_merger.unfinished_request_count(group);
                 shards.push(LeaderShardBacklog {
                     group: group.0,
-                    applied: status.applied.map_or(0, |position| position.index),
+                    applied_log_index: status.last_applied.map_or(0, |position| position.index),
                     has_long_queue: proposer.pending_command_memory_kib() >= BACKLOG_THRESHOLD_KIB
                         || proposer.queued_command_count() + merging >= BACKLOG_THRESHOLD_COMMANDS,
                 });
@@ -101,9 +105,9 @@ mod tests {
         let mut is_closed = |seconds: u64, shards: &[(u32, u64, bool)]| {
             let shards: Vec<LeaderShardBacklog> = shards
                 .iter()
-                .map(|&(group, applied, has_long_queue)| LeaderShardBacklog {
+                .map(|&(group, applied_log_index, has_long_queue)| LeaderShardBacklog {
                     group,
-                    applied,
+                    applied_log_index,
                     has_long_queue,
                 })
                 .collect();

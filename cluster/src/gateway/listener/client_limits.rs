@@ -23,21 +23,21 @@ use tonic::Status;
 #[derive(Clone)]
 pub(super) struct ClientLimiter {
     limits: Arc<RwLock<PerAddressLimits>>,
-    clients: Arc<Mutex<HashMap<IpAddr, Arc<ClientUsage>>>>,
+    usage_by_address: Arc<Mutex<HashMap<IpAddr, Arc<ClientUsage>>>>,
 }
 
 /// See [`ClientLimits`].
 #[derive(Clone, Copy)]
 struct PerAddressLimits {
     connections_max: usize,
-    unfinished_mb: usize,
-    request_seconds: u64,
+    partial_requests_mb_max: usize,
+    request_timeout_seconds: u64,
 }
 
 impl PerAddressLimits {
     fn from_client_limits(limits: &ClientLimits) -> Self {
-        let ClientLimits { connections_max, unfinished_mb, request_seconds, .. } = *limits;
-        Self { connections_max, unfinished_mb, request_seconds }
+        let ClientLimits { connections_max, partial_requests_mb_max, request_timeout_seconds, .. } = *limits;
+        Self { connections_max, partial_requests_mb_max, request_timeout_seconds }
     }
 }
 
@@ -45,14 +45,14 @@ impl PerAddressLimits {
 #[derive(Default)]
 struct ClientUsage {
     connections: AtomicUsize,
-    unfinished_bytes: AtomicUsize,
+    partial_request_bytes: AtomicUsize,
 }
 
 /// The permit for one connection. Dropping it frees the slot.
 pub(super) struct ConnectionPermit {
     limiter: ClientLimiter,
     address: IpAddr,
-    client: Arc<ClientUsage>,
+    client_usage: Arc<ClientUsage>,
 }
 
 fn address_limit_key(address: IpAddr) -> IpAddr {
@@ -66,7 +66,7 @@ impl ClientLimiter {
     pub(super) fn new(limits: &ClientLimits) -> Self {
         Self {
             limits: Arc::new(RwLock::new(PerAddressLimits::from_client_limits(limits))),
-            clients: Arc::default(),
+            usage_by_address: Arc::default(),
         }
     }
 
@@ -83,21 +83,21 @@ impl ClientLimiter {
     /// Admits a connection, unless its address has reached the limit.
     pub(super) fn admit_connection(&self, from: IpAddr) -> Option<ConnectionPermit> {
         let address = address_limit_key(from);
-        let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
-        let client = clients.entry(address).or_default().clone();
-        if client.connections.load(Ordering::Relaxed) >= self.current_limits().connections_max {
+        let mut clients = self.usage_by_address.lock().unwrap_or_else(PoisonError::into_inner);
+        let client_usage = clients.entry(address).or_default().clone();
+        if client_usage.connections.load(Ordering::Relaxed) >= self.current_limits().connections_max {
             return None;
         }
-        client.connections.fetch_add(1, Ordering::Relaxed);
-        Some(ConnectionPermit { limiter: self.clone(), address, client })
+        client_usage.connections.fetch_add(1, Ordering::Relaxed);
+        Some(ConnectionPermit { limiter: self.clone(), address, client_usage })
     }
 }
 
 impl Drop for ConnectionPermit {
     fn drop(&mut self) {
         // Hold the lock, so that no new connection increments a counter that is being removed.
-        let mut clients = self.limiter.clients.lock().unwrap_or_else(PoisonError::into_inner);
-        if self.client.connections.fetch_sub(1, Ordering::Relaxed) == 1 {
+        let mut clients = self.limiter.usage_by_address.lock().unwrap_or_else(PoisonError::into_inner);
+        if self.client_usage.connections.fetch_sub(1, Ordering::Relaxed) == 1 {
             clients.remove(&self.address);
         }
     }
@@ -115,15 +115,17 @@ pub(super) struct LimitedBody<B> {
 
 impl<B> LimitedBody<B> {
     pub(super) fn new(body: B, permit: Arc<ConnectionPermit>) -> Self {
-        let deadline = Instant::now() + Duration::from_secs(permit.limiter.current_limits().request_seconds);
+        let deadline =
+            Instant::now() + Duration::from_secs(permit.limiter.current_limits().request_timeout_seconds);
         Self { body, permit, held_bytes: 0, deadline, timer: None }
     }
 
     /// Accounts for received bytes.
     fn reserve_received_bytes(&mut self, bytes: usize) -> Result<(), Status> {
         self.held_bytes += bytes;
-        let total_bytes = self.permit.client.unfinished_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
-        let limit = self.permit.limiter.current_limits().unfinished_mb;
+        let total_bytes =
+            self.permit.client_usage.partial_request_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
+        let limit = self.permit.limiter.current_limits().partial_requests_mb_max;
         if total_bytes > limit << 20 {
             return Err(Status::resource_exhausted(format!(
                 "incomplete requests from this address exceed {limit} MiB: send fewer at once"
@@ -134,8 +136,8 @@ impl<B> LimitedBody<B> {
 
     fn release_unfinished_bytes(&mut self) {
         self.permit
-            .client
-            .unfinished_bytes
+            .client_usage
+            .partial_request_bytes
             .fetch_sub(std::mem::take(&mut self.held_bytes), Ordering::Relaxed);
     }
 
@@ -176,7 +178,7 @@ where
                 Poll::Ready(None)
             }
             Poll::Pending if self.is_timed_out(context) => {
-                let seconds = self.permit.limiter.current_limits().request_seconds;
+                let seconds = self.permit.limiter.current_limits().request_timeout_seconds;
                 let reason = format!("the request was not received within {seconds} s");
                 Poll::Ready(Some(Err(Status::deadline_exceeded(reason).into())))
             }
@@ -198,7 +200,8 @@ mod tests {
     use super::*;
 
     fn test_limiter() -> ClientLimiter {
-        let limits = ClientLimits { connections_max: 2, unfinished_mb: 16, ..ClientLimits::default() };
+        let limits =
+            ClientLimits { connections_max: 2, partial_requests_mb_max: 16, ..ClientLimits::default() };
         ClientLimiter::new(&limits)
     }
 
@@ -229,6 +232,6 @@ mod tests {
         bodies[1].release_unfinished_bytes();
         assert!(bodies[1].reserve_received_bytes(6 << 20).is_ok());
         drop(bodies);
-        assert_eq!(permit.client.unfinished_bytes.load(Ordering::Relaxed), 0);
+        assert_eq!(permit.client_usage.partial_request_bytes.load(Ordering::Relaxed), 0);
     }
 }

@@ -61,20 +61,20 @@ impl ClientTimeouts {
 /// The client listener. See the module documentation.
 pub(super) struct ClientListener {
     pub(super) listener: TcpListener,
-    pub(super) acceptor: Option<ClientAcceptor>,
-    pub(super) router: Router,
-    pub(super) overload: Option<Arc<OverloadControl>>,
+    pub(super) tls_acceptor: Option<ClientAcceptor>,
+    pub(super) http_router: Router,
+    pub(super) overload_control: Option<Arc<OverloadControl>>,
     pub(super) timeouts: ClientTimeouts,
-    pub(super) limits: ClientLimiter,
+    pub(super) client_limiter: ClientLimiter,
 }
 
 /// The state needed to serve one connection.
 #[derive(Clone)]
 struct ConnectionHandler {
-    protocols: Arc<auto::Builder<TokioExecutor>>,
-    acceptor: Option<ClientAcceptor>,
-    router: Router,
-    overload: Option<Arc<OverloadControl>>,
+    http_connection_builder: Arc<auto::Builder<TokioExecutor>>,
+    tls_acceptor: Option<ClientAcceptor>,
+    http_router: Router,
+    overload_control: Option<Arc<OverloadControl>>,
     timeouts: ClientTimeouts,
     shutdown: watch::Receiver<()>,
 }
@@ -82,10 +82,16 @@ struct ConnectionHandler {
 impl ClientListener {
     /// Serves until shutdown is signalled, then lets in-flight calls complete.
     pub(super) async fn serve(self, mut shutdown: watch::Receiver<()>) {
-        let Self { listener, acceptor, router, overload, timeouts, limits } = self;
-        let protocols = Arc::new(http_connection_builder(timeouts));
-        let handler =
-            ConnectionHandler { protocols, acceptor, router, overload, timeouts, shutdown: shutdown.clone() };
+        let Self { listener, tls_acceptor, http_router, overload_control, timeouts, client_limiter } = self;
+        let http_connection_builder = Arc::new(http_connection_builder(timeouts));
+        let handler = ConnectionHandler {
+            http_connection_builder,
+            tls_acceptor,
+            http_router,
+            overload_control,
+            timeouts,
+            shutdown: shutdown.clone(),
+        };
         let (mut connections, log_limiter) = (JoinSet::new(), Arc::new(LogRateLimiter::default()));
         loop {
             let accepted = tokio::select! {
@@ -102,7 +108,7 @@ impl ClientListener {
                 metrics_page::count_rejected_connection("too_many");
                 continue;
             }
-            let Some(permit) = limits.admit_connection(from.ip()) else {
+            let Some(permit) = client_limiter.admit_connection(from.ip()) else {
                 metrics_page::count_rejected_connection("too_many_of_address");
                 if let Some(occurrences) =
                     log_limiter.record_occurrence(format!("{} has too many connections", from.ip()))
@@ -116,7 +122,8 @@ impl ClientListener {
             connections.spawn(async move {
                 if let Err(error) = handler.serve_connection(stream, from.ip(), Arc::new(permit)).await {
                     metrics_page::count_rejected_connection(error.metric_label());
-                    let is_auth_failure = matches!(error, NetError::Security(_) | NetError::Rejected(_));
+                    let is_auth_failure =
+                        matches!(error, NetError::SecurityCheckFailed(_) | NetError::Rejected(_));
                     let kind = || format!("{}: {error}", from.ip());
                     match is_auth_failure.then(kind).and_then(|kind| log_limiter.record_occurrence(kind)) {
                         Some(occurrences) => {
@@ -152,7 +159,7 @@ impl ConnectionHandler {
     async fn serve_connection(
         mut self,
         stream: TcpStream,
-        from: IpAddr,
+        remote_ip: IpAddr,
         permit: Arc<ConnectionPermit>,
     ) -> Result<(), NetError> {
         stream.set_nodelay(true)?;
@@ -160,10 +167,10 @@ impl ConnectionHandler {
         let credential = client.as_ref().map_or(PresentedCredential::Plaintext, |client| {
             PresentedCredential::from_tls(client.certificate())
         });
-        let peer = ClientPeer { from, credential };
+        let peer = ClientPeer { remote_ip, credential };
         let bytes_read = Arc::new(AtomicUsize::new(0));
         let io = TokioIo::new(CountingStream { transport, bytes_read: bytes_read.clone() });
-        let (router, overload) = (self.router, self.overload);
+        let (router, overload) = (self.http_router, self.overload_control);
         // Attach the peer's identity to every request.
         let service = service_fn(move |mut request: hyper::Request<Incoming>| {
             let (mut router, permit, overload) = (router.clone(), permit.clone(), overload.clone());
@@ -177,7 +184,7 @@ impl ConnectionHandler {
                 }
             }
         });
-        let serving = self.protocols.serve_connection(io, service);
+        let serving = self.http_connection_builder.serve_connection(io, service);
         let (mut serving, mut handshake) = (pin!(serving), pin!(tokio::time::sleep(self.timeouts.handshake)));
         let mut revoked = pin!(async {
             match &client {
@@ -209,7 +216,7 @@ impl ConnectionHandler {
         &self,
         transport: BoxedStream,
     ) -> Result<(BoxedStream, Option<RemoteIdentity>), NetError> {
-        let Some(acceptor) = &self.acceptor else { return Ok((transport, None)) };
+        let Some(acceptor) = &self.tls_acceptor else { return Ok((transport, None)) };
         let accepted = tokio::time::timeout(self.timeouts.handshake, acceptor.accept(transport)).await;
         let (transport, client) = accepted.map_err(|_elapsed| self.timeouts.handshake_timeout_error())??;
         Ok((transport, Some(client)))
@@ -223,7 +230,7 @@ fn classify_connection_error(
 ) -> NetError {
     match error.downcast_ref::<hyper::Error>() {
         Some(error) if error.is_timeout() => timeouts.handshake_timeout_error(),
-        Some(error) if error.is_parse() => NetError::Malformed("no HTTP"),
+        Some(error) if error.is_parse() => NetError::MalformedFrame("no HTTP"),
         Some(_) | None => NetError::Io(io::Error::other(error.to_string())),
     }
 }
@@ -294,11 +301,20 @@ mod tests {
             let read_body = axum::body::to_bytes(body, 1 << 20).await;
             read_body.map_or_else(|error| error.to_string(), |bytes| format!("{} bytes", bytes.len()))
         };
-        let router = Router::new().route("/well", get(|| async { "well" })).route("/take", post(read_body));
-        let limits = ClientLimiter::new(&ClientLimits { request_seconds: 1, ..ClientLimits::default() });
+        let http_router =
+            Router::new().route("/well", get(|| async { "well" })).route("/take", post(read_body));
+        let client_limiter =
+            ClientLimiter::new(&ClientLimits { request_timeout_seconds: 1, ..ClientLimits::default() });
         let (_shutdown_tx, shutdown) = watch::channel(());
-        let serving = ClientListener { listener, acceptor: None, router, overload: None, timeouts, limits }
-            .serve(shutdown);
+        let serving = ClientListener {
+            listener,
+            tls_acceptor: None,
+            http_router,
+            overload_control: None,
+            timeouts,
+            client_limiter,
+        }
+        .serve(shutdown);
         let mut client = TcpStream::connect(address).await.unwrap();
         // Sent before the server starts its timeouts.
         client.write_all(request).await.unwrap();

@@ -28,7 +28,7 @@ impl HostNames {
         let certificate = config.read_pem_credentials().ok().flatten();
         let certificate_names =
             certificate.map(|pem| fen_net::certificate_names(&pem.certificate)).unwrap_or_default();
-        let configured = config.clients.hosts.iter().map(String::as_str).chain(advertised);
+        let configured = config.client_limits.allowed_host_names.iter().map(String::as_str).chain(advertised);
         Arc::new(Self(
             configured
                 .chain(certificate_names.iter().map(String::as_str))

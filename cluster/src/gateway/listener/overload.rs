@@ -37,13 +37,13 @@ fn payment_call_label(method: &Method, path: &str) -> Option<&'static str> {
 
 /// A node's admission state. See the module documentation.
 pub(super) struct OverloadControl {
-    shedder: LoadShedder,
-    gate: BacklogGate,
+    load_shedder: LoadShedder,
+    backlog_gate: BacklogGate,
 }
 
 impl OverloadControl {
     pub(super) fn new(gateway: Gateway) -> Self {
-        Self { shedder: LoadShedder::new(), gate: BacklogGate::new(gateway) }
+        Self { load_shedder: LoadShedder::new(), backlog_gate: BacklogGate::new(gateway) }
     }
 
     /// Waits until a call may start, and returns it with a guard to hold while it runs.
@@ -60,9 +60,9 @@ impl OverloadControl {
         }
         let payment = payment_call_label(request.method(), path);
         let is_backlogged = payment.is_some()
-            && self.shedder.in_flight_count() >= IN_FLIGHT_CALLS_TO_SHED_MIN
-            && self.gate.is_backlogged();
-        if !is_backlogged && let Some(call) = self.shedder.admit_call().await {
+            && self.load_shedder.in_flight_count() >= IN_FLIGHT_CALLS_TO_SHED_MIN
+            && self.backlog_gate.is_backlogged();
+        if !is_backlogged && let Some(call) = self.load_shedder.admit_call().await {
             return Ok((request, Some(call)));
         }
         // The call has not been routed, so its path may be arbitrary. Only payment calls get their own label.

@@ -58,14 +58,14 @@ mod tests {
 
     #[test]
     fn renamed_metric_and_its_alias_have_the_same_samples() {
-        let mut gauges = GaugeWriter { node: 1, text: String::new() };
+        let mut gauges = GaugeWriter { node: 1, prometheus_text: String::new() };
         for (value, (_, released)) in RENAMED_METRICS.into_iter().enumerate() {
             let values = [1, 2].map(|group| (format_extra_label("group", group), value * 10 + group));
             gauges.write_gauge(released, "Description", values);
         }
-        let page = with_standard_names(&gauges.text);
+        let page = with_standard_names(&gauges.prometheus_text);
         for (standard, released) in RENAMED_METRICS {
-            let recorded = metric_samples(&gauges.text, released);
+            let recorded = metric_samples(&gauges.prometheus_text, released);
             assert_eq!(recorded.len(), 2, "{released}");
             assert_eq!(metric_samples(&page, released), recorded, "{released}");
             assert_eq!(metric_samples(&page, standard), recorded, "{standard}");

@@ -22,7 +22,8 @@ async fn execute(
     page: JsonEndpointRequest<'_>,
     request: AccessRequest,
 ) -> Result<Option<String>, ExecuteError> {
-    let AccessReply::Done { text } = page.gateway.execute_access_request(request, page.call).await? else {
+    let AccessReply::Done { text } = page.gateway.execute_access_request(request, page.call_context).await?
+    else {
         return Err(malformed_response().into());
     };
     Ok(Some(json!({ "text": text }).to_string()))
@@ -30,18 +31,18 @@ async fn execute(
 
 fn proposal_json(view: &ProposalView, now_ms: u64) -> Value {
     let proposal = &view.proposal;
-    let hash = if view.is_hidden { String::new() } else { proposal.approval_hash() };
+    let hash = if view.are_details_hidden { String::new() } else { proposal.approval_hash() };
     json!({
-        "id": proposal.id, "operation": proposal.operation, "text": proposal.text, "reason": proposal.reason,
-        "hash": hash, "by": proposal.by, "made_at": format_timestamp(proposal.made_at),
-        "expires_at": format_timestamp(proposal.expires_at), "status": proposal.status_at(now_ms),
+        "id": proposal.id, "operation": proposal.operation, "text": proposal.description, "reason": proposal.justification,
+        "hash": hash, "by": proposal.requester, "made_at": format_timestamp(proposal.created_at_ms),
+        "expires_at": format_timestamp(proposal.expires_at_ms), "status": proposal.status_at(now_ms),
         "decided_by": proposal.decided_by(), "rejection": proposal.rejection_reason(), "effects": view.effects,
-        "may_approve": view.may_release, "may_withdraw": view.may_withdraw, "hidden": view.is_hidden,
+        "may_approve": view.may_approve, "may_withdraw": view.may_withdraw, "hidden": view.are_details_hidden,
     })
 }
 
 async fn visible_proposals(page: JsonEndpointRequest<'_>) -> Result<Vec<ProposalView>, ExecuteError> {
-    let reply = page.gateway.execute_access_request(AccessRequest::Proposals, page.call).await?;
+    let reply = page.gateway.execute_access_request(AccessRequest::ListProposals, page.call_context).await?;
     let AccessReply::Proposals(views) = reply else { return Err(malformed_response().into()) };
     Ok(views)
 }
@@ -66,7 +67,7 @@ pub(super) fn list_proposals(page: JsonEndpointRequest<'_>) -> JsonEndpointRespo
 
 pub(super) fn lookup_proposal(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let id = parse_proposal_id(page.id)?;
+        let id = parse_proposal_id(page.path_id)?;
         let views = visible_proposals(page).await?;
         let view = views.iter().find(|view| view.proposal.id == id);
         Ok(view.map(|view| proposal_json(view, page.gateway.now_ms()).to_string()))
@@ -80,8 +81,10 @@ async fn approve_or_withdraw_proposal(
     request: AccessRequest,
 ) -> Result<Option<String>, ExecuteError> {
     let result = execute(page, request).await;
-    let is_rejected = matches!(result, Err(ExecuteError::Serve(ServeError::Rejected(_))));
-    if is_rejected && page.gateway.context.router.directory().access.proposals().get(id).is_none() {
+    let is_rejected = matches!(result, Err(ExecuteError::Serve(ServeError::InvalidRequest(_))));
+    if is_rejected
+        && page.gateway.node_context.shard_router.directory().access_control.proposals().get(id).is_none()
+    {
         return Ok(None);
     }
     result
@@ -93,18 +96,18 @@ fn parse_owned_string(json: &Json, path: &FieldPath) -> Result<String, FieldErro
 
 pub(super) fn handle_approve_proposal(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let id = parse_proposal_id(page.id)?;
+        let id = parse_proposal_id(page.path_id)?;
         let hash = parse_body_fields(page.body, &["hash"], |fields| {
             fields.parse_required("hash", parse_owned_string)
         })?;
-        approve_or_withdraw_proposal(page, id, AccessRequest::Release { id, hash }).await
+        approve_or_withdraw_proposal(page, id, AccessRequest::ApproveProposal { id, hash }).await
     })
 }
 
 pub(super) fn handle_withdraw_proposal(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let id = parse_proposal_id(page.id)?;
-        approve_or_withdraw_proposal(page, id, AccessRequest::Withdraw { id }).await
+        let id = parse_proposal_id(page.path_id)?;
+        approve_or_withdraw_proposal(page, id, AccessRequest::WithdrawProposal { id }).await
     })
 }
 
@@ -112,17 +115,19 @@ fn grant_json(grant: &Grant) -> Value {
     json!({
         "principal": grant.principal, "role": grant.role, "scope": grant.scope,
         "granted_at": format_timestamp(grant.granted_at), "granted_by": grant.granted_by,
-        "approved_by": grant.released_by, "revoked_at": grant.revoked_at.map(format_timestamp),
+        "approved_by": grant.approved_by, "revoked_at": grant.revoked_at.map(format_timestamp),
         "revoked_by": grant.revoked_by,
     })
 }
 
 pub(super) fn list_grants(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let reply = page.gateway.execute_access_request(AccessRequest::List, page.call).await?;
-        let AccessReply::List { mode, you, grants } = reply else { return Err(malformed_response().into()) };
+        let reply = page.gateway.execute_access_request(AccessRequest::ListGrants, page.call_context).await?;
+        let AccessReply::GrantList { mode, caller, grants } = reply else {
+            return Err(malformed_response().into());
+        };
         let grants: Vec<Value> = grants.iter().map(grant_json).collect();
-        Ok(Some(json!({"mode": mode, "you": you, "grants": grants}).to_string()))
+        Ok(Some(json!({"mode": mode, "you": caller, "grants": grants}).to_string()))
     })
 }
 
@@ -154,8 +159,8 @@ fn parse_scope(json: &Json, path: &FieldPath) -> Result<Scope, FieldError> {
     Ok(Scope {
         ledgers: fields.parse_optional("ledgers", parse_ledger_codes)?.unwrap_or_default(),
         products: fields.parse_optional("products", parse_product_ids)?.unwrap_or_default(),
-        up_to: fields.parse_optional("up_to", parse_integer)?,
-        per_day: fields.parse_optional("per_day", parse_integer)?,
+        amount_limit: fields.parse_optional("up_to", parse_integer)?,
+        daily_limit: fields.parse_optional("per_day", parse_integer)?,
     })
 }
 
@@ -171,7 +176,7 @@ fn parse_grant(fields: &ObjectFields) -> Result<AccessCommand, FieldError> {
 pub(super) fn handle_grant_role(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let command = parse_body_fields(page.body, &["principal", "role", "scope", "person"], parse_grant)?;
-        execute(page, AccessRequest::Order(command)).await
+        execute(page, AccessRequest::GrantOrRevokeRole(command)).await
     })
 }
 
@@ -185,7 +190,7 @@ fn parse_revocation(fields: &ObjectFields) -> Result<AccessCommand, FieldError> 
 pub(super) fn handle_revoke_role(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let command = parse_body_fields(page.body, &["principal", "role"], parse_revocation)?;
-        execute(page, AccessRequest::Order(command)).await
+        execute(page, AccessRequest::GrantOrRevokeRole(command)).await
     })
 }
 
@@ -195,20 +200,23 @@ pub(super) fn query_audit_stream(page: JsonEndpointRequest<'_>) -> JsonEndpointR
         let who = page.query.parameter_text("who").map(str::parse::<Principal>).transpose();
         let who = who.map_err(|reason| invalid_field("who", reason))?;
         let query = AuditQuery {
-            who: who.map(|who| who.to_string()).unwrap_or_default(),
-            op: filter("op"),
-            from: filter("from"),
-            to: filter("to"),
+            principal: who.map(|who| who.to_string()).unwrap_or_default(),
+            operation: filter("op"),
+            earliest_time: filter("from"),
+            latest_time: filter("to"),
             limit: usize::try_from(page.query.parse_limit()?).unwrap_or(usize::MAX),
-            about: filter("about"),
-            changes: page.query.parse_boolean_parameter("changes")?,
+            subject: filter("about"),
+            excludes_reads: page.query.parse_boolean_parameter("changes")?,
         };
-        let reply = page.gateway.execute_access_request(AccessRequest::AuditOfAll(query), page.call).await?;
-        let AccessReply::AuditOfAll { lines, silent } = reply else {
+        let reply = page
+            .gateway
+            .execute_access_request(AccessRequest::QueryAllAuditLogs(query), page.call_context)
+            .await?;
+        let AccessReply::ClusterAuditEntries { lines, unresponsive_nodes } = reply else {
             return Err(malformed_response().into());
         };
         let missing: Vec<Value> =
-            silent.iter().map(|(node, reason)| json!({"node": node, "reason": reason})).collect();
+            unresponsive_nodes.iter().map(|(node, reason)| json!({"node": node, "reason": reason})).collect();
         Ok(Some(json!({"entries": lines, "missing_nodes": missing}).to_string()))
     })
 }

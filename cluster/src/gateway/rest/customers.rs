@@ -37,7 +37,7 @@ async fn execute(
     page: JsonEndpointRequest<'_>,
     request: CustomerRequest,
 ) -> Result<CustomerReply, ExecuteError> {
-    let reply = Box::pin(page.gateway.execute_customer_request(request, page.call));
+    let reply = Box::pin(page.gateway.execute_customer_request(request, page.call_context));
     Ok(Gateway::audit_customer_request(reply).await?)
 }
 
@@ -59,7 +59,7 @@ fn customer_json(customer: u64, details: &CustomerDetails) -> Value {
 
 pub(super) fn lookup_customer(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let customer = customer_number(parse_id(page.id)?);
+        let customer = customer_number(parse_id(page.path_id)?);
         let CustomerReply::Details(details) = execute(page, CustomerRequest::Read(customer)).await? else {
             return Err(malformed_response().into());
         };
@@ -79,7 +79,7 @@ fn parse_details(fields: &ObjectFields) -> Result<CustomerDetails, FieldError> {
 
 pub(super) fn put_customer_details(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let customer = customer_number(parse_id(page.id)?);
+        let customer = customer_number(parse_id(page.path_id)?);
         let details = parse_body_fields(page.body, &DetailField::ALL.map(DetailField::name), parse_details)?;
         if details.is_empty() {
             return Err(invalid_field("", "specify at least one field"));
@@ -90,7 +90,7 @@ pub(super) fn put_customer_details(page: JsonEndpointRequest<'_>) -> JsonEndpoin
 
 pub(super) fn list_contact_notes(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let customer = customer_number(parse_id(page.id)?);
+        let customer = customer_number(parse_id(page.path_id)?);
         let CustomerReply::Details(details) = execute(page, CustomerRequest::Read(customer)).await? else {
             return Err(malformed_response().into());
         };
@@ -104,7 +104,7 @@ pub(super) fn list_contact_notes(page: JsonEndpointRequest<'_>) -> JsonEndpointR
 fn parse_contact_note(fields: &ObjectFields) -> Result<CustomerDetails, FieldError> {
     let note = ContactNote {
         id: fields.parse_required("id", id)?,
-        on: fields.parse_required("on", parse_date)?.to_string(),
+        contacted_on: fields.parse_required("on", parse_date)?.to_string(),
         loan_id: fields.parse_required("loan_id", id)?,
         author: fields.parse_required("author", parse_personal_text)?,
         text: fields.parse_required("text", parse_personal_text)?,
@@ -117,7 +117,7 @@ fn parse_contact_note(fields: &ObjectFields) -> Result<CustomerDetails, FieldErr
 
 pub(super) fn add_contact_note(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let customer = customer_number(parse_id(page.id)?);
+        let customer = customer_number(parse_id(page.path_id)?);
         let note =
             parse_body_fields(page.body, &["id", "on", "loan_id", "author", "text"], parse_contact_note)?;
         change_customer_record(page, CustomerRequest::Change(vec![(customer, note)])).await
@@ -136,7 +136,7 @@ fn parse_search(fields: &ObjectFields) -> Result<(String, usize), FieldError> {
 pub(super) fn search_customers(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let (text, limit) = parse_body_fields(page.body, &["text", "limit"], parse_search)?;
-        let search = Box::pin(page.gateway.search_customers(text, limit, page.call));
+        let search = Box::pin(page.gateway.search_customers(text, limit, page.call_context));
         let matches = Gateway::audit_customer_request(search).await?;
         let customers: Vec<Value> =
             matches.found.iter().map(|found| customer_json(found.customer, &found.details)).collect();
@@ -146,7 +146,8 @@ pub(super) fn search_customers(page: JsonEndpointRequest<'_>) -> JsonEndpointRes
 
 pub(super) fn lookup_payment_description(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let request = CustomerRequest::Purposes(vec![payment_purpose_key(parse_id(page.id)?)]);
+        let request =
+            CustomerRequest::ReadPaymentPurposes(vec![payment_purpose_key(parse_id(page.path_id)?)]);
         let CustomerReply::Names(texts) = execute(page, request).await? else {
             return Err(malformed_response().into());
         };
@@ -160,12 +161,12 @@ fn parse_payment_description(fields: &ObjectFields) -> Result<(u128, String), Fi
 
 pub(super) fn put_payment_description(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let payment = payment_purpose_key(parse_id(page.id)?);
+        let payment = payment_purpose_key(parse_id(page.path_id)?);
         let (account, text) =
             parse_body_fields(page.body, &["debit_account_id", "text"], parse_payment_description)?;
         change_customer_record(
             page,
-            CustomerRequest::Explain { payment, payer: customer_number(account), text },
+            CustomerRequest::SetPaymentPurpose { payment, payer: customer_number(account), text },
         )
         .await
     })

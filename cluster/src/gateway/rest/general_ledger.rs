@@ -71,27 +71,27 @@ fn parse_voucher(fields: &ObjectFields) -> Result<Voucher, FieldError> {
 pub(super) fn post_voucher(request: &WorkflowRequest<'_>) -> WorkflowResult {
     let voucher = parse_body_fields(request.body, &["id", "ledger", "narrative", "lines"], parse_voucher);
     let voucher = voucher.map_err(ExecuteError::Invalid)?;
-    Ok(ok_json(request.services.post_voucher(&voucher)?.to_string()))
+    Ok(ok_json(request.user_workflows.post_voucher(&voucher)?.to_string()))
 }
 
 pub(super) fn reverse_voucher(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    Ok(ok_json(request.services.reverse_voucher(parse_id(request.id)?)?.to_string()))
+    Ok(ok_json(request.user_workflows.reverse_voucher(parse_id(request.path_id)?)?.to_string()))
 }
 
 pub(super) fn list_vouchers(request: &WorkflowRequest<'_>) -> WorkflowResult {
     let (first, last) = parse_required_period(request)?;
-    Ok(ok_json(request.services.list_vouchers(first, last)?.to_string()))
+    Ok(ok_json(request.user_workflows.list_vouchers(first, last)?.to_string()))
 }
 
 pub(super) fn serve_balance_sheet(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    Ok(ok_json(request.services.balance_sheet(parse_required_day(request, "date")?)?.to_string()))
+    Ok(ok_json(request.user_workflows.balance_sheet(parse_required_day(request, "date")?)?.to_string()))
 }
 
 pub(super) fn serve_income_statement(request: &WorkflowRequest<'_>) -> WorkflowResult {
     let (first, last) = parse_required_period(request)?;
-    Ok(ok_json(request.services.income_statement(first, last)?.to_string()))
+    Ok(ok_json(request.user_workflows.income_statement(first, last)?.to_string()))
 }
 
 pub(super) fn serve_journal(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    Ok(ok_json(request.services.daily_journal(parse_required_day(request, "date")?)?.to_string()))
+    Ok(ok_json(request.user_workflows.daily_journal(parse_required_day(request, "date")?)?.to_string()))
 }

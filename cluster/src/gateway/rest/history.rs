@@ -129,10 +129,10 @@ fn non_empty_cursor(next_cursor: &str) -> Option<&str> {
 }
 
 pub(super) fn handle_transfer_search(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
-    let JsonEndpointRequest { gateway, call, query, .. } = page;
+    let JsonEndpointRequest { gateway, call_context, query, .. } = page;
     Box::pin(async move {
         let request = parse_transfer_search(query)?;
-        let page = gateway.search_transfers(request, call).await?;
+        let page = gateway.search_transfers(request, call_context).await?;
         let transfers: Result<_, _> = page.transfers.iter().map(records::transfer).collect();
         let errors = page.faults.iter().map(|error| error.as_str().into()).collect();
         let found = FoundTransfers { transfers: transfers.map_err(malformed_reply)?, faults: errors };
@@ -141,17 +141,17 @@ pub(super) fn handle_transfer_search(page: JsonEndpointRequest<'_>) -> JsonEndpo
 }
 
 pub(super) fn handle_account_search(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
-    let JsonEndpointRequest { gateway, call, query, .. } = page;
+    let JsonEndpointRequest { gateway, call_context, query, .. } = page;
     Box::pin(async move {
         let request = parse_account_search(query)?;
-        let page = gateway.search_accounts(request, call).await?;
+        let page = gateway.search_accounts(request, call_context).await?;
         let found: Result<Vec<_>, _> = page.accounts.iter().map(records::account).collect();
         Ok(Some(report::format_account_page(&found.map_err(malformed_reply)?, non_empty_cursor(&page.next))))
     })
 }
 
 pub(super) fn serve_turnover(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
-    let JsonEndpointRequest { gateway, call, query, .. } = page;
+    let JsonEndpointRequest { gateway, call_context, query, .. } = page;
     Box::pin(async move {
         let request = TurnoverQuery {
             account_id: query.parse_account_id("account")?,
@@ -164,7 +164,7 @@ pub(super) fn serve_turnover(page: JsonEndpointRequest<'_>) -> JsonEndpointRespo
                 TurnoverGranularity::Whole
             },
         };
-        let turnovers = gateway.read_turnover(search::turnover_message(&request), call).await?;
+        let turnovers = gateway.read_turnover(search::turnover_message(&request), call_context).await?;
         Ok(Some(report::format_turnover(&turnovers)))
     })
 }
@@ -237,7 +237,7 @@ pub(super) async fn export_transfers(State(gateway): State<Gateway>, RawQuery(qu
                 .read_export_page(request, &CallContext::with_timeout(Some(EXPORT_PAGE_TIMEOUT), false))
                 .await?;
             if let Some(error) = page.faults.first() {
-                return Err(ServeError::Rejected(error.clone()));
+                return Err(ServeError::InvalidRequest(error.clone()));
             }
             let mut rows = String::new();
             for message in &page.lines {
@@ -295,13 +295,13 @@ fn format_proof_hashes(hashes: &[Vec<u8>]) -> Vec<Option<String>> {
 
 /// Returns the digest contents of each shard. The caller signs them; the cluster never holds the key.
 pub(super) fn handle_history_heads(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
-    let JsonEndpointRequest { gateway, call, query, .. } = page;
+    let JsonEndpointRequest { gateway, call_context, query, .. } = page;
     Box::pin(async move {
         let shard = query.parse_number("shard")?.unwrap_or(0);
         let heads = gateway
             .fetch_history_heads(
                 wire::HeadsRequest { shard, books: query.parse_boolean_parameter("books")? },
-                call,
+                call_context,
             )
             .await?;
         let head = |head: &wire::Head| {
@@ -319,7 +319,7 @@ pub(super) fn handle_history_heads(page: JsonEndpointRequest<'_>) -> JsonEndpoin
 }
 
 pub(super) fn handle_inclusion_proof(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
-    let JsonEndpointRequest { gateway, call, query, .. } = page;
+    let JsonEndpointRequest { gateway, call_context, query, .. } = page;
     Box::pin(async move {
         let transfer =
             query.parameter_text("transfer").ok_or_else(|| invalid_field("transfer", "is missing"))?;
@@ -330,7 +330,7 @@ pub(super) fn handle_inclusion_proof(page: JsonEndpointRequest<'_>) -> JsonEndpo
             with_caller: query.parse_boolean_parameter("who")?,
             is_order: false,
         };
-        let reply = gateway.prove_inclusion(request, call).await?;
+        let reply = gateway.prove_inclusion(request, call_context).await?;
         if reply.record.is_empty() {
             return Ok(None);
         }
@@ -349,12 +349,12 @@ pub(super) fn handle_inclusion_proof(page: JsonEndpointRequest<'_>) -> JsonEndpo
 }
 
 pub(super) fn handle_consistency_proof(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
-    let JsonEndpointRequest { gateway, call, query, .. } = page;
+    let JsonEndpointRequest { gateway, call_context, query, .. } = page;
     Box::pin(async move {
         let number = |name| query.parse_number(name)?.ok_or_else(|| invalid_field(name, "is missing"));
         let shard = query.parse_number("shard")?.ok_or_else(|| invalid_field("shard", "is missing"))?;
         let request = wire::ConsistencyRequest { shard, older: number("older")?, newer: number("newer")? };
-        let reply = gateway.prove_consistency(request, call).await?;
+        let reply = gateway.prove_consistency(request, call_context).await?;
         let body = serde_json::json!({
             "records": reply.records, "older_root": format_proof_hash(&reply.older_root), "newer_root": format_proof_hash(&reply.newer_root),
             "path": format_proof_hashes(&reply.path),

@@ -38,8 +38,8 @@ enum ErrorApplicability {
     Always,
     OnReads,
     OnWrites,
-    OnLookups,
-    OnPosts,
+    OnLookupsById,
+    OnHttpPost,
 }
 
 /// The error responses, each with its name, HTTP status and description.
@@ -69,18 +69,18 @@ const ERROR_RESPONSES: [(&str, &str, ErrorApplicability, &str); 11] = [
         "`awaiting_approval`: the request is stored as the proposal in `error.proposal`, and is executed when a \
          second person approves it. `permission_denied` or `approval_required`: nothing was applied or stored",
     ),
-    ("Nothing", "404", ErrorApplicability::OnLookups, "`not_found`: no record has this id"),
+    ("Nothing", "404", ErrorApplicability::OnLookupsById, "`not_found`: no record has this id"),
     (
         "TooSlow",
         "408",
-        ErrorApplicability::OnPosts,
+        ErrorApplicability::OnHttpPost,
         "`unavailable`: the request was not completely received in time",
     ),
-    ("TooLarge", "413", ErrorApplicability::OnPosts, "`invalid_request`: the body exceeds 16 MiB"),
+    ("TooLarge", "413", ErrorApplicability::OnHttpPost, "`invalid_request`: the body exceeds 16 MiB"),
     (
         "NoJson",
         "415",
-        ErrorApplicability::OnPosts,
+        ErrorApplicability::OnHttpPost,
         "`invalid_request`: a browser request has a content type other than application/json",
     ),
     (
@@ -95,7 +95,7 @@ const ERROR_RESPONSES: [(&str, &str, ErrorApplicability, &str); 11] = [
         ErrorApplicability::Always,
         "`overloaded`, `unavailable` or `shard_unavailable`: the outcome may be unknown; retry unchanged",
     ),
-    ("NoRoom", "507", ErrorApplicability::OnPosts, "`disk_full`: a disk is full; nothing was applied"),
+    ("NoRoom", "507", ErrorApplicability::OnHttpPost, "`disk_full`: a disk is full; nothing was applied"),
 ];
 
 static DESCRIPTION: LazyLock<Value> = LazyLock::new(build_openapi_document);
@@ -184,8 +184,8 @@ fn describe_base_operation(method: &str, path: &str, usage: GeneratedClientUsage
             ErrorApplicability::Always => true,
             ErrorApplicability::OnReads => !is_write,
             ErrorApplicability::OnWrites => is_write,
-            ErrorApplicability::OnLookups => path.contains('{') || path.ends_with("/inclusion"),
-            ErrorApplicability::OnPosts => is_post,
+            ErrorApplicability::OnLookupsById => path.contains('{') || path.ends_with("/inclusion"),
+            ErrorApplicability::OnHttpPost => is_post,
         };
         if is_possible {
             responses[status] = value!({"$ref": format!("#/components/responses/{name}")});
@@ -203,9 +203,9 @@ fn describe_base_operation(method: &str, path: &str, usage: GeneratedClientUsage
     let parameters: Vec<Value> = describe_path_parameter(path, is_post).into_iter().chain(headers).collect();
     let tag = path.split('/').nth(2).unwrap_or("monitoring");
     let mut operation = value!({"tags": [tag], "parameters": parameters, "responses": responses});
-    if usage != GeneratedClientUsage::Untyped {
+    if usage != GeneratedClientUsage::NoTypedMethod {
         operation["x-fen-kind"] = value!(if is_write { "write" } else { "read" });
-        operation["x-fen-idempotent"] = value!(usage != GeneratedClientUsage::WriteWithoutKey);
+        operation["x-fen-idempotent"] = value!(usage != GeneratedClientUsage::NonIdempotentWrite);
     }
     operation
 }
@@ -224,7 +224,7 @@ fn describe_path_parameter(path: &str, is_post: bool) -> Option<Value> {
 }
 
 fn describe_query_parameter(parameter: &RestQueryParameter) -> Value {
-    let mut schema = schemas::field_type_schema(parameter.kind);
+    let mut schema = schemas::field_type_schema(parameter.schema_type);
     if may_exceed_f64(parameter.name) && schema["format"] == "int64" {
         schema["x-fen-uint64"] = value!(true);
     }
@@ -253,8 +253,8 @@ fn describe_json_request_body(schema: &str, example: &Value) -> Value {
 }
 
 fn describe_route_operation(route: &RestRoute, schemas: &mut SchemasByName) -> Value {
-    let mut operation = describe_base_operation(route.method, route.path, route.usage);
-    operation["operationId"] = value!(route.name);
+    let mut operation = describe_base_operation(route.method, route.path, route.generated_client_usage);
+    operation["operationId"] = value!(route.client_method_name);
     operation["summary"] = value!(route.summary);
     if let Some(parameters) = operation["parameters"].as_array_mut() {
         parameters.extend(route.parameters.iter().map(describe_query_parameter));
@@ -276,8 +276,12 @@ fn describe_route_operation(route: &RestRoute, schemas: &mut SchemasByName) -> V
             set_json_response(&mut operation, schema);
             operation["x-fen-paging"] = value!({"items": items, "cursor": "after", "next": "next"});
         }
-        RouteResponse::First(result) => set_results_response(&mut operation, result, "first", schemas),
-        RouteResponse::List(result) => set_results_response(&mut operation, result, "list", schemas),
+        RouteResponse::SingleCommandResult(result) => {
+            set_results_response(&mut operation, result, "first", schemas);
+        }
+        RouteResponse::CommandResultList(result) => {
+            set_results_response(&mut operation, result, "list", schemas);
+        }
         RouteResponse::Binary(content_types) => {
             let content: Map<String, Value> =
                 content_types.iter().map(|kind| ((*kind).to_owned(), value!({ "schema": binary }))).collect();
@@ -286,7 +290,7 @@ fn describe_route_operation(route: &RestRoute, schemas: &mut SchemasByName) -> V
         RouteResponse::Stream(content_type) => {
             operation["responses"]["200"]["content"] = value!({content_type: {"schema": String::schema()}});
         }
-        RouteResponse::Plain => {
+        RouteResponse::PlainPage => {
             operation["parameters"] = route.parameters.iter().map(describe_query_parameter).collect();
             if let Some(responses) = operation["responses"].as_object_mut() {
                 responses.retain(|status, _| status == "200" || status == "503");
@@ -301,19 +305,21 @@ fn describe_report_operation(report: &ReportRoute, schemas: &mut SchemasByName) 
     operation["operationId"] = value!(report_operation_id(report));
     operation["summary"] = value!(report.description.trim());
     operation["x-fen-op"] = value!(report.op);
-    let schema = (report.schema)();
+    let schema = (report.result_schema)();
     let result = schema["title"].as_str().unwrap_or_default();
-    match report.form {
+    match report.parameters {
         ReportParameters::Ids => set_json_response(&mut operation, result),
         ReportParameters::Query(_) => {
             let mut parameters = operation["parameters"].as_array().cloned().unwrap_or_default();
             parameters.extend(
-                super::parameters::report_query_parameters(report.form).iter().map(describe_query_parameter),
+                super::parameters::report_query_parameters(report.parameters)
+                    .iter()
+                    .map(describe_query_parameter),
             );
             operation["parameters"] = Value::Array(parameters);
             set_json_response(&mut operation, result);
         }
-        ReportParameters::Nothing | ReportParameters::Account => {
+        ReportParameters::NoParameters | ReportParameters::AccountId => {
             set_results_response(&mut operation, result, "list", schemas);
         }
     }
@@ -329,7 +335,7 @@ fn report_operation_id(report: &ReportRoute) -> String {
         let (first, rest) = word.split_at(1);
         name += &(first.to_uppercase() + rest);
     }
-    let is_single = report.form == ReportParameters::Ids;
+    let is_single = report.parameters == ReportParameters::Ids;
     name.strip_suffix('s').filter(|_| is_single).map_or(name.clone(), str::to_owned)
 }
 
@@ -337,9 +343,9 @@ fn describe_write_operation(write: WriteOperation, schemas: &mut SchemasByName) 
     let request = schemas::request_schema_name(write);
     let schema = schemas.get(&request).cloned().unwrap_or_default();
     let usage = if schema["properties"].get("id").is_some() {
-        GeneratedClientUsage::Write
+        GeneratedClientUsage::IdempotentWrite
     } else {
-        GeneratedClientUsage::WriteWithoutKey
+        GeneratedClientUsage::NonIdempotentWrite
     };
     let mut operation = describe_base_operation("post", &operations::path(write), usage);
     operation["operationId"] = value!(operations::operation_id(write));

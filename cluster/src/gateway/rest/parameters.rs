@@ -8,25 +8,25 @@ use fen_json::report::ReportParameters;
 pub(super) struct RestQueryParameter {
     pub(super) name: &'static str,
     /// The type, in the notation of `schemas.rs`.
-    pub(super) kind: &'static str,
+    pub(super) schema_type: &'static str,
     pub(super) description: &'static str,
     pub(super) is_required: bool,
 }
 
 const fn optional_parameter(
     name: &'static str,
-    kind: &'static str,
+    schema_type: &'static str,
     description: &'static str,
 ) -> RestQueryParameter {
-    RestQueryParameter { name, kind, description, is_required: false }
+    RestQueryParameter { name, schema_type, description, is_required: false }
 }
 
 const fn required_parameter(
     name: &'static str,
-    kind: &'static str,
+    schema_type: &'static str,
     description: &'static str,
 ) -> RestQueryParameter {
-    RestQueryParameter { name, kind, description, is_required: true }
+    RestQueryParameter { name, schema_type, description, is_required: true }
 }
 
 /// Returns the query parameters of a report.
@@ -34,7 +34,7 @@ pub(super) fn report_query_parameters(form: ReportParameters) -> Vec<RestQueryPa
     let ReportParameters::Query(parameters) = form else { return Vec::new() };
     parameters
         .iter()
-        .map(|parameter| optional_parameter(parameter.name, parameter.kind, parameter.description))
+        .map(|parameter| optional_parameter(parameter.name, parameter.schema_type, parameter.description))
         .collect()
 }
 

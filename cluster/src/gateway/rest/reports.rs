@@ -153,7 +153,7 @@ async fn look_up_submitters(
 }
 
 pub(super) fn serve_account_statement(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
-    let JsonEndpointRequest { gateway, call, id: account, query, .. } = page;
+    let JsonEndpointRequest { gateway, call_context, path_id: account, query, .. } = page;
     Box::pin(async move {
         let request = wire::StatementRequest {
             account_id: records::u128_to_wire(parse_id(account)?),
@@ -162,18 +162,18 @@ pub(super) fn serve_account_statement(page: JsonEndpointRequest<'_>) -> JsonEndp
             after: query.parameter_text("after").unwrap_or_default().to_owned(),
             limit: query.parse_limit()?,
         };
-        let reply = gateway.read_statement_page(request, call).await?;
+        let reply = gateway.read_statement_page(request, call_context).await?;
         let Some((statement, next)) = statements::statement(&reply).map_err(malformed_reply)? else {
             return Ok(None);
         };
         let ids = statement.lines.iter().map(|line| line.transfer.id.get()).collect();
-        let submitted_by = look_up_submitters(gateway, query, ids, call).await?;
+        let submitted_by = look_up_submitters(gateway, query, ids, call_context).await?;
         Ok(Some(report::statement_with_requesters(&statement, next.as_deref(), &submitted_by)))
     })
 }
 
 pub(super) fn serve_loan_statement(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
-    let JsonEndpointRequest { gateway, call, id: loan, query, .. } = page;
+    let JsonEndpointRequest { gateway, call_context, path_id: loan, query, .. } = page;
     Box::pin(async move {
         let loan = parse_id(loan)?;
         let request = wire::LoanStatementRequest {
@@ -181,20 +181,20 @@ pub(super) fn serve_loan_statement(page: JsonEndpointRequest<'_>) -> JsonEndpoin
             newest_first: query.parse_boolean_parameter("newest")?,
             limit: query.parse_limit()?,
         };
-        let reply = gateway.loan_statement(request, call).await?;
+        let reply = gateway.loan_statement(request, call_context).await?;
         let Some(postings) = reply.map(|reply| statements::loan_postings(&reply)) else { return Ok(None) };
         let postings = postings.map_err(malformed_reply)?;
         let ids = postings.iter().map(|posting| posting.id.get()).collect();
-        let submitted_by = look_up_submitters(gateway, query, ids, call).await?;
+        let submitted_by = look_up_submitters(gateway, query, ids, call_context).await?;
         Ok(Some(report::loan_postings_with_requesters(loan, &postings, &submitted_by)))
     })
 }
 
 pub(super) fn serve_general_ledger(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
-    let JsonEndpointRequest { gateway, call, query, .. } = page;
+    let JsonEndpointRequest { gateway, call_context, query, .. } = page;
     Box::pin(async move {
         let as_of = query.parse_date("as_of")?.map(BusinessDate::get);
-        let reply = gateway.general_ledger(wire::GeneralLedgerRequest { as_of }, call).await?;
+        let reply = gateway.general_ledger(wire::GeneralLedgerRequest { as_of }, call_context).await?;
         let lines: Option<Vec<_>> = reply.lines.iter().map(reports::line).collect();
         let lines = lines.ok_or_else(|| malformed_reply("a sum in the reply is not a valid number"))?;
         Ok(Some(report::format_trial_balance(&lines)))
@@ -203,19 +203,19 @@ pub(super) fn serve_general_ledger(page: JsonEndpointRequest<'_>) -> JsonEndpoin
 
 pub(super) fn serve_portfolio(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        Ok(Some(report::format_portfolio(&page.gateway.read_loan_portfolio(page.call).await?)))
+        Ok(Some(report::format_portfolio(&page.gateway.read_loan_portfolio(page.call_context).await?)))
     })
 }
 
 pub(super) fn day_end_status(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        Ok(Some(report::format_day_end_status(&page.gateway.day_end_status(page.call).await?)))
+        Ok(Some(report::format_day_end_status(&page.gateway.day_end_status(page.call_context).await?)))
     })
 }
 
 pub(super) fn serve_trial_balance(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let balance = page.gateway.trial_balance(page.call).await?;
+        let balance = page.gateway.trial_balance(page.call_context).await?;
         let ledgers: Vec<Value> = balance.ledgers.iter().map(ledger_totals_json).collect();
         Ok(Some(value!({ "ledgers": ledgers }).to_string()))
     })
@@ -232,7 +232,7 @@ pub(super) fn ledger_totals_json(ledger: &wire::LedgerTotals) -> Value {
 
 /// Attributes a rejected feed request to its `from` position.
 fn feed_position_error(error: ServeError) -> ExecuteError {
-    if let ServeError::Rejected(reason) = error { invalid_field("from", reason) } else { error.into() }
+    if let ServeError::InvalidRequest(reason) = error { invalid_field("from", reason) } else { error.into() }
 }
 
 /// Streams the change feed as one JSON object per line for as long as the client keeps reading. An invalid

@@ -5,7 +5,7 @@
 //! `fen_json::report`, and those of write operations in `operations.rs`.
 
 use super::parameters::{self, RestQueryParameter};
-use RouteResponse::{Binary, First, List, Object, Page, Plain, Stream};
+use RouteResponse::{Binary, CommandResultList, Object, Page, PlainPage, SingleCommandResult, Stream};
 use fen_access::Operation as Op;
 
 /// How a call is authorised, based on its name.
@@ -14,11 +14,11 @@ pub(crate) enum CallAccess {
     /// Available to every admitted caller: metrics, health and the API description.
     Unrestricted,
     /// Requires permission for this operation.
-    Operation(Op),
+    RequiresPermission(Op),
     /// The operation depends on the request's content, which the gateway authorises.
-    ByContent,
+    DependsOnRequestBody,
     /// The call is not in the table.
-    Unknown,
+    UnknownCall,
 }
 
 /// The success response of a route.
@@ -29,15 +29,15 @@ pub(super) enum RouteResponse {
     /// One page of a list: its schema, and the field that holds the items.
     Page(&'static str, &'static str),
     /// A `fen exec` response with one result of this schema.
-    First(&'static str),
+    SingleCommandResult(&'static str),
     /// A `fen exec` response with any number of results of this schema.
-    List(&'static str),
+    CommandResultList(&'static str),
     /// Bytes with one of these content types.
     Binary(&'static [&'static str]),
     /// A stream of text with the given content type.
     Stream(&'static str),
     /// A plain page for users and monitoring systems.
-    Plain,
+    PlainPage,
 }
 
 /// The request body of a route.
@@ -55,11 +55,11 @@ pub(super) enum RouteBody {
 pub(super) enum GeneratedClientUsage {
     Read,
     /// A write that can be retried safely.
-    Write,
+    IdempotentWrite,
     /// A write without an idempotency key. A retry may be rejected, or undo a change made in between.
-    WriteWithoutKey,
+    NonIdempotentWrite,
     /// The route gets no typed method.
-    Untyped,
+    NoTypedMethod,
 }
 
 /// A REST endpoint.
@@ -68,32 +68,40 @@ pub(crate) struct RestRoute {
     pub(crate) method: &'static str,
     pub(crate) path: &'static str,
     /// The name in generated clients.
-    pub(super) name: &'static str,
+    pub(super) client_method_name: &'static str,
     pub(super) summary: &'static str,
     /// How the call is authorised.
     pub(crate) access: CallAccess,
     pub(super) parameters: &'static [RestQueryParameter],
     pub(super) body: RouteBody,
     pub(super) response: RouteResponse,
-    pub(super) usage: GeneratedClientUsage,
+    pub(super) generated_client_usage: GeneratedClientUsage,
 }
 
-const fn http_get_route(path: &'static str, name: &'static str, response: RouteResponse) -> RestRoute {
+const fn http_get_route(
+    path: &'static str,
+    client_method_name: &'static str,
+    response: RouteResponse,
+) -> RestRoute {
     RestRoute {
         method: "get",
         path,
-        name,
+        client_method_name,
         summary: "",
-        access: CallAccess::ByContent,
+        access: CallAccess::DependsOnRequestBody,
         parameters: &[],
         body: RouteBody::Empty,
         response,
-        usage: GeneratedClientUsage::Read,
+        generated_client_usage: GeneratedClientUsage::Read,
     }
 }
 
 const fn http_post_route(path: &'static str, name: &'static str, response: RouteResponse) -> RestRoute {
-    RestRoute { method: "post", usage: GeneratedClientUsage::Write, ..http_get_route(path, name, response) }
+    RestRoute {
+        method: "post",
+        generated_client_usage: GeneratedClientUsage::IdempotentWrite,
+        ..http_get_route(path, name, response)
+    }
 }
 
 impl RestRoute {
@@ -102,7 +110,7 @@ impl RestRoute {
     }
 
     const fn requires(self, operation: Op) -> Self {
-        Self { access: CallAccess::Operation(operation), ..self }
+        Self { access: CallAccess::RequiresPermission(operation), ..self }
     }
 
     const fn unrestricted(self) -> Self {
@@ -118,7 +126,7 @@ impl RestRoute {
     }
 
     const fn usage(self, usage: GeneratedClientUsage) -> Self {
-        Self { usage, ..self }
+        Self { generated_client_usage: usage, ..self }
     }
 }
 
@@ -129,46 +137,46 @@ const PACKED_RECORDS_DESCRIPTION: &str = "At most 8,189 records of 128 bytes, li
 /// All routes except those of reports and write operations.
 pub(crate) const ROUTES: &[RestRoute] = &[
     http_post_route("/v1/commands", "executeCommand", Object("Reply"))
-        .summary("Executes any `fen exec` command").body(RouteBody::Json("Command", r#"{"op":"lookup_accounts","ids":["1"]}"#)).usage(GeneratedClientUsage::Untyped),
-    http_post_route("/v1/accounts", "createAccounts", List("AccountOutcome"))
+        .summary("Executes any `fen exec` command").body(RouteBody::Json("Command", r#"{"op":"lookup_accounts","ids":["1"]}"#)).usage(GeneratedClientUsage::NoTypedMethod),
+    http_post_route("/v1/accounts", "createAccounts", CommandResultList("AccountOutcome"))
         .summary("Opens accounts, with optional limits and opening balances").body(RouteBody::Json("CreateAccountsRequest", r#"{"events":[{"id":"1","ledger":156,"code":1}]}"#)),
     http_get_route("/v1/accounts/{id}", "lookupAccount", Object("Position"))
         .summary("Returns an account with its limit and reserved amounts, read at one point in time"),
-    http_get_route("/v1/accounts/{id}/transfers", "getAccountTransfers", List("Transfer"))
+    http_get_route("/v1/accounts/{id}/transfers", "getAccountTransfers", CommandResultList("Transfer"))
         .summary("Lists an account's transfers, oldest first").query(parameters::ACCOUNT_ENTRIES_PARAMETERS),
-    http_get_route("/v1/accounts/{id}/balances", "getAccountBalances", List("BalanceLine"))
+    http_get_route("/v1/accounts/{id}/balances", "getAccountBalances", CommandResultList("BalanceLine"))
         .summary("Lists an account's balances after each of its transfers, oldest first; requires the \
          account's history flag").query(parameters::ACCOUNT_ENTRIES_PARAMETERS),
     http_get_route("/v1/accounts/{id}/statement", "getAccountStatement", Page("Statement", "lines"))
         .summary("Returns a page of an account's statement: entries with the balance after each. For an \
          internal bank account, the parts on all shards are merged in timestamp order").requires(Op::ReadTransfers).query(parameters::STATEMENT_PARAMETERS),
-    http_post_route("/v1/limits", "setLimits", List("LimitOutcome"))
-        .summary("Changes the limits of accounts").body(RouteBody::Json("SetLimitsRequest", r#"{"events":[{"account_id":"1","limit":"5000"}]}"#)).usage(GeneratedClientUsage::WriteWithoutKey),
-    http_post_route("/v1/transfers", "createTransfers", List("TransferOutcome"))
+    http_post_route("/v1/limits", "setLimits", CommandResultList("LimitOutcome"))
+        .summary("Changes the limits of accounts").body(RouteBody::Json("SetLimitsRequest", r#"{"events":[{"account_id":"1","limit":"5000"}]}"#)).usage(GeneratedClientUsage::NonIdempotentWrite),
+    http_post_route("/v1/transfers", "createTransfers", CommandResultList("TransferOutcome"))
         .summary("Posts transfers; with `balances`, each result includes the resulting balances of both accounts").body(RouteBody::Json("CreateTransfersRequest", r#"{"events":[{"id":"9","debit_account_id":"1","credit_account_id":"2","amount":"100","ledger":156,"code":1}]}"#)),
     http_get_route("/v1/transfers/{id}", "lookupTransfer", Object("Transfer"))
         .summary("Returns a transfer"),
-    http_post_route("/v1/chains/post", "postPendingChains", List("ChainOutcome"))
+    http_post_route("/v1/chains/post", "postPendingChains", CommandResultList("ChainOutcome"))
         .summary("Posts all pending transfers of each chain atomically").body(RouteBody::Json("PostPendingChainsRequest", r#"{"events":[{"id":"20","pending_id":"10"}]}"#)),
-    http_post_route("/v1/chains/void", "voidPendingChains", List("ChainOutcome"))
+    http_post_route("/v1/chains/void", "voidPendingChains", CommandResultList("ChainOutcome"))
         .summary("Voids all pending transfers of each chain atomically").body(RouteBody::Json("VoidPendingChainsRequest", r#"{"events":[{"id":"20","pending_id":"10"}]}"#)),
     http_post_route("/v1/records/accounts", "createAccountRecords", Binary(&["application/octet-stream"]))
-        .summary("Opens accounts given as packed records").body(RouteBody::Binary(PACKED_RECORDS_DESCRIPTION)).usage(GeneratedClientUsage::Untyped),
+        .summary("Opens accounts given as packed records").body(RouteBody::Binary(PACKED_RECORDS_DESCRIPTION)).usage(GeneratedClientUsage::NoTypedMethod),
     http_post_route("/v1/records/transfers", "createTransferRecords", Binary(&["application/octet-stream"]))
-        .summary("Posts transfers given as packed records").body(RouteBody::Binary(PACKED_RECORDS_DESCRIPTION)).usage(GeneratedClientUsage::Untyped),
+        .summary("Posts transfers given as packed records").body(RouteBody::Binary(PACKED_RECORDS_DESCRIPTION)).usage(GeneratedClientUsage::NoTypedMethod),
     http_get_route("/v1/records/statuses", "getStatuses", Object("StatusNames"))
-        .summary("Lists status names by number. Numbers never change; later releases may add more").unrestricted().usage(GeneratedClientUsage::Untyped),
-    http_post_route("/v1/products", "putProduct", First("ProductOutcome"))
+        .summary("Lists status names by number. Numbers never change; later releases may add more").unrestricted().usage(GeneratedClientUsage::NoTypedMethod),
+    http_post_route("/v1/products", "putProduct", SingleCommandResult("ProductOutcome"))
         .summary("Registers a loan product, or a new version of one, on every shard").body(RouteBody::Json("PutProductRequest", r#"{"id":"1","ledger":156,"annual_rate":"12","periods":3,"period":{"unit":"month","every":1}}"#)),
     http_get_route("/v1/products/{id}", "lookupProduct", Object("LoanProduct"))
         .summary("Returns the current version of a loan product"),
-    http_post_route("/v1/deposit-products", "putDepositProduct", First("AgreementOutcome"))
+    http_post_route("/v1/deposit-products", "putDepositProduct", SingleCommandResult("AgreementOutcome"))
         .summary("Registers a deposit product, or a new version of one, on every shard").body(RouteBody::Json("PutDepositProductRequest", r#"{"id":"2","ledger":156,"annual_rate":"1.5"}"#)),
     http_post_route("/v1/loans/{what}", "createLoanEvents", Object("Outcomes"))
-        .summary("Applies one loan event, or several in `events`. Each event is also described under its own path").body(RouteBody::Json("LoanEvent", r#"{"id":"100","loan_id":"50","product_id":"1","account_id":"7","amount":"90000"}"#)).usage(GeneratedClientUsage::Untyped),
+        .summary("Applies one loan event, or several in `events`. Each event is also described under its own path").body(RouteBody::Json("LoanEvent", r#"{"id":"100","loan_id":"50","product_id":"1","account_id":"7","amount":"90000"}"#)).usage(GeneratedClientUsage::NoTypedMethod),
     http_get_route("/v1/loans/{what}/statement", "getLoanStatement", Object("LoanStatement"))
         .summary("Lists the postings of one loan's events").requires(Op::ReadLoans).query(parameters::LOAN_STATEMENT_PARAMETERS),
-    http_post_route("/v1/day-ends", "closeDays", First("DayEndOutcome"))
+    http_post_route("/v1/day-ends", "closeDays", SingleCommandResult("DayEndOutcome"))
         .summary("Closes a business day on every shard; if the call is interrupted, the cluster continues, \
          and repeating the call waits for completion").body(RouteBody::Json("CloseDaysRequest", r#"{"through":"2026-03-31"}"#)),
     http_get_route("/v1/day-ends", "getDayEnd", Object("DayEndStatus"))
@@ -180,7 +188,7 @@ pub(crate) const ROUTES: &[RestRoute] = &[
          ordered within each shard. Resuming from the position of the last processed line delivers \
          every change at least once; if the connection ends early, reconnect. Lines are {position, \
          change, account or transfer}, where change is opened, transfer, expired or burned; or \
-         {position, gap} for a range of history that cannot be read").requires(Op::ReadFeed).query(parameters::FEED_PARAMETERS).usage(GeneratedClientUsage::Untyped),
+         {position, gap} for a range of history that cannot be read").requires(Op::ReadFeed).query(parameters::FEED_PARAMETERS).usage(GeneratedClientUsage::NoTypedMethod),
     http_get_route("/v1/general-ledger", "getGeneralLedger", Object("TrialBalance"))
         .summary("Returns account totals by ledger and code over all shards, either now or at the end of a \
          business date").requires(Op::ReadSums).query(parameters::GENERAL_LEDGER_PARAMETERS),
@@ -197,16 +205,16 @@ pub(crate) const ROUTES: &[RestRoute] = &[
          is counted once").requires(Op::ReadSums).query(parameters::TURNOVER_PARAMETERS),
     http_get_route("/v1/export/transfers", "exportTransfers", Stream("text/csv"))
         .summary("Exports all records in a range as CSV, with a header and one row per record, shard by \
-         shard, as of the start of the export; unreadable history aborts the response").requires(Op::Export).query(parameters::EXPORT_TRANSFERS_PARAMETERS).usage(GeneratedClientUsage::Untyped),
+         shard, as of the start of the export; unreadable history aborts the response").requires(Op::Export).query(parameters::EXPORT_TRANSFERS_PARAMETERS).usage(GeneratedClientUsage::NoTypedMethod),
     http_get_route("/v1/export/accounts", "exportAccounts", Stream("text/csv"))
         .summary("Exports all accounts as CSV in the order they were opened; the date range selects the \
-         opening date").requires(Op::Export).query(parameters::EXPORT_ACCOUNTS_PARAMETERS).usage(GeneratedClientUsage::Untyped),
+         opening date").requires(Op::Export).query(parameters::EXPORT_ACCOUNTS_PARAMETERS).usage(GeneratedClientUsage::NoTypedMethod),
     http_get_route("/v1/proof/heads", "getProofHeads", Object("ProofHeads"))
-        .summary("Returns the digest contents of each shard, for the key holder to sign").requires(Op::ReadHeads).query(parameters::HISTORY_HEADS_PARAMETERS).usage(GeneratedClientUsage::Untyped),
+        .summary("Returns the digest contents of each shard, for the key holder to sign").requires(Op::ReadHeads).query(parameters::HISTORY_HEADS_PARAMETERS).usage(GeneratedClientUsage::NoTypedMethod),
     http_get_route("/v1/proof/inclusion", "proveInclusion", Object("InclusionProof"))
-        .summary("Proves that a transfer is among the first records of a shard").requires(Op::Prove).query(parameters::INCLUSION_PROOF_PARAMETERS).usage(GeneratedClientUsage::Untyped),
+        .summary("Proves that a transfer is among the first records of a shard").requires(Op::Prove).query(parameters::INCLUSION_PROOF_PARAMETERS).usage(GeneratedClientUsage::NoTypedMethod),
     http_get_route("/v1/proof/consistency", "proveConsistency", Object("ConsistencyProof"))
-        .summary("Proves that a shard's history extends its earlier history").requires(Op::ReadHeads).query(parameters::CONSISTENCY_PROOF_PARAMETERS).usage(GeneratedClientUsage::Untyped),
+        .summary("Proves that a shard's history extends its earlier history").requires(Op::ReadHeads).query(parameters::CONSISTENCY_PROOF_PARAMETERS).usage(GeneratedClientUsage::NoTypedMethod),
     http_get_route("/v1/customers/{id}", "lookupCustomer", Object("Customer"))
         .summary("Returns a customer's personal data, by customer number or by the id of one of their accounts"),
     http_post_route("/v1/customers/{id}", "putCustomer", Object("CustomerChange"))
@@ -242,13 +250,13 @@ pub(crate) const ROUTES: &[RestRoute] = &[
     http_post_route("/v1/proposals/{id}/approve", "approveProposal", Object("Confirmation"))
         .summary("Approves another person's proposal and executes it; returns 400 if the ledger rejects it").body(RouteBody::Json("ApproveProposalRequest", r#"{"hash":"the hash of the proposal"}"#)),
     http_post_route("/v1/proposals/{id}/withdraw", "withdrawProposal", Object("Confirmation"))
-        .summary("Withdraws a proposal without executing it").usage(GeneratedClientUsage::WriteWithoutKey),
+        .summary("Withdraws a proposal without executing it").usage(GeneratedClientUsage::NonIdempotentWrite),
     http_get_route("/v1/grants", "listGrants", Object("GrantList"))
         .summary("Lists all current and past grants"),
     http_post_route("/v1/grants", "grantRole", Object("Confirmation"))
-        .summary("Grants a role; needs a second security officer once grants are enforced").body(RouteBody::Json("GrantRoleRequest", r#"{"principal":"person/clerk-1","role":"teller","scope":{"ledgers":[156],"up_to":"50000"}}"#)).usage(GeneratedClientUsage::WriteWithoutKey),
+        .summary("Grants a role; needs a second security officer once grants are enforced").body(RouteBody::Json("GrantRoleRequest", r#"{"principal":"person/clerk-1","role":"teller","scope":{"ledgers":[156],"up_to":"50000"}}"#)).usage(GeneratedClientUsage::NonIdempotentWrite),
     http_post_route("/v1/grants/revoke", "revokeRole", Object("Confirmation"))
-        .summary("Revokes a role; needs a second security officer once grants are enforced").body(RouteBody::Json("RevokeRoleRequest", r#"{"principal":"person/clerk-1","role":"teller"}"#)).usage(GeneratedClientUsage::WriteWithoutKey),
+        .summary("Revokes a role; needs a second security officer once grants are enforced").body(RouteBody::Json("RevokeRoleRequest", r#"{"principal":"person/clerk-1","role":"teller"}"#)).usage(GeneratedClientUsage::NonIdempotentWrite),
     http_get_route("/v1/audit", "listAuditEntries", Object("AuditTrail"))
         .summary("Returns the most recent matching audit entries of all nodes").query(parameters::AUDIT_PARAMETERS),
     http_get_route("/v1/accounts/{id}/documents/statement", "getStatementDocument", Binary(DOCUMENT_MEDIA_TYPES))
@@ -273,12 +281,12 @@ pub(crate) const ROUTES: &[RestRoute] = &[
         .summary("Executes the due items of a file that this node stores"),
     http_get_route("/v1/payment-files/{id}/report", "getPaymentFileReport", Binary(&["text/csv", "application/x-ndjson", "application/xml"]))
         .summary("Returns the outcome of each item of a file that this node stores").requires(Op::ReadFiles).query(parameters::FILE_REPORT_PARAMETERS),
-    http_get_route("/v1/openapi.json", "getDescription", Plain)
-        .summary("Returns this API description").unrestricted().query(parameters::NUMBER_ENCODING_PARAMETERS).usage(GeneratedClientUsage::Untyped),
-    http_get_route("/metrics", "getMetrics", Plain)
-        .summary("Returns Prometheus metrics").unrestricted().usage(GeneratedClientUsage::Untyped),
-    http_get_route("/healthz", "isAlive", Plain)
-        .summary("Liveness check; returns 503 with the reason if the process must be restarted").unrestricted().usage(GeneratedClientUsage::Untyped),
-    http_get_route("/readyz", "isReady", Plain)
-        .summary("Readiness check; returns 503 with one reason per line if the node should not receive traffic").unrestricted().usage(GeneratedClientUsage::Untyped),
+    http_get_route("/v1/openapi.json", "getDescription", PlainPage)
+        .summary("Returns this API description").unrestricted().query(parameters::NUMBER_ENCODING_PARAMETERS).usage(GeneratedClientUsage::NoTypedMethod),
+    http_get_route("/metrics", "getMetrics", PlainPage)
+        .summary("Returns Prometheus metrics").unrestricted().usage(GeneratedClientUsage::NoTypedMethod),
+    http_get_route("/healthz", "isAlive", PlainPage)
+        .summary("Liveness check; returns 503 with the reason if the process must be restarted").unrestricted().usage(GeneratedClientUsage::NoTypedMethod),
+    http_get_route("/readyz", "isReady", PlainPage)
+        .summary("Readiness check; returns 503 with one reason per line if the node should not receive traffic").unrestricted().usage(GeneratedClientUsage::NoTypedMethod),
 ];

@@ -63,7 +63,7 @@ pub(super) fn all_named_schemas() -> SchemasByName {
         TurnoversResponse::schema(),
     ];
     for mut response in
-        responses.into_iter().chain(Report::REST_ROUTES.iter().map(|report| (report.schema)()))
+        responses.into_iter().chain(Report::REST_ROUTES.iter().map(|report| (report.result_schema)()))
     {
         extract_titled_schemas(&mut response, &mut schemas);
     }

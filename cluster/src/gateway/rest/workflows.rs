@@ -18,7 +18,7 @@ use axum::routing::{MethodFilter, MethodRouter, on};
 use fen_access::audit::format_timestamp;
 use fen_book::payment_files::{BatchEntry, BatchState};
 use fen_console::services::{
-    DocumentFormat, DocumentSubject, Download, DuplicatePolicy, FileAction, Language, ReportFormat,
+    DocumentFormat, DocumentSubject, Download, DuplicatePolicy, Language, PaymentFileAction, ReportFormat,
     ServiceError, UserWorkflows,
 };
 use fen_console::{AuthenticationError, Credential, Host};
@@ -29,9 +29,9 @@ use thiserror::Error;
 
 /// A request to a workflow.
 pub(super) struct WorkflowRequest<'a> {
-    pub(super) services: &'a UserWorkflows,
+    pub(super) user_workflows: &'a UserWorkflows,
     /// The id in the path, if there is one.
-    pub(super) id: &'a str,
+    pub(super) path_id: &'a str,
     pub(super) query: &'a ParsedQueryString<'a>,
     pub(super) body: &'a [u8],
 }
@@ -87,10 +87,13 @@ fn workflow_route(
         };
         let task = tokio::task::spawn_blocking(move || {
             match ParsedQueryString::from_query_string(query.as_deref(), parameters) {
-                Ok(query) => {
-                    workflow(&WorkflowRequest { services: &services, id: &id, query: &query, body: &body })
-                        .unwrap_or_else(|failure| failure_response(&failure))
-                }
+                Ok(query) => workflow(&WorkflowRequest {
+                    user_workflows: &services,
+                    path_id: &id,
+                    query: &query,
+                    body: &body,
+                })
+                .unwrap_or_else(|failure| failure_response(&failure)),
                 Err(invalid) => error_response(&invalid),
             }
         });
@@ -108,17 +111,19 @@ fn workflow_route(
 #[derive(Debug, Error)]
 enum WorkflowAccessError {
     #[error("this connection does not serve workflows")]
-    NoHost,
+    NotServedOnThisConnection,
     #[error(transparent)]
     Authentication(#[from] AuthenticationError),
 }
 
 /// Returns the workflows, acting on behalf of the caller, who is authenticated by a token or a certificate.
 fn services_for_caller(parts: &Parts) -> Result<UserWorkflows, WorkflowAccessError> {
-    let host = parts.extensions.get::<Arc<dyn Host>>().ok_or(WorkflowAccessError::NoHost)?;
+    let host =
+        parts.extensions.get::<Arc<dyn Host>>().ok_or(WorkflowAccessError::NotServedOnThisConnection)?;
     let authorization = parts.headers.get(header::AUTHORIZATION).filter(|_| host.accepts_tokens());
     let token = authorization.and_then(|value| value.to_str().ok()?.split_once(' '));
-    let credential = token.map_or(Credential::Connection, |(_, token)| Credential::Token(token.trim()));
+    let credential =
+        token.map_or(Credential::ClientCertificateOrNone, |(_, token)| Credential::Token(token.trim()));
     Ok(UserWorkflows::new(host.authenticate(&parts.extensions, credential)?, host.files_directory()))
 }
 
@@ -161,7 +166,7 @@ fn download_response(download: Download) -> Response {
 }
 
 pub(super) fn erase_customer(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    let missing = request.services.erase_customer(customer_number(parse_id(request.id)?))?;
+    let missing = request.user_workflows.erase_customer(customer_number(parse_id(request.path_id)?))?;
     Ok(ok_json(json!({ "missing": missing }).to_string()))
 }
 
@@ -176,26 +181,29 @@ fn download_document(request: &WorkflowRequest<'_>, subject: DocumentSubject) ->
         "language",
         &Language::ALL.map(|language| (language.tag(), language)),
     )?;
-    Ok(download_response(request.services.render_document(subject, format, language)?))
+    Ok(download_response(request.user_workflows.render_document(subject, format, language)?))
 }
 
 pub(super) fn download_statement(request: &WorkflowRequest<'_>) -> WorkflowResult {
     let day = |name: &str| request.query.parse_date(name).map(|day| day.map(|day| Date::from(day).0));
     // Rejects a range that ends before it starts.
     request.query.parse_period()?;
-    download_document(request, DocumentSubject::Statement(parse_id(request.id)?, (day("from")?, day("to")?)))
+    download_document(
+        request,
+        DocumentSubject::Statement(parse_id(request.path_id)?, (day("from")?, day("to")?)),
+    )
 }
 
 pub(super) fn download_schedule(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    download_document(request, DocumentSubject::Schedule(parse_id(request.id)?))
+    download_document(request, DocumentSubject::LoanSchedule(parse_id(request.path_id)?))
 }
 
 pub(super) fn download_reminder(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    download_document(request, DocumentSubject::Reminder(parse_id(request.id)?))
+    download_document(request, DocumentSubject::OverdueLoanReminder(parse_id(request.path_id)?))
 }
 
 pub(super) fn download_receipt(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    download_document(request, DocumentSubject::Receipt(parse_id(request.id)?))
+    download_document(request, DocumentSubject::Receipt(parse_id(request.path_id)?))
 }
 
 fn payment_file_json(entry: &BatchEntry) -> Value {
@@ -212,12 +220,15 @@ fn payment_file_json(entry: &BatchEntry) -> Value {
 }
 
 pub(super) fn list_files(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    let files: Vec<Value> = request.services.list_payment_files()?.iter().map(payment_file_json).collect();
+    let files: Vec<Value> =
+        request.user_workflows.list_payment_files()?.iter().map(payment_file_json).collect();
     Ok(ok_json(json!({ "files": files }).to_string()))
 }
 
 pub(super) fn lookup_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    Ok(ok_json(payment_file_json(&request.services.find_payment_file(parse_id(request.id)?)?).to_string()))
+    Ok(ok_json(
+        payment_file_json(&request.user_workflows.find_payment_file(parse_id(request.path_id)?)?).to_string(),
+    ))
 }
 
 pub(super) fn submit_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
@@ -231,31 +242,34 @@ pub(super) fn submit_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
         request.query.parameter_text("rules").unwrap_or_default(),
         request.query.parameter_text("message_id"),
     );
-    let entry = request.services.submit_file(request.body, rules, message_id, duplicates)?;
+    let entry = request.user_workflows.submit_file(request.body, rules, message_id, duplicates)?;
     Ok(ok_json(payment_file_json(&entry).to_string()))
 }
 
-fn apply_file_action(request: &WorkflowRequest<'_>, action: FileAction) -> WorkflowResult {
+fn apply_file_action(request: &WorkflowRequest<'_>, action: PaymentFileAction) -> WorkflowResult {
     Ok(ok_json(
-        payment_file_json(&request.services.apply_file_action(parse_id(request.id)?, action)?).to_string(),
+        payment_file_json(&request.user_workflows.apply_file_action(parse_id(request.path_id)?, action)?)
+            .to_string(),
     ))
 }
 
 pub(super) fn approve_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    apply_file_action(request, FileAction::Approve)
+    apply_file_action(request, PaymentFileAction::Approve)
 }
 
 pub(super) fn cancel_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    apply_file_action(request, FileAction::Cancel)
+    apply_file_action(request, PaymentFileAction::Cancel)
 }
 
 pub(super) fn resume_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    apply_file_action(request, FileAction::Resume)
+    apply_file_action(request, PaymentFileAction::Resume)
 }
 
 pub(super) fn download_payment_file_report(request: &WorkflowRequest<'_>) -> WorkflowResult {
     let formats =
         [("csv", ReportFormat::Csv), ("ndjson", ReportFormat::Ndjson), ("xml", ReportFormat::StatusReport)];
     let format = parse_choice_parameter(request.query, "format", &formats)?;
-    Ok(download_response(request.services.build_file_status_report(parse_id(request.id)?, format)?))
+    Ok(download_response(
+        request.user_workflows.build_file_status_report(parse_id(request.path_id)?, format)?,
+    ))
 }

@@ -43,32 +43,37 @@ impl Gateway {
         body: &Bytes,
         call: &CallContext,
     ) -> Result<wire::ChainResults, ServeError> {
-        let directory = self.context.router.directory();
+        let directory = self.node_context.shard_router.directory();
         let routes = self.route_chain_ends(&directory, body, call).await?;
         let (mut chains, mut cross_shard) = (Vec::new(), BTreeMap::new());
         for (index, end) in command_subjects::iter_packed_records::<ChainEnd>(body).enumerate() {
-            if let Some(transfer) = as_transfer(&end).filter(|_| routes.cross_shard.contains(&end.pending_id))
+            if let Some(transfer) =
+                as_transfer(&end).filter(|_| routes.cross_shard_pending_ids.contains(&end.pending_id))
             {
                 cross_shard.insert(index, transfer);
             } else {
                 chains.push(end);
             }
         }
-        let (events, parts) =
-            batch_split::split_chain_ends_by_shard(&directory, chains.as_bytes(), &routes.found)
-                .map_err(ServeError::rejected)?;
+        let (events, parts) = batch_split::split_chain_ends_by_shard(
+            &directory,
+            chains.as_bytes(),
+            &routes.shard_by_pending_id,
+        )
+        .map_err(ServeError::rejected)?;
         let transfers: Vec<Transfer> = cross_shard.values().copied().collect();
         let posts = batch_split::split_transfers_by_shard(
             &directory,
             transfers.as_bytes(),
-            &routes.found,
+            &routes.shard_by_pending_id,
             &BTreeSet::new(),
         )
         .map_err(ServeError::rejected)?;
         let responses = self.submit_sub_batches(kind::END_CHAINS, parts, call).await?;
         let mut results = merge_responses(events, &responses, |part: wire::ChainResults| part.results)?;
         if !transfers.is_empty() {
-            let responses = self.submit_sub_batches(kind::CREATE_TRANSFERS, posts.parts, call).await?;
+            let responses =
+                self.submit_sub_batches(kind::CREATE_TRANSFERS, posts.sub_batches_by_shard, call).await?;
             let packed =
                 batch_split::merge_results(transfers.len(), &responses).ok_or_else(malformed_response)?;
             let posted = records::unpack_results(&packed).ok_or_else(malformed_response)?;

@@ -53,10 +53,10 @@ struct MergeQueue(Arc<MergeQueueState>);
 
 struct MergeQueueState {
     router: ShardRouter,
-    key: QueueKey,
+    shard_and_caller: QueueKey,
     batcher: Batcher,
     /// The node that executed the last merged command.
-    leader: AtomicU64,
+    last_leader_id: AtomicU64,
 }
 
 impl TransferMerger {
@@ -82,11 +82,12 @@ impl TransferMerger {
             }
             match dispatch {
                 DispatchOutcome::Merged(merged) => return Ok(queue.response(&merged)),
-                DispatchOutcome::Only(guard) => in_flight = Some((guard, queue)),
+                DispatchOutcome::SoleCall(guard) => in_flight = Some((guard, queue)),
                 DispatchOutcome::Unmerged { .. } => {}
             }
         }
-        let response = router.request_from_leader(group, &PeerRequest::Submit(command), deadline).await?;
+        let response =
+            router.request_from_leader(group, &PeerRequest::SubmitCommand(command), deadline).await?;
         if let Some((guard, queue)) = in_flight {
             queue.batcher().record_response(guard);
         }
@@ -106,12 +107,12 @@ impl TransferMerger {
             queues.retain(|_, queue| queue.unfinished_request_count() > 0);
         }
         let new_queue = |key: &QueueKey| {
-            let (batcher, leader) = Default::default();
+            let (batcher, last_leader_id) = Default::default();
             MergeQueue(Arc::new(MergeQueueState {
                 router: router.clone(),
-                key: key.clone(),
+                shard_and_caller: key.clone(),
                 batcher,
-                leader,
+                last_leader_id,
             }))
         };
         queues.entry(key).or_insert_with_key(new_queue).clone()
@@ -152,7 +153,10 @@ impl MergeQueue {
         for result in &merged.results {
             records::pack_result(&mut bytes, *result);
         }
-        RoutedResponse { bytes: bytes.freeze(), leader: NodeId(self.0.leader.load(Ordering::Relaxed)) }
+        RoutedResponse {
+            bytes: bytes.freeze(),
+            leader: NodeId(self.0.last_leader_id.load(Ordering::Relaxed)),
+        }
     }
 }
 
@@ -162,17 +166,17 @@ impl BatchSender for MergeQueue {
     }
 
     async fn send_merged(&self, transfers: &[Transfer]) -> MergedRequestOutcome {
-        let MergeQueueState { router, key: (group, identity), leader, .. } = &*self.0;
+        let MergeQueueState { router, shard_and_caller: (group, identity), last_leader_id, .. } = &*self.0;
         let caller = Arc::new(identity.clone().map_or_else(Caller::cluster_internal, Caller::from_peer));
         let command =
             PackedCommand { kind: kind::CREATE_TRANSFERS, body: records::pack_transfers(transfers) };
-        let request = PeerRequest::Submit(command);
+        let request = PeerRequest::SubmitCommand(command);
         let sending = router.request_from_leader(*group, &request, Instant::now() + MERGED_COMMAND_TIMEOUT);
         let response = caller.clone().run_in_scope(sending).await;
         let was_retried = caller.was_retried();
         match response {
             Ok(response) => {
-                leader.store(response.leader.0, Ordering::Relaxed);
+                last_leader_id.store(response.leader.0, Ordering::Relaxed);
                 records::unpack_results(&response.bytes).map_or(MergedRequestOutcome::Failed, |results| {
                     MergedRequestOutcome::Succeeded(SubmissionResults { results, was_retried })
                 })

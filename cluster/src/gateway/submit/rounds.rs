@@ -22,72 +22,77 @@ const FULL_ROUND_BYTES_PER_SHARD: usize = 96 << 10;
 
 /// A gateway's rounds. Clones share state.
 #[derive(Clone, Default)]
-pub(in crate::gateway) struct BatchRounds(Arc<Mutex<RoundState>>);
+pub(in crate::gateway) struct BatchRounds(Arc<Mutex<BatchingRoundState>>);
 
 #[derive(Default)]
-struct RoundState {
+struct BatchingRoundState {
     /// The number of rounds started.
-    started: watch::Sender<u64>,
-    waiting: usize,
+    rounds_started: watch::Sender<u64>,
+    waiting_batch_count: usize,
     waiting_bytes_per_shard: usize,
-    in_flight: usize,
-    /// The highest sum of `waiting` and `in_flight` since the last round started.
+    in_flight_batch_count: usize,
+    /// The highest sum of `waiting_batch_count` and `in_flight_batch_count` since the last round started.
     concurrency_peak: usize,
     /// The time from the start of the last completed batch's round to its completion.
     last_latency: Duration,
-    may_wait: bool,
-    backoff: BatchingDelay,
+    may_delay_next_round: bool,
+    batching_delay: BatchingDelay,
 }
 
-impl RoundState {
+impl BatchingRoundState {
     fn is_round_complete(&self) -> bool {
-        !self.may_wait
+        !self.may_delay_next_round
             || self.last_latency.is_zero()
-            || self.waiting >= self.concurrency_peak
+            || self.waiting_batch_count >= self.concurrency_peak
             || self.waiting_bytes_per_shard >= FULL_ROUND_BYTES_PER_SHARD
     }
 
     fn start_round(&mut self, has_timed_out: bool) {
         // A wait was worthwhile if another batch joined. A round that did not wait is no evidence.
-        let required = if has_timed_out || self.waiting > 1 { 2 } else { 0 };
-        self.backoff.record_sent(self.waiting, required);
-        self.may_wait = self.backoff.expected(1) > 0;
-        self.in_flight += std::mem::take(&mut self.waiting);
-        (self.concurrency_peak, self.waiting_bytes_per_shard) = (self.in_flight, 0);
-        self.started.send_modify(|started| *started += 1);
+        let required = if has_timed_out || self.waiting_batch_count > 1 { 2 } else { 0 };
+        self.batching_delay.record_sent(self.waiting_batch_count, required);
+        self.may_delay_next_round = self.batching_delay.expected(1) > 0;
+        self.in_flight_batch_count += std::mem::take(&mut self.waiting_batch_count);
+        (self.concurrency_peak, self.waiting_bytes_per_shard) = (self.in_flight_batch_count, 0);
+        self.rounds_started.send_modify(|started| *started += 1);
     }
 }
 
 /// A batch that is waiting or in flight. Drop it when the batch has completed.
-pub(super) struct RoundMember<'a> {
+pub(super) struct BatchingRoundGuard<'a> {
     rounds: &'a BatchRounds,
     /// The number of rounds before its own.
-    round: u64,
+    round_number: u64,
     sent_at: Option<Instant>,
 }
 
 impl BatchRounds {
-    fn lock_state(&self) -> MutexGuard<'_, RoundState> {
+    fn lock_state(&self) -> MutexGuard<'_, BatchingRoundState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Waits until the next round starts. `bytes_per_shard` is the mean size of the batch's parts.
-    pub(super) async fn join(&self, bytes_per_shard: usize) -> RoundMember<'_> {
+    pub(super) async fn join(&self, bytes_per_shard: usize) -> BatchingRoundGuard<'_> {
         let (mut member, mut started, wait_max) = {
             let mut state = self.lock_state();
-            let member = RoundMember { rounds: self, round: *state.started.borrow(), sent_at: None };
-            state.waiting += 1;
+            let member = BatchingRoundGuard {
+                rounds: self,
+                round_number: *state.rounds_started.borrow(),
+                sent_at: None,
+            };
+            state.waiting_batch_count += 1;
             state.waiting_bytes_per_shard += bytes_per_shard;
-            state.concurrency_peak = state.concurrency_peak.max(state.waiting + state.in_flight);
+            state.concurrency_peak =
+                state.concurrency_peak.max(state.waiting_batch_count + state.in_flight_batch_count);
             if state.is_round_complete() {
                 state.start_round(false);
             }
-            (member, state.started.subscribe(), state.last_latency.min(ROUND_WAIT_MAX))
+            (member, state.rounds_started.subscribe(), state.last_latency.min(ROUND_WAIT_MAX))
         };
-        let round = member.round;
+        let round = member.round_number;
         if tokio::time::timeout(wait_max, started.wait_for(|started| *started > round)).await.is_err() {
             let mut state = self.lock_state();
-            if *state.started.borrow() == round {
+            if *state.rounds_started.borrow() == round {
                 state.start_round(true);
             }
         }
@@ -96,13 +101,13 @@ impl BatchRounds {
     }
 }
 
-impl Drop for RoundMember<'_> {
+impl Drop for BatchingRoundGuard<'_> {
     fn drop(&mut self) {
         let mut state = self.rounds.lock_state();
-        if *state.started.borrow() == self.round {
-            state.waiting -= 1;
+        if *state.rounds_started.borrow() == self.round_number {
+            state.waiting_batch_count -= 1;
         } else {
-            state.in_flight -= 1;
+            state.in_flight_batch_count -= 1;
         }
         if let Some(sent_at) = self.sent_at {
             state.last_latency = sent_at.elapsed();
@@ -138,8 +143,8 @@ mod tests {
         let rounds = BatchRounds::default();
         join_all((1..=8).map(|client| run_client(&rounds, bytes_per_shard, ms(client)))).await;
         let state = rounds.lock_state();
-        assert_eq!((state.waiting, state.in_flight), (0, 0));
-        *state.started.borrow()
+        assert_eq!((state.waiting_batch_count, state.in_flight_batch_count), (0, 0));
+        *state.rounds_started.borrow()
     }
 
     #[tokio::test(start_paused = true)]
@@ -170,6 +175,6 @@ mod tests {
         assert!(tokio::time::timeout(ms(5), rounds.join(1_000)).await.is_err());
         drop(in_flight);
         let state = rounds.lock_state();
-        assert_eq!((state.waiting, state.in_flight), (0, 0));
+        assert_eq!((state.waiting_batch_count, state.in_flight_batch_count), (0, 0));
     }
 }

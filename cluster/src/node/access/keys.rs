@@ -51,7 +51,7 @@ pub(super) enum IssuerKeysError {
     #[error("request timed out")]
     Timeout,
     #[error("the issuer returned {0}")]
-    Status(StatusCode),
+    HttpErrorStatus(StatusCode),
     #[error("the response is not valid UTF-8")]
     NotUtf8,
     #[error(transparent)]
@@ -72,7 +72,7 @@ pub(super) enum IssuerKeysError {
 
 /// An issuer whose keys are refreshed for as long as a reference to it exists.
 pub(super) struct RefreshingTokenIssuer {
-    pub(super) issuer: Arc<TokenValidator>,
+    pub(super) token_validator: Arc<TokenValidator>,
     /// Triggers an immediate refresh.
     refresh_trigger: Arc<Notify>,
     /// The number of refreshes so far.
@@ -94,25 +94,26 @@ impl RefreshingTokenIssuer {
 pub(super) fn build_refreshing_issuer(
     config: &TokensConfig,
 ) -> Result<RefreshingTokenIssuer, IssuerKeysError> {
-    let issuer = Arc::new(TokenValidator::new_without_keys(config.token_requirements()));
-    if issuer_keys_url(&config.keys).is_none() {
+    let token_validator = Arc::new(TokenValidator::new_without_keys(config.token_requirements()));
+    if issuer_keys_url(&config.jwks_path_or_url).is_none() {
         // Report an invalid file immediately.
-        let keys = std::fs::read_to_string(&config.keys)
-            .map_err(|source| IssuerKeysError::ReadFile { path: config.keys.clone().into(), source })?;
-        issuer.set_keys(&keys).map_err(|error| IssuerKeysError::InvalidFile {
-            path: config.keys.clone().into(),
+        let keys = std::fs::read_to_string(&config.jwks_path_or_url).map_err(|source| {
+            IssuerKeysError::ReadFile { path: config.jwks_path_or_url.clone().into(), source }
+        })?;
+        token_validator.set_keys(&keys).map_err(|error| IssuerKeysError::InvalidFile {
+            path: config.jwks_path_or_url.clone().into(),
             source: error.into(),
         })?;
     }
     let (count_sender, refresh_count) = watch::channel(0);
     let refresh_trigger = Arc::new(Notify::new());
     tokio::spawn(refresh_loop(
-        Arc::downgrade(&issuer),
+        Arc::downgrade(&token_validator),
         config.clone(),
         refresh_trigger.clone(),
         count_sender,
     ));
-    Ok(RefreshingTokenIssuer { issuer, refresh_trigger, refresh_count })
+    Ok(RefreshingTokenIssuer { token_validator, refresh_trigger, refresh_count })
 }
 
 /// Returns the URL of the keys, or `None` if they are in a file.
@@ -129,15 +130,15 @@ async fn refresh_loop(
 ) {
     loop {
         let started_at = Instant::now();
-        let read = match issuer_keys_url(&config.keys) {
+        let read = match issuer_keys_url(&config.jwks_path_or_url) {
             Some(address) => {
                 let request = tokio::time::timeout(
                     ISSUER_KEY_FETCH_TIMEOUT,
-                    fetch_issuer_keys(&address, config.keys_authority.as_deref()),
+                    fetch_issuer_keys(&address, config.jwks_ca_certificate_path.as_deref()),
                 );
                 request.await.unwrap_or(Err(IssuerKeysError::Timeout))
             }
-            None => std::fs::read_to_string(&config.keys).map_err(IssuerKeysError::Io),
+            None => std::fs::read_to_string(&config.jwks_path_or_url).map_err(IssuerKeysError::Io),
         };
         let Some(issuer) = issuer.upgrade() else { return };
         let loaded = read.and_then(|keys| issuer.set_keys(&keys).map_err(IssuerKeysError::InvalidKeys));
@@ -145,7 +146,7 @@ async fn refresh_loop(
             Ok(()) => ISSUER_KEY_REFRESH_INTERVAL,
             Err(error) => {
                 let reason = error.to_string();
-                tracing::warn!(keys = config.keys, reason, "cannot load the token issuer's keys");
+                tracing::warn!(keys = config.jwks_path_or_url, reason, "cannot load the token issuer's keys");
                 if issuer.has_keys() { ISSUER_KEY_REFRESH_INTERVAL } else { ISSUER_KEY_RETRY_INTERVAL }
             }
         };
@@ -203,7 +204,7 @@ async fn send_http_get(
     let body = to_bytes(Body::new(response.into_body()), KEYS_BYTES_MAX).await;
     connection_task.abort();
     if status != StatusCode::OK {
-        return Err(IssuerKeysError::Status(status));
+        return Err(IssuerKeysError::HttpErrorStatus(status));
     }
     String::from_utf8(body?.to_vec()).map_err(|_| IssuerKeysError::NotUtf8)
 }
@@ -224,7 +225,7 @@ mod tests {
         let uri = |path: &str| issuer_keys_url(&format!("http://{local_address}{path}")).unwrap();
         assert_eq!(fetch_issuer_keys(&uri("/keys"), None).await.unwrap(), "{\"keys\":[]}");
         let missing = fetch_issuer_keys(&uri("/other"), None).await;
-        assert!(matches!(missing, Err(IssuerKeysError::Status(StatusCode::NOT_FOUND))));
+        assert!(matches!(missing, Err(IssuerKeysError::HttpErrorStatus(StatusCode::NOT_FOUND))));
         let tls = issuer_keys_url(&format!("https://{local_address}/keys")).unwrap();
         assert!(matches!(fetch_issuer_keys(&tls, None).await, Err(IssuerKeysError::MissingCa)));
         server.abort();

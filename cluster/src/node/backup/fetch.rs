@@ -26,13 +26,13 @@ const PAGES_PER_CHUNK: usize = 32;
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct BackupOutcome {
     /// The name of its manifest in the backup directory.
-    pub name: String,
+    pub manifest_name: String,
     /// The final byte counts.
     pub progress: BackupProgress,
     /// Whether the cluster checked its shards against each other. Nodes of an earlier release do not.
-    pub is_checked: bool,
+    pub is_cross_shard_checked: bool,
     /// The inconsistencies between shards. They exist in the ledger itself, not only in the backup.
-    pub errors: Vec<String>,
+    pub shard_inconsistencies: Vec<String>,
     /// Corrupt files of earlier backups that the cluster can no longer supply.
     pub corrupt_files: Vec<String>,
 }
@@ -69,7 +69,7 @@ pub async fn take_backup(
     on_progress: &ProgressCallback<'_>,
 ) -> Result<(String, BackupProgress), BackupError> {
     let outcome = take_and_verify_backup(client, backup_directory, verify_all, on_progress).await?;
-    Ok((outcome.name, outcome.progress))
+    Ok((outcome.manifest_name, outcome.progress))
 }
 
 /// Takes a backup into `backup_directory`, which may contain earlier ones. Also verifies the existing files,
@@ -81,7 +81,7 @@ pub async fn take_and_verify_backup(
     on_progress: &ProgressCallback<'_>,
 ) -> Result<BackupOutcome, BackupError> {
     let backup_directory: BackupDirectory = backup_directory.into();
-    backup_directory.storage.prepare_for_writing(backup_directory.keys.is_some())?;
+    backup_directory.storage.prepare_for_writing(backup_directory.encryption_keys.is_some())?;
     backup_directory.reject_mixed_encryption()?;
     let mut snapshots = 0;
     let (manifest, outcome) = loop {
@@ -90,32 +90,37 @@ pub async fn take_and_verify_backup(
         let fetch = BackupFetcher {
             client,
             backup_directory: &backup_directory,
-            snapshot: started.picture,
-            scope: if verify_all { VerificationScope::All } else { VerificationScope::for_today() },
+            snapshot_id: started.picture,
+            verification_scope: if verify_all {
+                VerificationScope::AllFiles
+            } else {
+                VerificationScope::for_today()
+            },
             on_progress,
             progress: Mutex::default(),
         };
         let shards = try_join_all(started.parts.iter().map(|part| fetch.fetch_shard(part))).await;
         match shards {
             Ok(shards) => {
-                let directory = backup_directory.store_by_hash(&started.directory, fetch.scope)?;
+                let cluster_directory_hash =
+                    backup_directory.store_by_hash(&started.directory, fetch.verification_scope)?;
                 let manifest = Manifest {
-                    version: MANIFEST_FORMAT_VERSION,
-                    cluster: started.cluster_id,
-                    directory,
+                    format_version: MANIFEST_FORMAT_VERSION,
+                    source_cluster_id: started.cluster_id,
+                    cluster_directory_hash,
                     shards,
                 };
                 let progress = *fetch.progress.lock().unwrap_or_else(PoisonError::into_inner);
-                let (is_checked, errors) = (started.is_checked, started.faults);
-                let corrupt = backup_directory.find_missing_or_corrupt_files(fetch.scope)?;
+                let (is_cross_shard_checked, shard_inconsistencies) = (started.is_checked, started.faults);
+                let corrupt = backup_directory.find_missing_or_corrupt_files(fetch.verification_scope)?;
                 let corrupt = corrupt.iter().map(|path| path.display().to_string()).collect();
                 break (
                     manifest,
                     BackupOutcome {
-                        name: String::new(),
+                        manifest_name: String::new(),
                         progress,
-                        is_checked,
-                        errors,
+                        is_cross_shard_checked,
+                        shard_inconsistencies,
                         corrupt_files: corrupt,
                     },
                 );
@@ -126,14 +131,14 @@ pub async fn take_and_verify_backup(
             Err(error) => return Err(error),
         }
     };
-    Ok(BackupOutcome { name: backup_directory.write_manifest(&manifest)?, ..outcome })
+    Ok(BackupOutcome { manifest_name: backup_directory.write_manifest(&manifest)?, ..outcome })
 }
 
 struct BackupFetcher<'a, S> {
     client: &'a S,
     backup_directory: &'a BackupDirectory,
-    snapshot: u64,
-    scope: VerificationScope,
+    snapshot_id: u64,
+    verification_scope: VerificationScope,
     on_progress: &'a ProgressCallback<'a>,
     progress: Mutex<BackupProgress>,
 }
@@ -151,7 +156,8 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
         selector: What,
     ) -> Result<wire::BackupPiece, BackupError> {
         let (group, node) = (part.group, part.node);
-        let request = wire::BackupPieceRequest { picture: self.snapshot, group, node, what: Some(selector) };
+        let request =
+            wire::BackupPieceRequest { picture: self.snapshot_id, group, node, what: Some(selector) };
         let chunk = self.client.read_backup(&request).await?;
         if chunk.content.is_empty() {
             return Err(malformed_chunk());
@@ -178,9 +184,9 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
     async fn fetch_shard(&self, part: &wire::BackupPart) -> Result<ManifestShardEntry, BackupError> {
         let listed = self.read_all_chunks(part, What::ContentsFrom).await?;
         let contents = SnapshotContents::decode(Bytes::from(listed.clone())).ok_or_else(malformed_chunk)?;
-        let segments: u64 = contents.segments.iter().map(|segment| segment.size).sum();
+        let segments: u64 = contents.segments.iter().map(|segment| segment.size_bytes).sum();
         self.update_progress(|progress| {
-            progress.bytes += segments + (contents.pages.len() * PAGE_BYTES) as u64;
+            progress.bytes_total += segments + (contents.pages.len() * PAGE_BYTES) as u64;
         });
         for segment in &contents.segments {
             self.fetch_segment(part, segment).await?;
@@ -188,7 +194,7 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
         self.fetch_pages(part, &contents.pages).await?;
         Ok(ManifestShardEntry {
             group: part.group,
-            contents: self.backup_directory.store_by_hash(&listed, self.scope)?,
+            table_of_contents_hash: self.backup_directory.store_by_hash(&listed, self.verification_scope)?,
         })
     }
 
@@ -196,7 +202,11 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
     /// otherwise only its name and size are checked.
     fn has_valid_file(&self, path: &Path, size: u64, is_valid: impl Fn(&[u8]) -> bool) -> bool {
         let is_valid: &dyn Fn(&[u8]) -> bool = &is_valid;
-        self.backup_directory.has_valid_file(path, size, self.scope.includes_file(path).then_some(is_valid))
+        self.backup_directory.has_valid_file(
+            path,
+            size,
+            self.verification_scope.includes_file(path).then_some(is_valid),
+        )
     }
 
     async fn fetch_segment(
@@ -204,9 +214,9 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
         part: &wire::BackupPart,
         segment: &SnapshotSegmentEntry,
     ) -> Result<(), BackupError> {
-        let SnapshotSegmentEntry { number, hash, size } = *segment;
+        let SnapshotSegmentEntry { number, hash, size_bytes } = *segment;
         let path = self.backup_directory.segment_path(&file_name(number, &hash));
-        let is_present = self.has_valid_file(&path, size, |bytes| SegmentHash::compute(bytes) == hash);
+        let is_present = self.has_valid_file(&path, size_bytes, |bytes| SegmentHash::compute(bytes) == hash);
         if !is_present {
             let selector = |offset| What::Segment(wire::SegmentPieceRequest { number, offset });
             let bytes = self.read_all_chunks(part, selector).await?;
@@ -215,7 +225,7 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
             }
             self.backup_directory.write(&path, &bytes)?;
         }
-        self.update_progress(|progress| progress.record_bytes_done(size, !is_present));
+        self.update_progress(|progress| progress.record_bytes_done(size_bytes, !is_present));
         Ok(())
     }
 
@@ -268,7 +278,7 @@ fn malformed_chunk() -> BackupError {
 }
 
 fn corrupt_part_error(part: &wire::BackupPart, description: &str) -> BackupError {
-    BackupError::Rejected(format!(
+    BackupError::InvalidRequest(format!(
         "shard {} on node {}: {description} is corrupt; the node will repair it from other replicas, \
          so retry the backup later",
         part.group, part.node

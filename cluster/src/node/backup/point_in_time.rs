@@ -39,9 +39,9 @@ use thiserror::Error;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RestorePoint {
     /// The target time, in nanoseconds since 1970.
-    pub nanoseconds: u64,
+    pub target_time_ns: u64,
     /// The directory or URL configured as `[archive] directory` on the nodes.
-    pub archive: PathBuf,
+    pub log_archive_path: PathBuf,
 }
 
 /// A text that is not a timestamp with a time zone, or is one before 1970.
@@ -82,9 +82,9 @@ impl From<ArchiveError> for BackupError {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct LogReplayStart {
     /// The last entry included in the backup.
-    pub(super) index: u64,
+    pub(super) last_backed_up_log_index: u64,
     /// The latest log time up to that entry.
-    pub(super) latest: u64,
+    pub(super) latest_log_time: u64,
 }
 
 /// The start positions of all groups.
@@ -96,32 +96,37 @@ pub(super) fn log_starts_after_backup(
     backup_dir: &BackupDirectory,
     manifest: &Manifest,
 ) -> Result<Option<LogReplayStarts>, BackupError> {
-    let stored = DirectoryBackup::read(&backup_dir.read_by_hash(&manifest.directory)?);
+    let stored = DirectoryBackup::read(&backup_dir.read_by_hash(&manifest.cluster_directory_hash)?);
     let stored = stored.map_err(|error| rejection_error(error.to_string()))?;
     let directory = stored.directory();
-    let has_log_times = directory.behaviour >= log_time::LOG_TIME_BEHAVIOUR_MIN
-        && directory.shards.iter().all(|shard| shard.behaviour >= log_time::LOG_TIME_BEHAVIOUR_MIN);
-    let Some((index, latest)) =
-        stored.last_index_and_log_time().filter(|(_, latest)| has_log_times && *latest > 0)
+    let has_log_times = directory.behaviour_version >= log_time::LOG_TIME_BEHAVIOUR_MIN
+        && directory.shards.iter().all(|shard| shard.behaviour_version >= log_time::LOG_TIME_BEHAVIOUR_MIN);
+    let Some((last_backed_up_log_index, latest_log_time)) =
+        stored.last_index_and_log_time().filter(|(_, latest_log_time)| has_log_times && *latest_log_time > 0)
     else {
         return Ok(None);
     };
-    let mut starts = LogReplayStarts::from([(GroupId::DIRECTORY.0, LogReplayStart { index, latest })]);
+    let mut starts = LogReplayStarts::from([(
+        GroupId::DIRECTORY.0,
+        LogReplayStart { last_backed_up_log_index, latest_log_time },
+    )]);
     for part in &manifest.shards {
-        let contents = SnapshotContents::decode(Bytes::from(backup_dir.read_by_hash(&part.contents)?));
-        let contents = contents.ok_or_else(|| BackupError::Corrupt(part.contents.clone()))?;
+        let contents =
+            SnapshotContents::decode(Bytes::from(backup_dir.read_by_hash(&part.table_of_contents_hash)?));
+        let contents = contents.ok_or_else(|| BackupError::Corrupt(part.table_of_contents_hash.clone()))?;
         let position = read_snapshot_mark(&contents.header)
             .map_err(|error| rejection_error(error.to_string()))?
             .position;
-        let latest = match contents.pages.iter().find(|page| page.id == CHECKPOINT_TIME_PAGE) {
+        let latest_log_time = match contents.pages.iter().find(|page| page.id == CHECKPOINT_TIME_PAGE) {
             Some(page) => {
                 let path = backup_dir.page_path(page.hash);
                 decode_latest_log_time(&backup_dir.read(&path)?)
             }
             None => 0,
         };
-        let Some(position) = position.filter(|_| latest > 0) else { return Ok(None) };
-        starts.insert(part.group, LogReplayStart { index: position.index, latest });
+        let Some(position) = position.filter(|_| latest_log_time > 0) else { return Ok(None) };
+        starts
+            .insert(part.group, LogReplayStart { last_backed_up_log_index: position.index, latest_log_time });
     }
     Ok(Some(starts))
 }
@@ -148,11 +153,11 @@ pub(super) fn latest_backup_before(
             continue;
         };
         any_has_log_times = true;
-        if starts.values().all(|start| start.latest <= target.nanoseconds) {
+        if starts.values().all(|start| start.latest_log_time <= target.target_time_ns) {
             return Ok(name);
         }
     }
-    let (backup_dir, time) = (backup_dir.path.display(), RestorePoint::format_time(target.nanoseconds));
+    let (backup_dir, time) = (backup_dir.path.display(), RestorePoint::format_time(target.target_time_ns));
     Err(rejection_error(if any_has_log_times {
         format!(
             "{backup_dir}: no backup was taken before {time}; choose a later time, or specify a \
@@ -169,41 +174,51 @@ pub(super) fn latest_backup_before(
 
 /// The part of one group's log to replay: its files and its last entry.
 struct GroupLogRange {
-    start: LogReplayStart,
-    through: u64,
-    files: Vec<LogRange>,
+    replay_start: LogReplayStart,
+    last_log_index: u64,
+    archive_files: Vec<LogRange>,
 }
 
 /// The archived logs from a backup up to the target time.
 pub(super) struct ArchivedLogs {
     disk: Arc<dyn Disk>,
     cluster: u128,
-    parts: BTreeMap<u32, GroupLogRange>,
+    log_ranges_by_group: BTreeMap<u32, GroupLogRange>,
     /// The shards that splits created up to the target time, each after its parent.
-    copies: Vec<SplitCopyOrigin>,
+    shards_created_by_splits: Vec<SplitCopyOrigin>,
 }
 
 /// The archived log of one group after a backup, up to the first gap.
 pub(super) struct ArchivedLog {
     /// The log time before which every point in time can be restored, provided that the files belong to the same
     /// history as the backup.
-    pub(super) until: u64,
+    pub(super) restorable_until_log_time: u64,
     /// The file that ends exactly at the backup's last entry. It is needed only to verify the history.
-    pub(super) anchor: Option<LogRange>,
+    pub(super) file_ending_at_backup: Option<LogRange>,
     /// The files with the entries after the backup.
-    pub(super) files: Vec<LogRange>,
+    pub(super) files_after_backup: Vec<LogRange>,
 }
 
 impl ArchivedLog {
     pub(super) fn find(disk: &dyn Disk, owner: LogOwner, start: LogReplayStart) -> Result<Self, BackupError> {
         let catalogue = LogArchiveCatalogue::open(disk, owner)?;
-        let files = catalogue.contiguous_ranges_from(start.index + 1);
-        let anchor = catalogue.ranges().iter().rfind(|file| file.last == start.index).copied();
-        let next = files.last().map_or(start.index, |file| file.last) + 1;
-        let latest = files.iter().map(|file| file.time).fold(start.latest, u64::max);
+        let files_after_backup = catalogue.contiguous_ranges_from(start.last_backed_up_log_index + 1);
+        let file_ending_at_backup = catalogue
+            .ranges()
+            .iter()
+            .rfind(|file| file.last_index == start.last_backed_up_log_index)
+            .copied();
+        let next =
+            files_after_backup.last().map_or(start.last_backed_up_log_index, |file| file.last_index) + 1;
+        let latest =
+            files_after_backup.iter().map(|file| file.latest_log_time).fold(start.latest_log_time, u64::max);
         let reached = ArchivePosition::read(disk, owner)?
-            .filter(|reached| reached.is_valid_for_reader(next, !files.is_empty()));
-        Ok(Self { until: reached.map_or(latest, |reached| latest.max(reached.time)), anchor, files })
+            .filter(|reached| reached.is_valid_for_reader(next, !files_after_backup.is_empty()));
+        Ok(Self {
+            restorable_until_log_time: reached.map_or(latest, |reached| latest.max(reached.latest_log_time)),
+            file_ending_at_backup,
+            files_after_backup,
+        })
     }
 }
 
@@ -245,63 +260,75 @@ impl ArchivedLogs {
                  cluster upgrade`",
             )
         })?;
-        let until = target.nanoseconds;
-        if let Some(start) = starts.values().find(|start| start.latest > until) {
-            let time = RestorePoint::format_time(start.latest);
+        let until = target.target_time_ns;
+        if let Some(start) = starts.values().find(|start| start.latest_log_time > until) {
+            let time = RestorePoint::format_time(start.latest_log_time);
             return Err(rejection_error(format!(
                 "the backup is from {time}, which is after the target time: specify an earlier backup"
             )));
         }
-        let cluster = u128::from_str_radix(&manifest.cluster, 16)
+        let cluster = u128::from_str_radix(&manifest.source_cluster_id, 16)
             .map_err(|error| rejection_error(error.to_string()))?;
-        let disk = open_archive_disk(&target.archive)?;
-        let mut logs = Self { disk, cluster, parts: BTreeMap::new(), copies: Vec::new() };
+        let disk = open_archive_disk(&target.log_archive_path)?;
+        let mut logs = Self {
+            disk,
+            cluster,
+            log_ranges_by_group: BTreeMap::new(),
+            shards_created_by_splits: Vec::new(),
+        };
         logs.add_new_shards(&mut starts, until)?;
         let mut contiguous = BTreeMap::new();
         for (group, start) in &starts {
             contiguous.insert(*group, ArchivedLog::find(&*logs.disk, logs.log_owner(*group), *start)?);
         }
         let needed = contiguous.iter().filter(|(group, _)| Some(**group) != lost);
-        let first_to_end = needed.map(|(group, log)| (group, log.until)).min_by_key(|(_, end)| *end);
+        let first_to_end =
+            needed.map(|(group, log)| (group, log.restorable_until_log_time)).min_by_key(|(_, end)| *end);
         if let Some((group, end)) = first_to_end.filter(|(_, end)| *end <= until) {
             return Err(rejection_error(format!(
                 "{}: the log of {} ends at {}, so no later point in time can be restored",
-                target.archive.display(),
+                target.log_archive_path.display(),
                 if *group == 0 { "the cluster directory".to_owned() } else { format!("shard {group}") },
                 RestorePoint::format_time(end.saturating_sub(1)),
             )));
         }
-        let mut parts = BTreeMap::new();
+        let mut log_ranges_by_group = BTreeMap::new();
         for (group, log) in contiguous {
-            let part = logs.group_log_range(group, starts[&group], log.files, until)?;
-            let mut chain =
-                VerifiedLogChain::starting_after(GroupId(group), part.start.index, part.start.latest);
-            for file in log.anchor.iter().chain(&part.files) {
+            let part = logs.group_log_range(group, starts[&group], log.files_after_backup, until)?;
+            let mut chain = VerifiedLogChain::starting_after(
+                GroupId(group),
+                part.replay_start.last_backed_up_log_index,
+                part.replay_start.latest_log_time,
+            );
+            for file in log.file_ending_at_backup.iter().chain(&part.archive_files) {
                 verify_file(&*logs.disk, logs.log_owner(group), &mut chain, file)?;
             }
-            parts.insert(group, part);
+            log_ranges_by_group.insert(group, part);
         }
-        Ok(Self { parts, ..logs })
+        Ok(Self { log_ranges_by_group, ..logs })
     }
 
     /// Adds the shards that splits created between the backup and the target time.
     fn add_new_shards(&mut self, starts: &mut LogReplayStarts, until: u64) -> Result<(), BackupError> {
         let Some(start) = starts.get(&0).copied() else { return Ok(()) };
-        for file in ArchivedLog::find(&*self.disk, self.log_owner(0), start)?.files {
+        for file in ArchivedLog::find(&*self.disk, self.log_owner(0), start)?.files_after_backup {
             for split in read_logged_splits(&*self.disk, self.cluster, &file)? {
-                let is_included = split.index > start.index && split.time <= until;
+                let is_included = split.log_index > start.last_backed_up_log_index && split.log_time <= until;
                 if let Some(copy) = split
                     .reproducible_split_origin()
-                    .filter(|copy| is_included && !starts.contains_key(&copy.group))
+                    .filter(|copy| is_included && !starts.contains_key(&copy.new_shard))
                 {
                     starts.insert(
-                        copy.group,
-                        LogReplayStart { index: SHARD_COPY_LOG_INDEX, latest: split.time },
+                        copy.new_shard,
+                        LogReplayStart {
+                            last_backed_up_log_index: SHARD_COPY_LOG_INDEX,
+                            latest_log_time: split.log_time,
+                        },
                     );
-                    self.copies.push(copy);
+                    self.shards_created_by_splits.push(copy);
                 }
             }
-            if file.time > until {
+            if file.latest_log_time > until {
                 break;
             }
         }
@@ -313,9 +340,9 @@ impl ArchivedLogs {
     /// itself.
     pub(super) fn shard_log_lineage(&self, group: u32) -> Vec<(u32, u64)> {
         let mut lineage = vec![(group, u64::MAX)];
-        for copy in self.copies.iter().rev() {
-            if copy.group == lineage[0].0 {
-                lineage.insert(0, (copy.parent, copy.at));
+        for copy in self.shards_created_by_splits.iter().rev() {
+            if copy.new_shard == lineage[0].0 {
+                lineage.insert(0, (copy.parent_shard, copy.copied_parent_log_index));
             }
         }
         lineage
@@ -323,19 +350,21 @@ impl ArchivedLogs {
 
     /// Returns the log time up to which a group's archived log is complete. Its last entry may be much older.
     pub(super) fn complete_until(&self, group: u32) -> Result<u64, BackupError> {
-        let Some(part) = self.parts.get(&group) else { return Ok(0) };
-        Ok(ArchivedLog::find(&*self.disk, self.log_owner(group), part.start)?.until.saturating_sub(1))
+        let Some(part) = self.log_ranges_by_group.get(&group) else { return Ok(0) };
+        Ok(ArchivedLog::find(&*self.disk, self.log_owner(group), part.replay_start)?
+            .restorable_until_log_time
+            .saturating_sub(1))
     }
 
     /// Returns the highest index that the archive knows of a group's log, even beyond a gap.
     pub(super) fn last_archived_index(&self, group: u32) -> Result<u64, BackupError> {
         let (disk, owner) = (&*self.disk, self.log_owner(group));
-        let reached = ArchivePosition::read(disk, owner)?.map_or(0, |reached| reached.next);
-        let known = reached.max(self.parts.get(&group).map_or(0, |part| part.through));
+        let reached = ArchivePosition::read(disk, owner)?.map_or(0, |reached| reached.next_log_index);
+        let known = reached.max(self.log_ranges_by_group.get(&group).map_or(0, |part| part.last_log_index));
         Ok(LogArchiveCatalogue::open(disk, owner)?
             .ranges()
             .iter()
-            .map(|file| file.last)
+            .map(|file| file.last_index)
             .fold(known, u64::max))
     }
 
@@ -346,31 +375,37 @@ impl ArchivedLogs {
     fn group_log_range(
         &self,
         group: u32,
-        start: LogReplayStart,
-        mut files: Vec<LogRange>,
+        replay_start: LogReplayStart,
+        mut archive_files: Vec<LogRange>,
         until: u64,
     ) -> Result<GroupLogRange, BackupError> {
-        let mut cut = LogPrefixScanner::new(until, start.latest);
+        let mut cut = LogPrefixScanner::new(until, replay_start.latest_log_time);
         let mut before = cut;
         let is_fully_included = |file: &&LogRange| {
             before = cut;
-            cut.next_entry_is_within_cut(file.time)
+            cut.next_entry_is_within_cut(file.latest_log_time)
         };
-        let included_files = files.iter().take_while(is_fully_included).count();
-        let mut through = files[..included_files].last().map_or(start.index, |file| file.last);
-        if let Some(file) = files.get(included_files) {
+        let included_files = archive_files.iter().take_while(is_fully_included).count();
+        let mut last_log_index = archive_files[..included_files]
+            .last()
+            .map_or(replay_start.last_backed_up_log_index, |file| file.last_index);
+        if let Some(file) = archive_files.get(included_files) {
             // The target time falls within this file.
-            for entry in self.read(group, file)?.iter().filter(|entry| entry.position.index > start.index) {
+            for entry in self
+                .read(group, file)?
+                .iter()
+                .filter(|entry| entry.position.index > replay_start.last_backed_up_log_index)
+            {
                 let time =
                     entry.entry_batch().map_or(0, |entry_batch| log_time_of(GroupId(group), &entry_batch));
                 if !before.next_entry_is_within_cut(time) {
                     break;
                 }
-                through = entry.position.index;
+                last_log_index = entry.position.index;
             }
         }
-        files.truncate(included_files + 1);
-        Ok(GroupLogRange { start, through, files })
+        archive_files.truncate(included_files + 1);
+        Ok(GroupLogRange { replay_start, last_log_index, archive_files })
     }
 
     fn read(&self, group: u32, file: &LogRange) -> Result<Vec<CommittedEntry>, BackupError> {
@@ -382,13 +417,15 @@ impl ArchivedLogs {
         &self,
         group: u32,
     ) -> impl Iterator<Item = Result<Vec<(LogPosition, EntryBatch)>, BackupError>> {
-        let part = self.parts.get(&group);
-        part.into_iter().flat_map(|part| part.files.iter().map(move |file| (part, file))).map(
+        let part = self.log_ranges_by_group.get(&group);
+        part.into_iter().flat_map(|part| part.archive_files.iter().map(move |file| (part, file))).map(
             move |(part, file)| {
                 let mut entry_batches = Vec::new();
                 for entry in self.read(group, file)? {
                     let Some(entry_batch) = entry.entry_batch() else { continue };
-                    if entry.position.index <= part.start.index || entry.position.index > part.through {
+                    if entry.position.index <= part.replay_start.last_backed_up_log_index
+                        || entry.position.index > part.last_log_index
+                    {
                         continue;
                     }
                     if log_time_of(GroupId(group), &entry_batch) == 0 {
@@ -425,13 +462,17 @@ impl ArchivedLogs {
     ) -> Result<DirectoryBackup, BackupError> {
         let mut stored = self.cluster_directory_as_of(stored, u64::MAX)?;
         let has_parent_log = |copy: &SplitCopyOrigin| {
-            self.parts
-                .get(&copy.parent)
-                .is_some_and(|part| (part.start.index..=part.through).contains(&copy.at))
+            self.log_ranges_by_group.get(&copy.parent_shard).is_some_and(|part| {
+                (part.replay_start.last_backed_up_log_index..=part.last_log_index)
+                    .contains(&copy.copied_parent_log_index)
+            })
         };
         if !stored.try_abort_split_for_restore()
-            || !stored.directory().all_shard_entries().all(|shard| self.parts.contains_key(&shard.group))
-            || !self.copies.iter().all(has_parent_log)
+            || !stored
+                .directory()
+                .all_shard_entries()
+                .all(|shard| self.log_ranges_by_group.contains_key(&shard.group))
+            || !self.shards_created_by_splits.iter().all(has_parent_log)
         {
             return Err(rejection_error(
                 "a shard was added between the backup and the target time, before `fen cluster upgrade`: restore to a \
@@ -443,8 +484,11 @@ impl ArchivedLogs {
 
     /// Returns the number of log bytes to replay for a group.
     pub(super) fn replay_size_bytes(&self, group: u32) -> u64 {
-        let parts = self.shard_log_lineage(group).into_iter().filter_map(|(group, _)| self.parts.get(&group));
-        parts.flat_map(|part| &part.files).map(|file| file.bytes).sum()
+        let parts = self
+            .shard_log_lineage(group)
+            .into_iter()
+            .filter_map(|(group, _)| self.log_ranges_by_group.get(&group));
+        parts.flat_map(|part| &part.archive_files).map(|file| file.file_bytes).sum()
     }
 
     fn replay_shard_log(
@@ -455,7 +499,12 @@ impl ArchivedLogs {
     ) -> Result<(), BackupError> {
         let replay_error =
             |error: io::Error| rejection_error(format!("shard {group}: cannot replay its log: {error}"));
-        let sizes = self.parts.get(&group).into_iter().flat_map(|part| &part.files).map(|file| file.bytes);
+        let sizes = self
+            .log_ranges_by_group
+            .get(&group)
+            .into_iter()
+            .flat_map(|part| &part.archive_files)
+            .map(|file| file.file_bytes);
         for (entry_batches, bytes) in self.entry_batches(group).zip(sizes) {
             for (position, entry_batch) in
                 entry_batches?.into_iter().filter(|(position, _)| position.index <= through)
@@ -489,14 +538,21 @@ pub fn are_other_groups_archived(
     lost: u32,
 ) -> Result<bool, BackupError> {
     let manifest = backup_dir.read_manifest(&latest_backup_before(backup_dir, target)?)?;
-    let cluster =
-        u128::from_str_radix(&manifest.cluster, 16).map_err(|error| rejection_error(error.to_string()))?;
+    let cluster = u128::from_str_radix(&manifest.source_cluster_id, 16)
+        .map_err(|error| rejection_error(error.to_string()))?;
     let mut starts = log_starts_after_backup(backup_dir, &manifest)?.unwrap_or_default();
-    let disk = open_archive_disk(&target.archive)?;
-    let mut logs = ArchivedLogs { disk, cluster, parts: BTreeMap::new(), copies: Vec::new() };
-    logs.add_new_shards(&mut starts, target.nanoseconds)?;
+    let disk = open_archive_disk(&target.log_archive_path)?;
+    let mut logs = ArchivedLogs {
+        disk,
+        cluster,
+        log_ranges_by_group: BTreeMap::new(),
+        shards_created_by_splits: Vec::new(),
+    };
+    logs.add_new_shards(&mut starts, target.target_time_ns)?;
     for (group, start) in starts.into_iter().filter(|(group, _)| *group != lost) {
-        if ArchivedLog::find(&*logs.disk, logs.log_owner(group), start)?.until <= target.nanoseconds {
+        if ArchivedLog::find(&*logs.disk, logs.log_owner(group), start)?.restorable_until_log_time
+            <= target.target_time_ns
+        {
             return Ok(false);
         }
     }
@@ -505,10 +561,10 @@ pub fn are_other_groups_archived(
 
 /// Opens a shard's ledger without threads, so that nothing holds its directory open once it is dropped.
 pub(super) fn open_shard_machine(group: u32, shard_dir: &ShardDir) -> io::Result<ShardMachine> {
-    let executor = Executor::Tasks(Arc::new(NoJobDelay));
+    let executor = Executor::AsyncRuntimeTasks(Arc::new(NoJobDelay));
     ShardMachine::open(
         group,
-        ReleaseVersions::CURRENT.behaviour,
+        ReleaseVersions::CURRENT.behaviour_version_max,
         executor,
         shard_dir.clone(),
         &DiskSpace::default(),

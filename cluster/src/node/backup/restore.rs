@@ -41,13 +41,13 @@ const RESTORE_MARKER_FILE: &str = "RESTORING";
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RestoreOutcome {
     /// The backup's name.
-    pub backup: String,
+    pub backup_name: String,
     /// The cluster from which the backup was taken.
-    pub from_cluster: String,
+    pub source_cluster_id: String,
     /// The number of shards.
-    pub shards: usize,
+    pub shard_count: usize,
     /// The nodes whose data was written.
-    pub nodes: Vec<u64>,
+    pub restored_nodes: Vec<u64>,
 }
 
 /// Returns whether a node's data directory contains an incomplete restore.
@@ -101,31 +101,32 @@ fn initial_standby_state(
     fen_objects::open_archive(archive).map_err(file_error(archive))?;
     let starts = point_in_time::log_starts_after_backup(backup_dir, manifest)?.ok_or_else(|| {
         let reason = "this backup cannot be rolled forward: take a new one after `fen cluster upgrade`";
-        BackupError::Rejected(reason.to_owned())
+        BackupError::InvalidRequest(reason.to_owned())
     })?;
-    let reached = starts.values().map(|start| start.latest).max().unwrap_or_default();
-    let positions = starts.into_iter().map(|(group, start)| (group, start.index)).collect();
-    Ok(Standby::from_backup((site, &manifest.cluster), archive.to_owned(), (positions, reached)))
+    let reached = starts.values().map(|start| start.latest_log_time).max().unwrap_or_default();
+    let positions =
+        starts.into_iter().map(|(group, start)| (group, start.last_backed_up_log_index)).collect();
+    Ok(Standby::from_backup((site, &manifest.source_cluster_id), archive.to_owned(), (positions, reached)))
 }
 
 fn restore_all_nodes(
     backup_dir: &BackupDirectory,
-    (backup, target, standby_source): (Option<&str>, Option<&RestorePoint>, Option<(&str, &Path)>),
-    configs: &[Config],
+    (backup_name, target, standby_source): (Option<&str>, Option<&RestorePoint>, Option<(&str, &Path)>),
+    node_configs: &[Config],
     only: Option<u64>,
     on_progress: &ProgressCallback<'_>,
 ) -> Result<RestoreOutcome, BackupError> {
-    let backup = match (backup, target) {
+    let backup_name = match (backup_name, target) {
         (Some(name), _) => name.to_owned(),
         (None, Some(target)) => point_in_time::latest_backup_before(backup_dir, target)?,
         (None, None) => backup_dir.list_backups()?.pop().ok_or_else(|| {
-            BackupError::Rejected(format!("{}: no completed backup found", backup_dir.path.display()))
+            BackupError::InvalidRequest(format!("{}: no completed backup found", backup_dir.path.display()))
         })?,
     };
-    let manifest = backup_dir.read_manifest(&backup)?;
-    let stored = DirectoryBackup::read(&backup_dir.read_by_hash(&manifest.directory)?);
+    let manifest = backup_dir.read_manifest(&backup_name)?;
+    let stored = DirectoryBackup::read(&backup_dir.read_by_hash(&manifest.cluster_directory_hash)?);
     let stored = stored.map_err(|error| {
-        BackupError::Rejected(format!("{backup}: cannot read its cluster directory: {error}"))
+        BackupError::InvalidRequest(format!("{backup_name}: cannot read its cluster directory: {error}"))
     })?;
     let logs = target.map(|target| ArchivedLogs::open(backup_dir, &manifest, target)).transpose()?;
     let stored = match &logs {
@@ -135,49 +136,57 @@ fn restore_all_nodes(
     let standby = standby_source
         .map(|standby_source| initial_standby_state(backup_dir, &manifest, standby_source))
         .transpose()?;
-    let nodes = validate_new_cluster_nodes(configs, &manifest)?;
+    let nodes = validate_new_cluster_nodes(node_configs, &manifest)?;
     let selected: Vec<&Config> =
-        configs.iter().filter(|config| only.is_none_or(|only| only == config.node)).collect();
+        node_configs.iter().filter(|config| only.is_none_or(|only| only == config.node_id)).collect();
     if selected.is_empty() {
-        return Err(BackupError::Rejected("no configuration matches the specified node".to_owned()));
+        return Err(BackupError::InvalidRequest("no configuration matches the specified node".to_owned()));
     }
     let skipped = |group| (group, stored.directory().skipped_commands_of_shard(group));
     let skipped_commands = stored.directory().all_shard_entries().map(|shard| skipped(shard.group)).collect();
     let directory = stored.bootstrap_on_nodes(nodes).map_err(rejection_error)?;
-    let positions = standby.as_ref().map(|standby| standby.places.clone()).unwrap_or_default();
+    let standby_start_log_indexes =
+        standby.as_ref().map(|standby| standby.primary_log_indexes.clone()).unwrap_or_default();
     let directory = standby.into_iter().fold(directory, DirectoryBackup::into_standby);
     let (logs, progress) = (logs.as_ref(), BackupProgress::default());
-    let mut job =
-        RestoreJob { backup_dir, configs, logs, skipped_commands, positions, on_progress, progress };
+    let mut job = RestoreJob {
+        backup_dir,
+        node_configs,
+        archived_logs: logs,
+        skipped_commands,
+        standby_start_log_indexes,
+        on_progress,
+        progress,
+    };
     let mut contents = Vec::new();
     for shard in directory.directory().all_shard_entries() {
-        let (group, holders) = (shard.group, &shard.holders);
+        let (group, holders) = (shard.group, &shard.replica_nodes);
         let decoded = read_ancestor_snapshot(
             backup_dir,
             &manifest,
             logs.map_or(group, |logs| logs.shard_log_lineage(group)[0].0),
         )?;
-        let copies = selected.iter().filter(|config| holders.contains(&config.node)).count() as u64;
-        let segments: u64 = decoded.segments.iter().map(|segment| segment.size).sum();
+        let copies = selected.iter().filter(|config| holders.contains(&config.node_id)).count() as u64;
+        let segments: u64 = decoded.segments.iter().map(|segment| segment.size_bytes).sum();
         let log = logs.map_or(0, |logs| logs.replay_size_bytes(group));
-        job.progress.bytes += copies * (segments + log + (decoded.pages.len() * PAGE_BYTES) as u64);
+        job.progress.bytes_total += copies * (segments + log + (decoded.pages.len() * PAGE_BYTES) as u64);
         contents.push((group, decoded));
     }
     for config in &selected {
         job.restore_node(config, &directory, &contents)?;
         if let Some(target) = target {
             // The node may run in another working directory.
-            let archive =
-                fen_objects::absolute_location(&target.archive).map_err(file_error(&target.archive))?;
-            let source = ArchiveSource { archive, cluster: manifest.cluster.clone() };
-            source.write_to_data_directory(&config.data).map_err(file_error(&config.data))?;
+            let log_archive_path = fen_objects::absolute_location(&target.log_archive_path)
+                .map_err(file_error(&target.log_archive_path))?;
+            let source = ArchiveSource { log_archive_path, cluster: manifest.source_cluster_id.clone() };
+            source.write_to_data_directory(&config.data_dir).map_err(file_error(&config.data_dir))?;
         }
     }
     Ok(RestoreOutcome {
-        backup,
-        from_cluster: manifest.cluster.clone(),
-        shards: contents.len(),
-        nodes: selected.iter().map(|config| config.node).collect(),
+        backup_name,
+        source_cluster_id: manifest.source_cluster_id.clone(),
+        shard_count: contents.len(),
+        restored_nodes: selected.iter().map(|config| config.node_id).collect(),
     })
 }
 
@@ -188,10 +197,10 @@ pub(super) fn read_ancestor_snapshot(
     group: u32,
 ) -> Result<SnapshotContents, BackupError> {
     let part = manifest.shards.iter().find(|part| part.group == group);
-    let part =
-        part.ok_or_else(|| BackupError::Rejected(format!("the backup does not contain shard {group}")))?;
-    let bytes = Bytes::from(backup_dir.read_by_hash(&part.contents)?);
-    SnapshotContents::decode(bytes).ok_or_else(|| BackupError::Corrupt(part.contents.clone()))
+    let part = part
+        .ok_or_else(|| BackupError::InvalidRequest(format!("the backup does not contain shard {group}")))?;
+    let bytes = Bytes::from(backup_dir.read_by_hash(&part.table_of_contents_hash)?);
+    SnapshotContents::decode(bytes).ok_or_else(|| BackupError::Corrupt(part.table_of_contents_hash.clone()))
 }
 
 /// Validates that the configurations form one new cluster and returns its nodes.
@@ -199,7 +208,7 @@ fn validate_new_cluster_nodes(
     configs: &[Config],
     manifest: &Manifest,
 ) -> Result<BTreeMap<u64, NodeEntry>, BackupError> {
-    let reject = |reason: String| Err(BackupError::Rejected(reason));
+    let reject = |reason: String| Err(BackupError::InvalidRequest(reason));
     let entry = |config: &Config| {
         let wire::Node { id, peer_address, client_address } = config.node_entry().map_err(rejection_error)?;
         Ok((id, NodeEntry { peer_address, client_address }))
@@ -209,12 +218,12 @@ fn validate_new_cluster_nodes(
         return reject("a node is listed more than once".to_owned());
     }
     let id = |text: &str| u128::from_str_radix(text, 16).ok();
-    let mut clusters = configs.iter().map(|config| id(&config.cluster));
-    if clusters.clone().any(|cluster| cluster == id(&manifest.cluster)) {
+    let mut clusters = configs.iter().map(|config| id(&config.cluster_id));
+    if clusters.clone().any(|cluster| cluster == id(&manifest.source_cluster_id)) {
         return reject(format!(
             "cluster: {} is the id of the cluster that was backed up; the new cluster needs its own \
              id, so that their nodes never connect to each other",
-            manifest.cluster
+            manifest.source_cluster_id
         ));
     }
     let first = clusters.next();
@@ -226,13 +235,13 @@ fn validate_new_cluster_nodes(
 
 struct RestoreJob<'a> {
     backup_dir: &'a BackupDirectory,
-    configs: &'a [Config],
+    node_configs: &'a [Config],
     /// The archived logs to replay after the backup.
-    logs: Option<&'a ArchivedLogs>,
+    archived_logs: Option<&'a ArchivedLogs>,
     /// Commands that the cluster skipped, by shard.
     skipped_commands: BTreeMap<u32, Vec<FailedCommand>>,
     /// For a standby, the log index of each shard after which it starts following.
-    positions: BTreeMap<u32, u64>,
+    standby_start_log_indexes: BTreeMap<u32, u64>,
     on_progress: &'a ProgressCallback<'a>,
     progress: BackupProgress,
 }
@@ -244,18 +253,18 @@ impl RestoreJob<'_> {
         directory: &DirectoryBackup,
         shards: &[(u32, SnapshotContents)],
     ) -> Result<(), BackupError> {
-        let data = &config.data;
-        let disk = RealDisk::open(data).map_err(|error| BackupError::Rejected(error.to_string()))?;
+        let data = &config.data_dir;
+        let disk = RealDisk::open(data).map_err(|error| BackupError::InvalidRequest(error.to_string()))?;
         let disk: Arc<dyn Disk> = Arc::new(disk);
         let marker_path = Path::new(RESTORE_MARKER_FILE);
         if !is_partially_restored(&*disk) {
             for name in ["log", "shards", "directory"] {
                 if data.join(name).exists() {
-                    return Err(BackupError::Rejected(format!(
+                    return Err(BackupError::InvalidRequest(format!(
                         "{}: already contains a node's data; specify an empty directory in node {}'s \
                          configuration",
                         data.display(),
-                        config.node
+                        config.node_id
                     )));
                 }
             }
@@ -265,17 +274,18 @@ impl RestoreJob<'_> {
         let marker = disk.open(marker_path).map_err(file_error(data))?;
         if marker.size().map_err(file_error(data))? > 0 {
             point_in_time::remove_restored_shards(data)?;
-        } else if self.logs.is_some() {
+        } else if self.archived_logs.is_some() {
             let marked = marker.write_at(b"until", 0).and_then(|()| marker.sync());
             marked.map_err(file_error(data))?;
         }
         for (group, contents) in shards {
             let shard_entry = directory.directory().shard_entry(GroupId(*group));
-            let Some(held_shard) = shard_entry.filter(|held_shard| held_shard.holders.contains(&config.node))
+            let Some(held_shard) =
+                shard_entry.filter(|held_shard| held_shard.replica_nodes.contains(&config.node_id))
             else {
                 continue;
             };
-            let members = self.raft_members(&held_shard.holders);
+            let members = self.raft_members(&held_shard.replica_nodes);
             let base = shard_dir(*group);
             self.restore_shard(&disk, (*group, base.as_path()), contents, &members).map_err(|error| {
                 match error {
@@ -285,19 +295,19 @@ impl RestoreJob<'_> {
                     // This includes errors in backup files, which already name their path.
                     BackupError::File { .. }
                     | BackupError::Corrupt(_)
-                    | BackupError::Rejected(_)
+                    | BackupError::InvalidRequest(_)
                     | BackupError::Client(_) => error,
                 }
             })?;
         }
-        let all: Vec<u64> = self.configs.iter().map(|config| config.node).collect();
+        let all: Vec<u64> = self.node_configs.iter().map(|config| config.node_id).collect();
         directory.write(disk.clone(), &self.raft_members(&all)).map_err(file_error(data))?;
         disk.remove(marker_path).and_then(|()| disk.sync_dir(Path::new(""))).map_err(file_error(data))
     }
 
     fn raft_members(&self, nodes: &[u64]) -> fen_raft::Members {
         raft_members_from_configs(
-            &self.configs.iter().filter(|config| nodes.contains(&config.node)).collect::<Vec<_>>(),
+            &self.node_configs.iter().filter(|config| nodes.contains(&config.node_id)).collect::<Vec<_>>(),
         )
     }
 
@@ -314,10 +324,13 @@ impl RestoreJob<'_> {
         let next = previous.next_checkpoint_dir().map_err(io_error)?;
         // The ledger now belongs to the new shard, whose log starts after it.
         let bootstrap_mark = SnapshotMetadata::bootstrap(members).map_err(io_error)?;
-        let start = self.logs.is_none().then(|| (&bootstrap_mark, self.positions.get(&group).copied()));
+        let start = self
+            .archived_logs
+            .is_none()
+            .then(|| (&bootstrap_mark, self.standby_start_log_indexes.get(&group).copied()));
         let backup_dir = self.backup_dir;
         unpack_backup(backup_dir, contents, (&next, base), start, &mut |bytes| self.report_progress(bytes))?;
-        if let Some(logs) = self.logs {
+        if let Some(logs) = self.archived_logs {
             for log in logs.shard_log_lineage(group) {
                 let skipped = self.skipped_commands.get(&log.0).cloned().unwrap_or_default();
                 logs.apply(log, &next, (bootstrap_mark.clone(), skipped), &mut |bytes| {
@@ -351,8 +364,8 @@ pub(super) fn unpack_backup(
         let bytes = backup_dir.read(&path)?;
         // Fails if the bytes do not match the hash.
         let installed = journal.install_segment(segment.number, &segment.hash, &bytes);
-        installed.map_err(|error| BackupError::Rejected(format!("{}: {error}", path.display())))?;
-        on_progress(segment.size);
+        installed.map_err(|error| BackupError::InvalidRequest(format!("{}: {error}", path.display())))?;
+        on_progress(segment.size_bytes);
     }
     let mut store = target.open_checkpoint_store().map_err(io_error)?;
     let tables = contents.pages.iter().map(|page| page.id.table);

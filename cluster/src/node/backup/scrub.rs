@@ -17,8 +17,8 @@ const CORRUPT_LIST_FILE: &str = "DAMAGED";
 /// at once.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum VerificationScope {
-    All,
-    Daily(u64),
+    AllFiles,
+    DailyShareOfFiles(u64),
 }
 
 impl VerificationScope {
@@ -26,15 +26,15 @@ impl VerificationScope {
 
     pub(super) fn for_today() -> Self {
         let seconds = u64::try_from(jiff::Timestamp::now().as_second()).unwrap_or(0);
-        Self::Daily(seconds / 86_400 % Self::FULL_VERIFICATION_CYCLE_DAYS)
+        Self::DailyShareOfFiles(seconds / 86_400 % Self::FULL_VERIFICATION_CYCLE_DAYS)
     }
 
     /// Returns whether a file is verified in this run. Names are hashes, so they are spread evenly over the
     /// days.
     pub(super) fn includes_file(self, path: &Path) -> bool {
         match self {
-            Self::All => true,
-            Self::Daily(day) => {
+            Self::AllFiles => true,
+            Self::DailyShareOfFiles(day) => {
                 let sum = BackupDirectory::name(path)
                     .bytes()
                     .fold(0, |sum, byte| sum * 31 % 1_000_003 + u64::from(byte));
@@ -80,21 +80,21 @@ impl BackupDirectory {
             let manifest = match self.read_manifest(&backup) {
                 Ok(manifest) => manifest,
                 // A backup from a later release.
-                Err(BackupError::Rejected(_)) => continue,
+                Err(BackupError::InvalidRequest(_)) => continue,
                 Err(_invalid) => {
                     // An unrelated `.json` file is not a backup.
                     corrupt_files.extend(is_manifest_name(&backup).then(|| self.path.join(backup)));
                     continue;
                 }
             };
-            referenced_files.insert(self.contents_list_path(&manifest.directory));
-            for ManifestShardEntry { contents, .. } in manifest.shards {
-                if !referenced_files.insert(self.contents_list_path(&contents)) {
+            referenced_files.insert(self.contents_list_path(&manifest.cluster_directory_hash));
+            for ManifestShardEntry { table_of_contents_hash, .. } in manifest.shards {
+                if !referenced_files.insert(self.contents_list_path(&table_of_contents_hash)) {
                     continue;
                 }
                 // If a contents list is corrupt, the files that it names are unknown, but the list itself is reported.
                 let listed = self
-                    .read_by_hash(&contents)
+                    .read_by_hash(&table_of_contents_hash)
                     .ok()
                     .and_then(|listed| SnapshotContents::decode(listed.into()));
                 let Some(listed) = listed else { continue };
@@ -110,8 +110,8 @@ impl BackupDirectory {
         let (name, bytes) = match (Self::name(path), self.read(path)) {
             (name, Ok(bytes)) => (name, bytes),
             // A file that is encrypted with a key that was not supplied cannot be checked.
-            (_, Err(BackupError::Rejected(_))) => {
-                let Some(keys) = &self.keys else { return false };
+            (_, Err(BackupError::InvalidRequest(_))) => {
+                let Some(keys) = &self.encryption_keys else { return false };
                 return self.storage.read(path).is_ok_and(|sealed| keys.lacks_key_for(&sealed));
             }
             (_, Err(_)) => return false,

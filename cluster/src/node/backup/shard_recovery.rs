@@ -60,45 +60,45 @@ pub struct ShardRecoveryRequest<'a> {
     /// The shard.
     pub group: u32,
     /// A log time at which the shard had lost its quorum and its lost nodes were being replaced.
-    pub until: u64,
+    pub quorum_lost_log_time: u64,
     /// The nodes that are known to run without any of the shard's log.
-    pub empty_nodes: &'a [u64],
+    pub nodes_without_shard_log: &'a [u64],
     /// The suspense accounts, one per currency. One replaces the customer's account in a cross-shard transfer that
     /// cannot be applied to that account again.
-    pub suspense: &'a [AccountId],
+    pub suspense_accounts: &'a [AccountId],
     /// Whether to install the result as the node's replica. If `false`, the recovery is a dry run.
-    pub installs: bool,
+    pub should_install_replica: bool,
 }
 
 /// The result of a shard's recovery.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RecoveredShard {
     /// The backup's name.
-    pub backup: String,
+    pub backup_name: String,
     /// The log time up to which nothing is lost.
-    pub complete_until: u64,
+    pub lossless_until_log_time: u64,
     /// Whether the node's own replica had more of the shard's log than the archive.
-    pub is_from_replica: bool,
-    /// The cross-shard transfers after `complete_until` whose side on this shard was applied again.
-    pub transfers: Vec<RecoveredTransfer>,
+    pub used_local_replica_log: bool,
+    /// The cross-shard transfers after `lossless_until_log_time` whose side on this shard was applied again.
+    pub reapplied_transfers: Vec<RecoveredTransfer>,
 }
 
 /// The shard's part of the node's own log.
 struct LocalLog {
-    purged: Option<LogPosition>,
+    last_purged_position: Option<LogPosition>,
     entries: Vec<CommittedEntry>,
 }
 
 impl LocalLog {
     fn last_position(&self) -> LogPosition {
-        self.entries.last().map(|entry| entry.position).or(self.purged).unwrap_or_default()
+        self.entries.last().map(|entry| entry.position).or(self.last_purged_position).unwrap_or_default()
     }
 
     /// Returns the entries after the position `committed`. Returns none if this log does not contain that position,
     /// because its later entries may then come from a deposed leader.
     fn entries_after(&self, committed: LogPosition) -> impl Iterator<Item = (LogPosition, EntryBatch)> {
-        let is_on_path =
-            self.purged == Some(committed) || self.entries.iter().any(|entry| entry.position == committed);
+        let is_on_path = self.last_purged_position == Some(committed)
+            || self.entries.iter().any(|entry| entry.position == committed);
         let later =
             self.entries.iter().filter(move |entry| is_on_path && entry.position.index > committed.index);
         later.filter_map(|entry| Some((entry.position, entry.entry_batch()?)))
@@ -109,9 +109,9 @@ struct ShardRecoveryJob<'a> {
     request: &'a ShardRecoveryRequest<'a>,
     backup_dir: &'a BackupDirectory,
     manifest: Manifest,
-    logs: ArchivedLogs,
+    archived_logs: ArchivedLogs,
     /// The cluster directory at the request's log time.
-    directory: Directory,
+    cluster_directory: Directory,
     disk: Arc<dyn Disk>,
 }
 
@@ -125,35 +125,39 @@ pub fn recover_shard(
         .archive
         .as_ref()
         .ok_or_else(|| rejection_error("the node's configuration has no [archive]"))?;
-    if !config.data.join("log").is_dir() {
+    if !config.data_dir.join("log").is_dir() {
         return Err(rejection_error(format!(
             "{}: the node has never run with this data directory",
-            config.data.display()
+            config.data_dir.display()
         )));
     }
-    let disk = RealDisk::open(&config.data).map_err(|error| rejection_error(error.to_string()))?;
-    let target = RestorePoint { nanoseconds: request.until, archive: archive.directory.clone() };
+    let disk = RealDisk::open(&config.data_dir).map_err(|error| rejection_error(error.to_string()))?;
+    let target = RestorePoint {
+        target_time_ns: request.quorum_lost_log_time,
+        log_archive_path: archive.directory.clone(),
+    };
     let backup = point_in_time::latest_backup_before(&backup_dir, &target)?;
     let manifest = backup_dir.read_manifest(&backup)?;
-    if u128::from_str_radix(&manifest.cluster, 16).ok()
+    if u128::from_str_radix(&manifest.source_cluster_id, 16).ok()
         != Some(config.cluster_id().map_err(rejection_error)?.0)
     {
         return Err(rejection_error(format!(
             "{backup} is a backup of another cluster, {}",
-            manifest.cluster
+            manifest.source_cluster_id
         )));
     }
-    let logs = ArchivedLogs::open_with_lost_shard(&backup_dir, &manifest, &target, Some(request.group))?;
+    let archived_logs =
+        ArchivedLogs::open_with_lost_shard(&backup_dir, &manifest, &target, Some(request.group))?;
     let disk = fen_objects::with_remote_history(Arc::new(disk));
     let mut job = ShardRecoveryJob {
         request,
         backup_dir: &backup_dir,
         manifest,
-        logs,
-        directory: Directory::default(),
+        archived_logs,
+        cluster_directory: Directory::default(),
         disk,
     };
-    job.directory = job.restore_directory_at(request.until)?;
+    job.cluster_directory = job.restore_directory_at(request.quorum_lost_log_time)?;
     job.check_no_conflicting_replica()?;
     job.check_suspense_accounts()?;
     job.remove_scratch_dir(Path::new(RECOVERY_SCRATCH_DIR))?;
@@ -164,25 +168,27 @@ pub fn recover_shard(
 
 impl ShardRecoveryJob<'_> {
     fn io_error(&self) -> impl FnOnce(io::Error) -> BackupError {
-        file_error(&self.request.config.data)
+        file_error(&self.request.config.data_dir)
     }
 
     fn remove_scratch_dir(&self, scratch: &Path) -> Result<(), BackupError> {
-        match fs::remove_dir_all(self.request.config.data.join(scratch)) {
+        match fs::remove_dir_all(self.request.config.data_dir.join(scratch)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(self.io_error()(error)),
             Ok(()) | Err(_) => Ok(()),
         }
     }
 
     fn restore_directory_at(&self, time: u64) -> Result<Directory, BackupError> {
-        let stored = DirectoryBackup::read(&self.backup_dir.read_by_hash(&self.manifest.directory)?);
+        let stored =
+            DirectoryBackup::read(&self.backup_dir.read_by_hash(&self.manifest.cluster_directory_hash)?);
         let stored = stored.map_err(|error| rejection_error(error.to_string()))?;
-        Ok(self.logs.cluster_directory_as_of(stored, time)?.directory().clone())
+        Ok(self.archived_logs.cluster_directory_as_of(stored, time)?.directory().clone())
     }
 
     /// Checks that no other replica can lead the shard or contradict this one.
     fn check_no_conflicting_replica(&self) -> Result<(), BackupError> {
-        let (group, node, directory) = (self.request.group, self.request.config.node, &self.directory);
+        let (group, node, directory) =
+            (self.request.group, self.request.config.node_id, &self.cluster_directory);
         let shard = directory
             .shard_entry(GroupId(group))
             .ok_or_else(|| rejection_error(format!("there is no shard {group}")))?;
@@ -191,16 +197,18 @@ impl ShardRecoveryJob<'_> {
                 "recovering one shard requires behaviour version 6: restore the whole cluster instead",
             ));
         }
-        if !shard.wanted.contains(&node) {
+        if !shard.desired_voters.contains(&node) {
             return Err(rejection_error(format!(
                 "shard {group} belongs on nodes {:?}: run the command on one of them",
-                shard.wanted
+                shard.desired_voters
             )));
         }
         let is_harmless = |other: &&u64| {
-            **other == node || directory.leaving.contains(*other) || self.request.empty_nodes.contains(*other)
+            **other == node
+                || directory.departing_nodes.contains(*other)
+                || self.request.nodes_without_shard_log.contains(*other)
         };
-        match shard.holders.iter().find(|other| !is_harmless(other)) {
+        match shard.replica_nodes.iter().find(|other| !is_harmless(other)) {
             Some(other) => Err(rejection_error(format!(
                 "node {other} may still have a replica of shard {group}: start it, or stop it permanently and run fen cluster \
                  replace-node --lost {other} --detach"
@@ -214,11 +222,11 @@ impl ShardRecoveryJob<'_> {
     fn check_suspense_accounts(&self) -> Result<(), BackupError> {
         let group = self.request.group;
         let is_served = |account: AccountId| match home(account) {
-            Home::Slot(slot) => self.directory.shard_of_slot(slot) == Some(GroupId(group)),
+            Home::Slot(slot) => self.cluster_directory.shard_of_slot(slot) == Some(GroupId(group)),
             Home::Everywhere => true,
             Home::Inherited => false,
         };
-        match self.request.suspense.iter().find(|account| !is_served(**account)) {
+        match self.request.suspense_accounts.iter().find(|account| !is_served(**account)) {
             Some(account) => Err(rejection_error(format!(
                 "the suspense account {account} is not on shard {group}: fen cluster locate shows an account's shard"
             ))),
@@ -226,9 +234,9 @@ impl ShardRecoveryJob<'_> {
         }
     }
 
-    fn run(&self, backup: String) -> Result<RecoveredShard, BackupError> {
+    fn run(&self, backup_name: String) -> Result<RecoveredShard, BackupError> {
         let (group, local) = (self.request.group, self.read_local_log()?);
-        let (ledger, is_from_replica) = self.rebuild_ledger(&local)?;
+        let (ledger, used_local_replica_log) = self.rebuild_ledger(&local)?;
         let mut page = vec![0; PAGE_BYTES];
         let checkpoint = ledger.open_checkpoint_store().map_err(self.io_error())?.current();
         checkpoint
@@ -236,39 +244,48 @@ impl ShardRecoveryJob<'_> {
             .map_err(io::Error::other)
             .map_err(self.io_error())?;
         drop(checkpoint);
-        let complete_until = decode_latest_log_time(&page).max(self.logs.complete_until(group)?);
-        let earlier = self.restore_directory_at(complete_until)?;
+        let lossless_until_log_time =
+            decode_latest_log_time(&page).max(self.archived_logs.complete_until(group)?);
+        let earlier = self.restore_directory_at(lossless_until_log_time)?;
         let is_split = |directory: &Directory| {
             directory
-                .shard_split
+                .split_in_progress
                 .as_ref()
-                .is_some_and(|split| [split.parent, split.shard.group].contains(&group))
+                .is_some_and(|split| [split.parent_shard, split.new_shard.group].contains(&group))
         };
         let slots = |directory: &Directory| directory.slot_count(GroupId(group));
-        if is_split(&earlier) || is_split(&self.directory) || slots(&earlier) != slots(&self.directory) {
+        if is_split(&earlier)
+            || is_split(&self.cluster_directory)
+            || slots(&earlier) != slots(&self.cluster_directory)
+        {
             return Err(rejection_error(format!(
                 "shard {group} was being split when its log ended: restore the whole cluster with fen cluster restore --until"
             )));
         }
-        let steps =
-            self.collect_cross_shard_steps(complete_until.saturating_sub(STEP_COLLECTION_OVERLAP_NS))?;
+        let steps = self
+            .collect_cross_shard_steps(lossless_until_log_time.saturating_sub(STEP_COLLECTION_OVERLAP_NS))?;
         let open = || {
             let journal = Arc::new(ledger.open_journal()?);
             restore_ledger(
                 group,
-                ReleaseVersions::CURRENT.behaviour,
+                ReleaseVersions::CURRENT.behaviour_version_max,
                 &ledger.open_checkpoint_store()?,
                 &journal,
             )
         };
-        let updates = reconcile::directory_update_commands(group, &earlier, &self.directory);
-        let plan = reconcile::plan_reconciliation(&open, &updates, &steps, self.request.suspense)
+        let updates = reconcile::directory_update_commands(group, &earlier, &self.cluster_directory);
+        let plan = reconcile::plan_reconciliation(&open, &updates, &steps, self.request.suspense_accounts)
             .map_err(self.io_error())?;
         let plan = plan.map_err(rejection_error)?;
-        if self.request.installs {
+        if self.request.should_install_replica {
             self.install_recovered_replica(&ledger, &plan, &local)?;
         }
-        Ok(RecoveredShard { backup, complete_until, is_from_replica, transfers: plan.transfers })
+        Ok(RecoveredShard {
+            backup_name,
+            lossless_until_log_time,
+            used_local_replica_log,
+            reapplied_transfers: plan.transfers,
+        })
     }
 
     fn read_local_log(&self) -> Result<LocalLog, BackupError> {
@@ -280,9 +297,9 @@ impl ShardRecoveryJob<'_> {
             config.cluster_id().map_err(rejection_error)?,
         );
         let log = log.map_err(|error| rejection_error(error.to_string()))?;
-        let (purged, entries) =
+        let (last_purged_position, entries) =
             log.read_stopped_group_log(GroupId(self.request.group)).map_err(self.io_error())?;
-        Ok(LocalLog { purged, entries })
+        Ok(LocalLog { last_purged_position, entries })
     }
 
     fn scratch_dir(name: &str) -> PathBuf {
@@ -298,20 +315,20 @@ impl ShardRecoveryJob<'_> {
     fn restore_base_state_to_scratch(&self, group: u32) -> Result<ShardDir, BackupError> {
         let ledger = ShardDir::open(self.disk.clone(), Self::scratch_dir(&group.to_string()))
             .map_err(self.io_error())?;
-        let lineage = self.logs.shard_log_lineage(group);
+        let lineage = self.archived_logs.shard_log_lineage(group);
         let contents = read_ancestor_snapshot(self.backup_dir, &self.manifest, lineage[0].0)?;
         unpack_backup(
             self.backup_dir,
             &contents,
-            (&ledger, &self.request.config.data),
+            (&ledger, &self.request.config.data_dir),
             None,
             &mut |_bytes| {},
         )?;
         for log in &lineage[..lineage.len() - 1] {
-            self.logs.apply(
+            self.archived_logs.apply(
                 *log,
                 &ledger,
-                (self.scratch_snapshot_mark(), self.directory.skipped_commands_of_shard(log.0)),
+                (self.scratch_snapshot_mark(), self.cluster_directory.skipped_commands_of_shard(log.0)),
                 &mut |_bytes| {},
             )?;
         }
@@ -325,10 +342,11 @@ impl ShardRecoveryJob<'_> {
             machine.apply(position, batch, ResponseRecipient::Discard).map(drop).map_err(self.io_error())
         };
         let (mut archived, mut is_from_replica) = (LogPosition::default(), false);
-        let checkpoint = || (self.scratch_snapshot_mark(), self.directory.skipped_commands_of_shard(group));
+        let checkpoint =
+            || (self.scratch_snapshot_mark(), self.cluster_directory.skipped_commands_of_shard(group));
         replay_and_checkpoint(group, &ledger, checkpoint(), &mut |machine| {
             archived = machine.meta().position.unwrap_or_default();
-            for batches in self.logs.entry_batches(group) {
+            for batches in self.archived_logs.entry_batches(group) {
                 for (position, batch) in batches? {
                     apply(machine, position, &batch)?;
                     archived = position;
@@ -340,7 +358,7 @@ impl ShardRecoveryJob<'_> {
             }
             Ok(())
         })?;
-        if local.purged.is_none_or(|purged| purged.index <= archived.index) {
+        if local.last_purged_position.is_none_or(|purged| purged.index <= archived.index) {
             return Ok((ledger, is_from_replica));
         }
         // The replica's log starts after the end of the archive, so its checkpoint is the better base.
@@ -361,9 +379,10 @@ impl ShardRecoveryJob<'_> {
     /// Replays the other shards' logs one at a time, and returns the cross-shard steps that they exchanged with the
     /// lost shard after the log time `after`.
     fn collect_cross_shard_steps(&self, after: u64) -> Result<Vec<steps::LostShardStep>, BackupError> {
-        let mut collector = steps::LostShardStepCollector::new(&self.directory, self.request.group, after);
+        let mut collector =
+            steps::LostShardStepCollector::new(&self.cluster_directory, self.request.group, after);
         for group in self
-            .directory
+            .cluster_directory
             .all_shard_entries()
             .map(|shard| shard.group)
             .filter(|group| *group != self.request.group)
@@ -372,9 +391,9 @@ impl ShardRecoveryJob<'_> {
             replay_and_checkpoint(
                 group,
                 &ledger,
-                (self.scratch_snapshot_mark(), self.directory.skipped_commands_of_shard(group)),
+                (self.scratch_snapshot_mark(), self.cluster_directory.skipped_commands_of_shard(group)),
                 &mut |machine| {
-                    for batches in self.logs.entry_batches(group) {
+                    for batches in self.archived_logs.entry_batches(group) {
                         for (position, batch) in batches? {
                             collector.apply(machine, position, &batch).map_err(self.io_error())?;
                         }
@@ -399,10 +418,10 @@ impl ShardRecoveryJob<'_> {
         // The term is one in which this node has voted, and the index leaves a gap after every surviving entry.
         let position = LogPosition {
             term: last.term,
-            index: last.index.max(self.logs.last_archived_index(group)?) + NEW_LOG_INDEX_GAP,
+            index: last.index.max(self.archived_logs.last_archived_index(group)?) + NEW_LOG_INDEX_GAP,
         };
         let node = self
-            .directory
+            .cluster_directory
             .node_entry(config.node_id())
             .ok_or_else(|| rejection_error("this node is not in the cluster"))?;
         let voters = [(config.node_id(), fen_raft::Peer { address: node.peer_address.clone() })].into();
@@ -412,9 +431,10 @@ impl ShardRecoveryJob<'_> {
             (SnapshotMetadata::at_position(position, &voters), Vec::new()),
             &mut |machine| {
                 for command in &plan.commands {
-                    apply_command(machine, command, position, self.request.until).map_err(self.io_error())?;
+                    apply_command(machine, command, position, self.request.quorum_lost_log_time)
+                        .map_err(self.io_error())?;
                 }
-                if machine.books().state_digest() == plan.digest {
+                if machine.books().state_digest() == plan.resulting_ledger_digest {
                     return Ok(());
                 }
                 Err(rejection_error(
@@ -424,8 +444,9 @@ impl ShardRecoveryJob<'_> {
         )?;
         let archive = config.archive.as_ref().map_or(Path::new(""), |archive| &archive.directory);
         let archive = fen_objects::absolute_location(archive).map_err(file_error(archive))?;
-        let keys = ArchiveSource { archive, cluster: self.manifest.cluster.clone() };
-        keys.write_to_data_directory(&config.data).map_err(self.io_error())?;
+        let keys =
+            ArchiveSource { log_archive_path: archive, cluster: self.manifest.source_cluster_id.clone() };
+        keys.write_to_data_directory(&config.data_dir).map_err(self.io_error())?;
         let current = self.replica_dir()?;
         let next = current.next_checkpoint_dir().map_err(self.io_error())?;
         copy_checkpoint(group, ledger, &next).and_then(|()| next.activate(&current)).map_err(self.io_error())

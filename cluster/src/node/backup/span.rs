@@ -20,31 +20,31 @@ use std::path::Path;
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct RestorableSpan {
     /// The ranges within which any point in time can be restored, in nanoseconds since 1970, earliest first.
-    pub ranges: Vec<(u64, u64)>,
+    pub restorable_time_ranges_ns: Vec<(u64, u64)>,
     /// The number of archive files.
-    pub files: u64,
+    pub archive_file_count: u64,
     /// Their total size.
-    pub bytes: u64,
+    pub archive_bytes: u64,
     /// The number of archive files older than every backup.
-    pub old_files: u64,
+    pub obsolete_file_count: u64,
     /// The total size of those old files.
-    pub old_bytes: u64,
+    pub obsolete_bytes: u64,
     /// Unreadable files, with the reasons.
-    pub corrupt: Vec<String>,
+    pub corrupt_files: Vec<String>,
     /// The groups whose log no longer continues the archive.
-    pub diverged: Vec<u32>,
+    pub diverged_groups: Vec<u32>,
     /// Whether the old files were removed. They are kept if the archive has diverged or fails verification.
-    pub is_removed: bool,
+    pub removed_obsolete_files: bool,
 }
 
 /// Verifies the files that follow each backup. Files that several backups share are read once.
 #[derive(Default)]
 struct ArchivedLogVerifier {
     /// The files that are known to continue the file before them, by group.
-    linked: BTreeSet<(u32, LogRange)>,
+    verified_files: BTreeSet<(u32, LogRange)>,
     errors: BTreeSet<String>,
     /// The steps of splits in the files of the directory's log.
-    splits: BTreeMap<LogRange, Vec<LoggedSplit>>,
+    split_steps_by_file: BTreeMap<LogRange, Vec<LoggedSplit>>,
 }
 
 impl ArchivedLogVerifier {
@@ -58,8 +58,8 @@ impl ArchivedLogVerifier {
     ) -> Result<(LogReplayStarts, u64), BackupError> {
         let (mut added, mut requested_at) = (LogReplayStarts::new(), 0);
         let Some(start) = starts.get(&0) else { return Ok((added, u64::MAX)) };
-        for file in ArchivedLog::find(disk, LogOwner { cluster, group: 0 }, *start)?.files {
-            let splits = match self.splits.entry(file) {
+        for file in ArchivedLog::find(disk, LogOwner { cluster, group: 0 }, *start)?.files_after_backup {
+            let splits = match self.split_steps_by_file.entry(file) {
                 Entry::Occupied(known) => known.into_mut(),
                 Entry::Vacant(unknown) => match read_logged_splits(disk, cluster, &file) {
                     Ok(splits) => unknown.insert(splits),
@@ -67,14 +67,15 @@ impl ArchivedLogVerifier {
                     Err(_) => break,
                 },
             };
-            for split in splits.iter().filter(|split| split.index > start.index) {
+            for split in splits.iter().filter(|split| split.log_index > start.last_backed_up_log_index) {
                 if let Some(copy) = split.reproducible_split_origin() {
-                    added
-                        .entry(copy.group)
-                        .or_insert(LogReplayStart { index: SHARD_COPY_LOG_INDEX, latest: split.time });
+                    added.entry(copy.new_shard).or_insert(LogReplayStart {
+                        last_backed_up_log_index: SHARD_COPY_LOG_INDEX,
+                        latest_log_time: split.log_time,
+                    });
                 } else if split.event == SplitEvent::Requested {
-                    requested_at = split.time;
-                } else if let SplitEvent::Open(group) = split.event
+                    requested_at = split.log_time;
+                } else if let SplitEvent::NewShardOpened(group) = split.event
                     && !added.contains_key(&group)
                     && !starts.contains_key(&group)
                 {
@@ -93,26 +94,30 @@ impl ArchivedLogVerifier {
         start: LogReplayStart,
     ) -> Result<u64, BackupError> {
         let log = ArchivedLog::find(disk, owner, start)?;
-        let mut chain = VerifiedLogChain::starting_after(GroupId(owner.group), start.index, start.latest);
-        let mut until = start.latest;
-        for file in log.anchor.iter().chain(&log.files) {
-            let touches_backup = file.first <= start.index + 1;
-            if touches_backup || !self.linked.contains(&(owner.group, *file)) {
+        let mut chain = VerifiedLogChain::starting_after(
+            GroupId(owner.group),
+            start.last_backed_up_log_index,
+            start.latest_log_time,
+        );
+        let mut until = start.latest_log_time;
+        for file in log.file_ending_at_backup.iter().chain(&log.files_after_backup) {
+            let touches_backup = file.first_index <= start.last_backed_up_log_index + 1;
+            if touches_backup || !self.verified_files.contains(&(owner.group, *file)) {
                 match verify_file(disk, owner, &mut chain, file) {
                     Ok(()) if touches_backup => {}
                     Ok(()) => {
-                        self.linked.insert((owner.group, *file));
+                        self.verified_files.insert((owner.group, *file));
                     }
-                    Err(BackupError::Rejected(reason)) => {
+                    Err(BackupError::InvalidRequest(reason)) => {
                         self.errors.insert(reason);
                         return Ok(until);
                     }
                     Err(error) => return Err(error),
                 }
             }
-            until = until.max(file.time);
+            until = until.max(file.latest_log_time);
         }
-        Ok(log.until)
+        Ok(log.restorable_until_log_time)
     }
 }
 
@@ -131,9 +136,9 @@ pub fn find_restorable_span(
     for name in backup_dir.list_backups()? {
         manifests.push(backup_dir.read_manifest(&name)?);
     }
-    let cluster = manifests.last().map(|manifest| manifest.cluster.clone()).unwrap_or_default();
+    let cluster = manifests.last().map(|manifest| manifest.source_cluster_id.clone()).unwrap_or_default();
     let id = u128::from_str_radix(&cluster, 16).map_err(|_none| {
-        BackupError::Rejected(format!("{}: no completed backup found", backup_dir.path.display()))
+        BackupError::InvalidRequest(format!("{}: no completed backup found", backup_dir.path.display()))
     })?;
     let disk = open_archive_disk(archive)?;
     let mut span = RestorableSpan::default();
@@ -141,13 +146,13 @@ pub fn find_restorable_span(
     // The first entry of each group's log that some backup needs. A backup also needs the last entry that it
     // contains, which proves that the archive has the same history.
     let mut needed: BTreeMap<u32, u64> = BTreeMap::new();
-    for manifest in manifests.iter().filter(|manifest| manifest.cluster == cluster) {
+    for manifest in manifests.iter().filter(|manifest| manifest.source_cluster_id == cluster) {
         let Some(starts) = log_starts_after_backup(&backup_dir, manifest)? else { continue };
         let (added, mut until) = verifier.find_shards_created_by_splits(&*disk, id, &starts)?;
-        let from = starts.values().map(|start| start.latest).max().unwrap_or(0);
+        let from = starts.values().map(|start| start.latest_log_time).max().unwrap_or(0);
         for (group, start) in starts.iter().chain(&added) {
-            let first = needed.entry(*group).or_insert(start.index);
-            *first = (*first).min(start.index);
+            let first = needed.entry(*group).or_insert(start.last_backed_up_log_index);
+            *first = (*first).min(start.last_backed_up_log_index);
             until = until.min(verifier.restorable_until(
                 &*disk,
                 LogOwner { cluster: id, group: *group },
@@ -157,7 +162,7 @@ pub fn find_restorable_span(
         span.add_range((from, until.saturating_sub(1).max(from)));
     }
     if needed.is_empty() {
-        return Err(BackupError::Rejected(format!(
+        return Err(BackupError::InvalidRequest(format!(
             "{}: its backups cannot be rolled forward; take a new one after `fen cluster upgrade`",
             backup_dir.path.display()
         )));
@@ -167,36 +172,38 @@ pub fn find_restorable_span(
         if has_diverged(
             &*disk,
             owner,
-            ArchivePosition::read(&*disk, owner)?.map_or(0, |reached| reached.next),
+            ArchivePosition::read(&*disk, owner)?.map_or(0, |reached| reached.next_log_index),
         )? {
-            span.diverged.push(*group);
+            span.diverged_groups.push(*group);
         }
     }
     // Old files may be removed only if the backups and the archive have the same history.
-    span.is_removed = prune && span.diverged.is_empty() && verifier.errors.is_empty();
+    span.removed_obsolete_files = prune && span.diverged_groups.is_empty() && verifier.errors.is_empty();
     for (group, first) in needed {
         let owner = LogOwner { cluster: id, group };
         let mut catalogue = LogArchiveCatalogue::open(&*disk, owner)?;
         for file in catalogue.ranges() {
-            let old = u64::from(file.last < first);
-            (span.files, span.bytes) = (span.files + 1, span.bytes + file.bytes);
-            (span.old_files, span.old_bytes) = (span.old_files + old, span.old_bytes + old * file.bytes);
+            let old = u64::from(file.last_index < first);
+            (span.archive_file_count, span.archive_bytes) =
+                (span.archive_file_count + 1, span.archive_bytes + file.file_bytes);
+            (span.obsolete_file_count, span.obsolete_bytes) =
+                (span.obsolete_file_count + old, span.obsolete_bytes + old * file.file_bytes);
         }
-        span.corrupt.append(&mut catalogue.corrupt);
-        if span.is_removed {
+        span.corrupt_files.append(&mut catalogue.corrupt_file_errors);
+        if span.removed_obsolete_files {
             catalogue.remove_files_before(&*disk, owner, first, u64::from(std::process::id()) << 32)?;
         }
     }
-    span.corrupt.extend(verifier.errors);
+    span.corrupt_files.extend(verifier.errors);
     Ok(span)
 }
 
 impl RestorableSpan {
     /// Adds the restorable range of a backup, which must be later than those already added.
     fn add_range(&mut self, (from, until): (u64, u64)) {
-        match self.ranges.last_mut() {
+        match self.restorable_time_ranges_ns.last_mut() {
             Some(last) if from <= last.1 => last.1 = last.1.max(until),
-            Some(_) | None => self.ranges.push((from, until)),
+            Some(_) | None => self.restorable_time_ranges_ns.push((from, until)),
         }
     }
 
@@ -205,7 +212,7 @@ impl RestorableSpan {
         let format_range = |(from, until): &(u64, u64)| {
             (RestorePoint::format_time(*from), RestorePoint::format_time(*until))
         };
-        self.ranges.iter().map(format_range).collect()
+        self.restorable_time_ranges_ns.iter().map(format_range).collect()
     }
 }
 
@@ -219,6 +226,6 @@ mod tests {
         for range in [(10, 20), (15, 40), (40, 50), (60, 60), (70, 90)] {
             span.add_range(range);
         }
-        assert_eq!(span.ranges, [(10, 50), (60, 60), (70, 90)]);
+        assert_eq!(span.restorable_time_ranges_ns, [(10, 50), (60, 60), (70, 90)]);
     }
 }

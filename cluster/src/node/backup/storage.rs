@@ -48,7 +48,7 @@ impl BackupStorage {
             return Ok(());
         }
         let url = self.root.display();
-        Err(BackupError::Rejected(format!(
+        Err(BackupError::InvalidRequest(format!(
             "{url}: a backup in a bucket must be encrypted: specify the key with --key"
         )))
     }

@@ -41,7 +41,7 @@ fn sample_snapshot(behaviour: u16) -> Vec<u8> {
     let content = loop {
         match written {
             CheckpointProgress::Complete(snapshot) => break snapshot.content,
-            CheckpointProgress::InProgress | CheckpointProgress::Waiting => {
+            CheckpointProgress::NextStepReady | CheckpointProgress::AwaitingBackgroundWork => {
                 written = machine.step_checkpoint().unwrap();
             }
         }
@@ -53,7 +53,8 @@ fn sample_snapshot(behaviour: u16) -> Vec<u8> {
 
 #[test]
 fn snapshot_and_backup_bytes_are_stable_per_format_version() {
-    for behaviour in [INITIAL_BEHAVIOUR, fen_book::Behaviour::FIFTH.get(), ReleaseVersions::CURRENT.behaviour]
+    for behaviour in
+        [INITIAL_BEHAVIOUR, fen_book::Behaviour::FIFTH.get(), ReleaseVersions::CURRENT.behaviour_version_max]
     {
         let bytes = sample_snapshot(behaviour);
         assert_eq!(&bytes[..7], b"FENPICT");
@@ -65,10 +66,10 @@ fn snapshot_and_backup_bytes_are_stable_per_format_version() {
         );
     }
     let manifest = Manifest {
-        version: MANIFEST_FORMAT_VERSION,
-        cluster: "0000000000000000000000000c0ffee0".to_owned(),
-        directory: super::sha256_hex(b"directory"),
-        shards: vec![ManifestShardEntry { group: 1, contents: super::sha256_hex(b"contents") }],
+        format_version: MANIFEST_FORMAT_VERSION,
+        source_cluster_id: "0000000000000000000000000c0ffee0".to_owned(),
+        cluster_directory_hash: super::sha256_hex(b"directory"),
+        shards: vec![ManifestShardEntry { group: 1, table_of_contents_hash: super::sha256_hex(b"contents") }],
     };
     let text = serde_json::to_vec_pretty(&manifest).unwrap();
     fen_kept::formats::assert_unchanged(&format!("backup {MANIFEST_FORMAT_VERSION}"), &[&text]);

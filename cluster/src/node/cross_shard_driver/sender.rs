@@ -6,7 +6,7 @@
 //! but cannot be recorded on the payer's shard stays open, without blocking other payments.
 
 use super::leaders::{KNOWN_LEADER_TIMEOUT, KnownLeaders};
-use super::streams::StreamKey;
+use super::streams::CrossShardStreamKey;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::node::router::ShardRouter;
@@ -33,65 +33,67 @@ const STEP_RETRY_DELAY: Duration = Duration::from_millis(10);
 #[derive(Default)]
 pub(super) struct TargetShardResponses {
     /// The payments that were accepted in full, with the timestamps of their reservations.
-    accepted: Vec<(Timestamp, LegDecision)>,
+    fully_accepted_payments: Vec<(Timestamp, LegDecision)>,
     /// All other decisions.
-    decisions: Vec<LegDecision>,
+    other_decisions: Vec<LegDecision>,
     /// The reservations whose legs were posted or voided.
-    ended: Vec<TransferId>,
+    posted_or_voided_ids: Vec<TransferId>,
 }
 
 impl TargetShardResponses {
     pub(super) fn is_empty(&self) -> bool {
-        self.accepted.is_empty() && self.decisions.is_empty() && self.ended.is_empty()
+        self.fully_accepted_payments.is_empty()
+            && self.other_decisions.is_empty()
+            && self.posted_or_voided_ids.is_empty()
     }
 
     pub(super) fn append(&mut self, other: Self) {
-        self.accepted.extend(other.accepted);
-        self.decisions.extend(other.decisions);
-        self.ended.extend(other.ended);
+        self.fully_accepted_payments.extend(other.fully_accepted_payments);
+        self.other_decisions.extend(other.other_decisions);
+        self.posted_or_voided_ids.extend(other.posted_or_voided_ids);
     }
 }
 
 /// The shard that a command is for.
 #[derive(Clone, Copy)]
 enum StepDestination<'a> {
-    Source,
+    SourceShard,
     /// The shard of these transfers' payees.
-    Target(StreamKey, &'a [CrossShardTransfer]),
+    TargetShard(CrossShardStreamKey, &'a [CrossShardTransfer]),
 }
 
 /// Submits the steps of one source shard.
-pub(super) struct StepSender {
+pub(super) struct CrossShardStepSender {
     router: ShardRouter,
     proposer: Proposer,
-    source: u32,
-    leaders: KnownLeaders,
+    source_shard: u32,
+    known_leaders: KnownLeaders,
 }
 
-impl StepSender {
+impl CrossShardStepSender {
     pub(super) fn new(router: ShardRouter, proposer: Proposer) -> Self {
-        let source = proposer.group().id().0;
-        Self { router, proposer, source, leaders: KnownLeaders::default() }
+        let source_shard = proposer.group().id().0;
+        Self { router, proposer, source_shard, known_leaders: KnownLeaders::default() }
     }
 
     /// Runs the next step of these transfers on their target shard. Returns `Busy` if a payee has moved.
     pub(super) async fn send(
         &self,
-        key: StreamKey,
+        key: CrossShardStreamKey,
         transfers: &[CrossShardTransfer],
     ) -> Result<TargetShardResponses, ServeError> {
-        let target = StepDestination::Target(key, transfers);
+        let target = StepDestination::TargetShard(key, transfers);
         let mut responses = TargetShardResponses::default();
-        if !key.awaits_decision {
-            responses.ended = Box::pin(self.resolve_legs(target, transfers)).await?;
+        if !key.awaits_target_decision {
+            responses.posted_or_voided_ids = Box::pin(self.resolve_legs(target, transfers)).await?;
             return Ok(responses);
         }
-        responses.accepted.reserve(transfers.len());
+        responses.fully_accepted_payments.reserve(transfers.len());
         // Aborted payments are out of order, and the ids then do not match.
         for (open, decision) in transfers.iter().zip(self.deliver_incoming_legs(target, transfers).await?) {
             match open.timestamp_if_accepted(&decision) {
-                Some(timestamp) => responses.accepted.push((timestamp, decision)),
-                None => responses.decisions.push(decision),
+                Some(timestamp) => responses.fully_accepted_payments.push((timestamp, decision)),
+                None => responses.other_decisions.push(decision),
             }
         }
         Ok(responses)
@@ -104,11 +106,16 @@ impl StepSender {
         responses: &TargetShardResponses,
         uses_ranges: bool,
     ) -> Result<(), ServeError> {
-        let accepted = responses.accepted.chunks(TRANSFERS_PER_STEP_MAX);
+        let accepted = responses.fully_accepted_payments.chunks(TRANSFERS_PER_STEP_MAX);
         let accepted = accepted.map(|chunk| self.record_accepted(chunk, uses_ranges));
-        let decided =
-            responses.decisions.chunks(TRANSFERS_PER_STEP_MAX).map(|chunk| self.record_decisions(chunk));
-        let ended = responses.ended.chunks(TRANSFERS_PER_STEP_MAX).map(|chunk| self.record_leg_ends(chunk));
+        let decided = responses
+            .other_decisions
+            .chunks(TRANSFERS_PER_STEP_MAX)
+            .map(|chunk| self.record_decisions(chunk));
+        let ended = responses
+            .posted_or_voided_ids
+            .chunks(TRANSFERS_PER_STEP_MAX)
+            .map(|chunk| self.record_leg_ends(chunk));
         let (accepted, decided, ended) = join3(join_all(accepted), join_all(decided), join_all(ended)).await;
         accepted.into_iter().chain(decided).chain(ended).collect()
     }
@@ -120,11 +127,11 @@ impl StepSender {
         accepted: &[(Timestamp, LegDecision)],
         uses_ranges: bool,
     ) -> Result<(), ServeError> {
-        if uses_ranges && !self.router.directory().has_skipped_commands(GroupId(self.source)) {
+        if uses_ranges && !self.router.directory().has_skipped_commands(GroupId(self.source_shard)) {
             let ranges =
                 ranges::merge_into_ranges(accepted.iter().map(|(timestamp, _)| *timestamp).collect());
             let command =
-                encode_step_command(StepDestination::Source, kind::ACCEPT_RANGES_ON_SOURCE, &ranges);
+                encode_step_command(StepDestination::SourceShard, kind::ACCEPT_RANGES_ON_SOURCE, &ranges);
             let response = self.router.submit_if_writable(&self.proposer, command);
             let response = tokio::time::timeout(STEP_ATTEMPT_TIMEOUT, response).await;
             if matches!(response, Ok(Ok(response)) if response == RANGES_ACCEPTED_RESPONSE) {
@@ -136,10 +143,11 @@ impl StepSender {
     }
 
     async fn record_decisions(&self, decisions: &[LegDecision]) -> Result<(), ServeError> {
-        let (_, failing) = self.run_step(StepDestination::Source, kind::DECIDE_ON_SOURCE, decisions).await?;
+        let (_, failing) =
+            self.run_step(StepDestination::SourceShard, kind::DECIDE_ON_SOURCE, decisions).await?;
         for decision in failing.into_iter().filter_map(|index| decisions.get(index)) {
             tracing::error!(
-                transfer = decision.id.get(),
+                transfer = decision.transfer_id.get(),
                 "cannot record the decision of the payee's shard; the payment stays open"
             );
         }
@@ -148,8 +156,8 @@ impl StepSender {
 
     async fn record_leg_ends(&self, ids: &[TransferId]) -> Result<(), ServeError> {
         self.submit_with_retry(
-            StepDestination::Source,
-            &encode_step_command(StepDestination::Source, kind::RECORD_LEG_END_ON_SOURCE, ids),
+            StepDestination::SourceShard,
+            &encode_step_command(StepDestination::SourceShard, kind::RECORD_LEG_END_ON_SOURCE, ids),
         )
         .await
         .map(drop)
@@ -157,27 +165,29 @@ impl StepSender {
 
     fn destination_group(&self, destination: StepDestination<'_>) -> GroupId {
         match destination {
-            StepDestination::Source => GroupId(self.source),
-            StepDestination::Target(key, _) => key.to,
+            StepDestination::SourceShard => GroupId(self.source_shard),
+            StepDestination::TargetShard(key, _) => key.payee_shard,
         }
     }
 
     /// Returns whether a transfer now belongs to another stream.
     fn has_any_transfer_changed_stream(&self, destination: StepDestination<'_>) -> bool {
-        let StepDestination::Target(key, transfers) = destination else { return false };
+        let StepDestination::TargetShard(key, transfers) = destination else { return false };
         let directory = self.router.directory();
-        transfers.iter().any(|transfer| StreamKey::for_transfer(transfer, self.source, &directory) != key)
+        transfers
+            .iter()
+            .any(|transfer| CrossShardStreamKey::for_transfer(transfer, self.source_shard, &directory) != key)
     }
 
     /// Sends a request to a shard's leader, directly if it is known.
     async fn try_send_to_leader(&self, group: GroupId, request: &PeerRequest) -> Result<Bytes, ServeError> {
-        let (leader, started) = (self.leaders.take(group), Instant::now());
+        let (leader, started) = (self.known_leaders.take(group), Instant::now());
         let timeout = if leader.is_some() { KNOWN_LEADER_TIMEOUT } else { STEP_ATTEMPT_TIMEOUT };
         let response =
             self.router.request_with_leader_hint(leader, group, request, started + timeout).await?;
         // The router tries this node first anyway.
         if response.leader != self.router.node() {
-            self.leaders.record_leader_response(group, response.leader, started.elapsed());
+            self.known_leaders.record_leader_response(group, response.leader, started.elapsed());
         }
         Ok(response.bytes)
     }
@@ -189,7 +199,8 @@ impl StepSender {
         destination: StepDestination<'_>,
         command: &PackedCommand,
     ) -> Result<Option<Bytes>, ServeError> {
-        let (group, request) = (self.destination_group(destination), PeerRequest::Submit(command.clone()));
+        let (group, request) =
+            (self.destination_group(destination), PeerRequest::SubmitCommand(command.clone()));
         loop {
             if self.router.directory().is_known_to_fail(group, command) {
                 return Ok(None);
@@ -201,8 +212,8 @@ impl StepSender {
                 Ok(response) => return Ok(Some(response)),
                 Err(error) => error,
             };
-            if matches!(error, ServeError::Rejected(_)) {
-                tracing::error!(source = self.source, target = group.0, fault = %error, "cross-shard step rejected");
+            if matches!(error, ServeError::InvalidRequest(_)) {
+                tracing::error!(source = self.source_shard, target = group.0, fault = %error, "cross-shard step rejected");
             }
             if self.has_any_transfer_changed_stream(destination) {
                 return Err(ServeError::Busy);
@@ -256,7 +267,11 @@ impl StepSender {
                 Box::pin(self.abort_failing_payments(target, &mut requested, (decisions, failing))).await?;
         }
         let decisions = steps::copy_unaligned_records::<LegDecision>(&decisions).unwrap_or_default();
-        if !decisions.iter().map(|decision| decision.id).eq(requested.iter().map(|transfer| transfer.id)) {
+        if !decisions
+            .iter()
+            .map(|decision| decision.transfer_id)
+            .eq(requested.iter().map(|transfer| transfer.id))
+        {
             return Err(ServeError::Unavailable("cannot decode the target shard's decisions".to_owned()));
         }
         Ok(decisions)
@@ -293,10 +308,12 @@ impl StepSender {
         transfers: &[CrossShardTransfer],
     ) -> Result<Vec<TransferId>, ServeError> {
         let leg_end = |transfer: &CrossShardTransfer| match transfer.stage() {
-            CrossShardStage::Posting => LegEnd::post(transfer.transfer.id, transfer.posted),
-            CrossShardStage::Out | CrossShardStage::Reserved | CrossShardStage::Voiding => {
-                LegEnd::void(transfer.transfer.id)
+            CrossShardStage::Posting => {
+                LegEnd::post(transfer.transfer.id, transfer.posted_amount_or_initiator)
             }
+            CrossShardStage::AwaitingTargetDecision
+            | CrossShardStage::ReservedOnBothShards
+            | CrossShardStage::Voiding => LegEnd::void(transfer.transfer.id),
         };
         let ends: Vec<LegEnd> = transfers.iter().map(leg_end).collect();
         let (response, failing) = self.run_step(target, kind::END_LEG_ON_TARGET, &ends).await?;
@@ -305,10 +322,10 @@ impl StepSender {
         let succeeded = ends.iter().enumerate().filter(|(index, _)| !failing.contains(index));
         for ((_, leg_end), result) in succeeded.zip(results) {
             match Status::from_number(result.status) {
-                Some(Status::Created | Status::Exists) => resolved.push(leg_end.id),
+                Some(Status::Created | Status::Exists) => resolved.push(leg_end.transfer_id),
                 rejected => {
                     tracing::error!(
-                        transfer = leg_end.id.get(),
+                        transfer = leg_end.transfer_id.get(),
                         refused = ?rejected,
                         "cannot post or void a cross-shard leg; its funds remain in the clearing account"
                     );
@@ -326,8 +343,8 @@ fn encode_step_command<T: IntoBytes + Immutable>(
     steps: &[T],
 ) -> PackedCommand {
     let body = match destination {
-        StepDestination::Source => Bytes::copy_from_slice(steps.as_bytes()),
-        StepDestination::Target(key, _) => steps::encode_step(key.pair, steps),
+        StepDestination::SourceShard => Bytes::copy_from_slice(steps.as_bytes()),
+        StepDestination::TargetShard(key, _) => steps::encode_step(key.source_and_target_shards, steps),
     };
     PackedCommand { kind, body }
 }

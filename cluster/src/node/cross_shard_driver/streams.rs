@@ -42,20 +42,20 @@ const PAUSE_MS_MAX: u64 = 1_024;
 
 /// Identifies a stream. Its transfers can be sent in one command.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(super) struct StreamKey {
+pub(super) struct CrossShardStreamKey {
     /// The payee's shard.
-    pub(super) to: GroupId,
+    pub(super) payee_shard: GroupId,
     /// Whether the payee is about to move to another shard. Such steps wait separately, so that they block no
     /// others.
-    is_payee_moving: bool,
+    is_payee_changing_shard: bool,
     /// The source and target shards when the transfer started, which determine the clearing account.
-    pub(super) pair: (u32, u32),
+    pub(super) source_and_target_shards: (u32, u32),
     /// Whether the next step is the target's decision on the transfer (`in`), rather than the post or void of its
     /// leg (`end`).
-    pub(super) awaits_decision: bool,
+    pub(super) awaits_target_decision: bool,
 }
 
-impl StreamKey {
+impl CrossShardStreamKey {
     pub(super) fn for_transfer(
         transfer: &CrossShardTransfer,
         local_shard: u32,
@@ -63,16 +63,18 @@ impl StreamKey {
     ) -> Self {
         let slot = home(transfer.transfer.credit_account_id).slot();
         Self {
-            to: slot.and_then(|slot| directory.shard_of_slot(slot)).unwrap_or(GroupId(transfer.target)),
-            is_payee_moving: slot.is_some_and(|slot| directory.is_slot_moving(slot)),
-            pair: (transfer.source_shard(local_shard), transfer.target),
-            awaits_decision: transfer.stage() == CrossShardStage::Out,
+            payee_shard: slot
+                .and_then(|slot| directory.shard_of_slot(slot))
+                .unwrap_or(GroupId(transfer.target_shard)),
+            is_payee_changing_shard: slot.is_some_and(|slot| directory.is_slot_moving(slot)),
+            source_and_target_shards: (transfer.source_shard(local_shard), transfer.target_shard),
+            awaits_target_decision: transfer.stage() == CrossShardStage::AwaitingTargetDecision,
         }
     }
 }
 
 /// The transfers of one request.
-pub(super) type StepRequest = (StreamKey, Vec<CrossShardTransfer>);
+pub(super) type StepRequest = (CrossShardStreamKey, Vec<CrossShardTransfer>);
 
 /// The streams of one source shard and priority.
 pub(super) struct CrossShardStreams {
@@ -81,18 +83,18 @@ pub(super) struct CrossShardStreams {
     pacing_ms: u64,
     /// The start of the next paced round.
     paused_until: Option<Instant>,
-    waiting: BTreeMap<StreamKey, VecDeque<CrossShardTransfer>>,
+    waiting_transfers: BTreeMap<CrossShardStreamKey, VecDeque<CrossShardTransfer>>,
     /// The streams with a request in flight, and the round that sent it.
-    in_flight: BTreeMap<StreamKey, RequestRound>,
+    in_flight_requests: BTreeMap<CrossShardStreamKey, CrossShardRequestRound>,
     rounds_started: u64,
 }
 
 /// The requests that were sent together.
 #[derive(Clone, Copy, PartialEq, Eq)]
-struct RequestRound {
+struct CrossShardRequestRound {
     number: u64,
     /// How long a response waits for the others.
-    response_delay: Duration,
+    response_batching_delay: Duration,
 }
 
 impl CrossShardStreams {
@@ -101,8 +103,15 @@ impl CrossShardStreams {
             Priority::Normal => config.pacing_ms,
             Priority::Bulk => config.bulk_pacing_ms,
         };
-        let (waiting, in_flight) = Default::default();
-        Self { priority, pacing_ms, paused_until: None, waiting, in_flight, rounds_started: 0 }
+        let (waiting_transfers, in_flight_requests) = Default::default();
+        Self {
+            priority,
+            pacing_ms,
+            paused_until: None,
+            waiting_transfers,
+            in_flight_requests,
+            rounds_started: 0,
+        }
     }
 
     /// Returns the end of the current pause, if there is one.
@@ -132,39 +141,41 @@ impl CrossShardStreams {
         }
     }
 
-    pub(super) fn push(&mut self, key: StreamKey, transfer: CrossShardTransfer) {
+    pub(super) fn push(&mut self, key: CrossShardStreamKey, transfer: CrossShardTransfer) {
         let capacity = if self.priority == Priority::Bulk { BULK_QUEUE_CAPACITY } else { 0 };
-        self.waiting.entry(key).or_insert_with(|| VecDeque::with_capacity(capacity)).push_back(transfer);
+        self.waiting_transfers
+            .entry(key)
+            .or_insert_with(|| VecDeque::with_capacity(capacity))
+            .push_back(transfer);
     }
 
     pub(super) fn clear_waiting(&mut self) {
-        self.waiting.clear();
+        self.waiting_transfers.clear();
     }
 
     /// Returns a request for each stream that has at least `transfers_min` waiting transfers and no request in flight.
     fn start_round(&mut self, transfers_min: usize) -> Vec<StepRequest> {
-        let idle = self
-            .waiting
-            .iter_mut()
-            .filter(|(key, queue)| queue.len() >= transfers_min && !self.in_flight.contains_key(*key));
+        let idle = self.waiting_transfers.iter_mut().filter(|(key, queue)| {
+            queue.len() >= transfers_min && !self.in_flight_requests.contains_key(*key)
+        });
         let requests: Vec<StepRequest> =
             idle.map(|(key, queue)| (*key, take_transfers_for_request(queue))).collect();
-        self.waiting.retain(|_, queue| !queue.is_empty());
+        self.waiting_transfers.retain(|_, queue| !queue.is_empty());
         let transfers: usize = requests.iter().map(|(_, transfers)| transfers.len()).sum();
         let delay_ms = requests.len() as u64 * self.pacing_ms + (transfers / TRANSFERS_PER_MS) as u64;
-        let response_delay = Duration::from_millis(delay_ms.min(self.pause_ms_max()));
+        let response_batching_delay = Duration::from_millis(delay_ms.min(self.pause_ms_max()));
         self.rounds_started += 1;
-        let round = RequestRound { number: self.rounds_started, response_delay };
-        self.in_flight.extend(requests.iter().map(|(key, _)| (*key, round)));
+        let round = CrossShardRequestRound { number: self.rounds_started, response_batching_delay };
+        self.in_flight_requests.extend(requests.iter().map(|(key, _)| (*key, round)));
         requests
     }
 
     /// Records that a stream's request has completed. Returns how long its response may wait for the rest of its
     /// round, which is zero for the last one.
-    pub(super) fn finish(&mut self, key: StreamKey) -> Duration {
-        let round = self.in_flight.remove(&key);
-        let incomplete = round.filter(|round| self.in_flight.values().any(|other| other == round));
-        incomplete.map_or(Duration::ZERO, |round| round.response_delay)
+    pub(super) fn finish(&mut self, key: CrossShardStreamKey) -> Duration {
+        let round = self.in_flight_requests.remove(&key);
+        let incomplete = round.filter(|round| self.in_flight_requests.values().any(|other| other == round));
+        incomplete.map_or(Duration::ZERO, |round| round.response_batching_delay)
     }
 
     /// Returns the time from `now_ns` on the wall clock to the end of the pacing interval, whose length depends on
@@ -172,8 +183,10 @@ impl CrossShardStreams {
     fn time_to_interval_end(&self, now_ns: u64) -> Option<Duration> {
         // Otherwise bulk transfers that arrive during a round would be sent one stream at a time, as its responses come.
         let counts_busy_streams = self.priority == Priority::Bulk;
-        let counted =
-            self.waiting.iter().filter(|(key, _)| counts_busy_streams || !self.in_flight.contains_key(*key));
+        let counted = self
+            .waiting_transfers
+            .iter()
+            .filter(|(key, _)| counts_busy_streams || !self.in_flight_requests.contains_key(*key));
         let (small_size, interval_ms_min) = match self.priority {
             Priority::Normal => (SMALL_REQUEST_TRANSFERS, 0),
             Priority::Bulk => (SMALL_BULK_REQUEST_TRANSFERS, self.pause_ms_max() / 2),
@@ -205,8 +218,13 @@ mod tests {
         CrossShardStreams::new(priority, CrossShardConfig::default())
     }
 
-    fn sample_stream_key(target: u32) -> StreamKey {
-        StreamKey { to: GroupId(target), is_payee_moving: false, pair: (1, target), awaits_decision: true }
+    fn sample_stream_key(target: u32) -> CrossShardStreamKey {
+        CrossShardStreamKey {
+            payee_shard: GroupId(target),
+            is_payee_changing_shard: false,
+            source_and_target_shards: (1, target),
+            awaits_target_decision: true,
+        }
     }
 
     fn push(streams: &mut CrossShardStreams, target: u32) {
@@ -259,7 +277,7 @@ mod tests {
         let (mut streams, start) = (default_streams(Priority::Bulk), Instant::now());
         let due_targets = |streams: &mut CrossShardStreams, ms: u64| {
             let requests = streams.take_due_requests(start + Duration::from_millis(ms), ms * 1_000_000);
-            requests.iter().map(|(key, _)| key.to.0).collect::<Vec<_>>()
+            requests.iter().map(|(key, _)| key.payee_shard.0).collect::<Vec<_>>()
         };
         (2..=6).for_each(|target| push(&mut streams, target));
         assert_eq!(due_targets(&mut streams, 10), [0; 0]);
@@ -296,7 +314,7 @@ mod tests {
         push(&mut streams, 3);
         assert_eq!(streams.time_to_interval_end(0), None);
         let round = streams.start_round(1);
-        assert_eq!(round.iter().map(|(key, _)| key.to.0).collect::<Vec<_>>(), [3]);
+        assert_eq!(round.iter().map(|(key, _)| key.payee_shard.0).collect::<Vec<_>>(), [3]);
         assert_eq!(streams.finish(sample_stream_key(3)), Duration::ZERO);
         streams.finish(sample_stream_key(2));
         assert_eq!(streams.start_round(1).len(), 1, "the waiting transfer was kept");

@@ -13,8 +13,8 @@ use crate::node::NodeContext;
 use crate::peer_request::PeerRequest;
 use crate::shard::books::CustomerRecordsView;
 use crate::shard::customer_records::{
-    CustomerRecordId, CustomerRecords, RECORDS_COMMAND_KIND, RecordWrite, RecordsCommand, StoredRecord,
-    VERSION_CONFLICT_RESPONSE,
+    CustomerRecordId, CustomerRecords, CustomerRecordsCommand, EncryptedCustomerRecord, RECORDS_COMMAND_KIND,
+    RecordWrite, VERSION_CONFLICT_RESPONSE,
 };
 use bytes::Bytes;
 use fen_customers::{
@@ -31,8 +31,8 @@ const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// Writes, and the keys that must be on a quorum before they are proposed.
 #[derive(Default)]
 pub(super) struct CustomerWritePlan {
-    pub(super) command: RecordsCommand,
-    pub(super) keys: Vec<StoredKey>,
+    pub(super) command: CustomerRecordsCommand,
+    pub(super) keys_to_replicate: Vec<StoredKey>,
 }
 
 impl CustomerWritePlan {
@@ -43,17 +43,17 @@ impl CustomerWritePlan {
         id: CustomerRecordId,
         entry: &SealedEntry,
     ) {
-        let key = StoredKey { record: id, version: entry.version, key: entry.key() };
+        let key = StoredKey { record: id, first_record_version: entry.version, key: entry.key() };
         let same_key = records.live_record(id).filter(|current| current.key_id == key.id());
         if same_key.is_none() {
-            self.keys.push(key);
+            self.keys_to_replicate.push(key);
         }
-        let record = StoredRecord {
+        let record = EncryptedCustomerRecord {
             version: entry.version,
-            key_version: same_key.map_or(entry.version, |current| current.key_version),
-            erased_version: records.get(id).map_or(0, |current| current.erased_version),
+            key_first_used_version: same_key.map_or(entry.version, |current| current.key_first_used_version),
+            last_erasure_version: records.get(id).map_or(0, |current| current.last_erasure_version),
             key_id: key.id(),
-            content: Bytes::copy_from_slice(entry.content()),
+            ciphertext: Bytes::copy_from_slice(entry.content()),
         };
         self.command.writes.push(RecordWrite { id, expected_version: records.record_version(id), record });
     }
@@ -64,13 +64,13 @@ impl CustomerWritePlan {
             records.records_of_customer(customer).map(|(_, record)| record.version).max().unwrap_or(0);
         let (id, version) =
             (CustomerRecordId::for_customer_details(customer), version_min.max(latest.saturating_add(1)));
-        let record = StoredRecord::tombstone(version);
+        let record = EncryptedCustomerRecord::tombstone(version);
         self.command.writes.push(RecordWrite { id, expected_version: records.record_version(id), record });
     }
 }
 
 pub(super) fn missing_name_error(customer: u64) -> ServeError {
-    ServeError::Rejected(format!("name: customer {customer} has no name"))
+    ServeError::InvalidRequest(format!("name: customer {customer} has no name"))
 }
 
 impl NodeContext {
@@ -81,8 +81,8 @@ impl NodeContext {
         id: u128,
         request: &CustomerRequest,
     ) -> Result<Option<CustomerReply>, ServeError> {
-        let state = self.customers.leader_state(group);
-        let changing = state.changing.lock().await;
+        let state = self.customer_record_state.leader_state(group);
+        let changing = state.record_change_lock.lock().await;
         let view = self.read_records_as_leader(group).await?;
         if !view.records.has_applied_command(id) {
             let mut plan = match request {
@@ -93,22 +93,22 @@ impl NodeContext {
                     let changes = changes.collect();
                     self.plan_changes(group, &view, changes).await?
                 }
-                CustomerRequest::Explain { payment, payer, text } => {
-                    let id = CustomerRecordId { customer: *payer, payment: Some(*payment) };
+                CustomerRequest::SetPaymentPurpose { payment, payer, text } => {
+                    let id = CustomerRecordId { customer_id: *payer, payment_id_low_bits: Some(*payment) };
                     self.plan_changes(group, &view, vec![(id, build_payment_purpose_entry(*payer, text))])
                         .await?
                 }
                 CustomerRequest::Erase(customer) => self.plan_erasure(&view, *customer)?,
                 CustomerRequest::Names(_)
-                | CustomerRequest::Purposes(_)
+                | CustomerRequest::ReadPaymentPurposes(_)
                 | CustomerRequest::Find { .. }
                 | CustomerRequest::Read(_)
-                | CustomerRequest::Copy(_) => return Err(protocol::malformed_message_error()),
+                | CustomerRequest::ExportBucket(_) => return Err(protocol::malformed_message_error()),
             };
             if plan.command.writes.len() > 1 && plan.command.encode().len() > BODY_BYTES_MAX {
                 return Ok(None);
             }
-            plan.command.id = id;
+            plan.command.idempotency_key = id;
             self.commit_records(group, plan).await?;
         }
         drop(changing);
@@ -118,7 +118,7 @@ impl NodeContext {
         let records = self.read_local_replica_records(group).await?.records;
         let version = records
             .get(CustomerRecordId::for_customer_details(*customer))
-            .map_or(0, |record| record.erased_version);
+            .map_or(0, |record| record.last_erasure_version);
         Ok(Some(CustomerReply::Done {
             missing: self.destroy_keys_on_replicas(group, *customer, version).await,
         }))
@@ -127,7 +127,7 @@ impl NodeContext {
     /// Returns the current time as a record version, in the format that the nodes' local customer files and their
     /// backups use.
     fn record_version_from_clock(&self) -> u64 {
-        (self.router.clocks().now() / 1_000) << 8
+        (self.shard_router.clocks().now() / 1_000) << 8
     }
 
     fn plan_erasure(
@@ -140,7 +140,7 @@ impl NodeContext {
             return Err(ServeError::Busy);
         }
         if view.records.live_record(id).is_none() {
-            return Err(ServeError::Rejected(format!(
+            return Err(ServeError::InvalidRequest(format!(
                 "customer {customer} has no entry in the customer file"
             )));
         }
@@ -167,11 +167,11 @@ impl NodeContext {
         });
         for (id, fields) in changes {
             let existing = entries.remove(&id);
-            if existing.is_none() && id.payment.is_none() && records.live_record(id).is_some() {
-                return Err(ServeError::Rejected(format!(
+            if existing.is_none() && id.payment_id_low_bits.is_none() && records.live_record(id).is_some() {
+                return Err(ServeError::InvalidRequest(format!(
                     "the key of customer {} was not restored: run fen customer restore, or erase the customer and \
                      enter the details again",
-                    id.customer
+                    id.customer_id
                 )));
             }
             let key = existing.as_ref().map(SealedEntry::key);
@@ -179,13 +179,13 @@ impl NodeContext {
             let mut details = current.clone().unwrap_or_default();
             details.apply(&fields);
             if details.get(DetailField::Name).is_empty() {
-                return Err(missing_name_error(id.customer));
+                return Err(missing_name_error(id.customer_id));
             }
             if current.as_ref() != Some(&details) {
                 // A payment text must be later than any erasure of its payer, or its key would be destroyed.
                 let latest = records
                     .record_version(id)
-                    .max(records.record_version(CustomerRecordId::for_customer_details(id.customer)));
+                    .max(records.record_version(CustomerRecordId::for_customer_details(id.customer_id)));
                 let version = self.record_version_from_clock().max(latest.saturating_add(1));
                 plan.replace_record(
                     records,
@@ -203,14 +203,16 @@ impl NodeContext {
         group: GroupId,
         plan: CustomerWritePlan,
     ) -> Result<(), ServeError> {
-        self.replicate_keys(group, &plan.keys).await?;
+        self.replicate_keys(group, &plan.keys_to_replicate).await?;
         if plan.command.writes.is_empty() && !plan.command.completes_migration {
             return Ok(());
         }
-        let request =
-            PeerRequest::Submit(PackedCommand { kind: RECORDS_COMMAND_KIND, body: plan.command.encode() });
+        let request = PeerRequest::SubmitCommand(PackedCommand {
+            kind: RECORDS_COMMAND_KIND,
+            body: plan.command.encode(),
+        });
         let response =
-            self.router.request_from_leader(group, &request, Instant::now() + COMMIT_TIMEOUT).await?;
+            self.shard_router.request_from_leader(group, &request, Instant::now() + COMMIT_TIMEOUT).await?;
         if response.bytes == VERSION_CONFLICT_RESPONSE { Err(ServeError::Busy) } else { Ok(()) }
     }
 }

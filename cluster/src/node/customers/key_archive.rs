@@ -36,7 +36,8 @@ pub(super) fn key_file_number(slot: Slot) -> u16 {
 /// The archive of the cluster that this one was restored from or follows.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ArchiveSource {
-    pub(crate) archive: PathBuf,
+    #[serde(rename = "archive")]
+    pub(crate) log_archive_path: PathBuf,
     /// The cluster's id, in hex.
     pub(crate) cluster: String,
 }
@@ -72,7 +73,7 @@ fn decode_key_rows(bytes: &[u8]) -> impl Iterator<Item = StoredKey> {
 pub(super) fn read_from_source(keys_dir: &Path, wanted: &BTreeSet<KeyRef>) -> Vec<StoredKey> {
     let Some(source) = ArchiveSource::read(keys_dir) else { return Vec::new() };
     let Ok(cluster) = u128::from_str_radix(&source.cluster, 16) else { return Vec::new() };
-    let Ok(disk) = fen_objects::open_archive(&source.archive) else { return Vec::new() };
+    let Ok(disk) = fen_objects::open_archive(&source.log_archive_path) else { return Vec::new() };
     let root = Path::new(&format!("{cluster:032x}")).join(CUSTOMER_KEYS_DIR);
     let files: BTreeSet<u16> = wanted.iter().map(|key| key_file_number(key.record.slot())).collect();
     let mut found = Vec::new();

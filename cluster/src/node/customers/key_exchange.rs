@@ -32,14 +32,15 @@ impl NodeContext {
             KeyRequest::Store(keys) => protocol::encode(&self.store_keys(keys).await?),
             KeyRequest::Fetch(wanted) => protocol::encode(&self.local_keys(wanted).await?),
             KeyRequest::Destroy { customer, version } => {
-                let is_erased =
-                    move |key: &StoredKey| key.record.customer == customer && key.version <= version;
-                self.customers
+                let is_erased = move |key: &StoredKey| {
+                    key.record.customer_id == customer && key.first_record_version <= version
+                };
+                self.customer_record_state
                     .run_with_key_ring(move |ring| {
                         ring.destroy_matching_keys([slot_of_customer(customer)], is_erased)
                     })
                     .await?;
-                self.customers.keys_changed.notify_one();
+                self.customer_record_state.keys_changed.notify_one();
                 protocol::encode(&())
             }
             KeyRequest::CountMissing(group) => {
@@ -53,31 +54,32 @@ impl NodeContext {
         node: u64,
         request: KeyRequest,
     ) -> Result<T, ServeError> {
-        if node == self.node.0 {
+        if node == self.node_id.0 {
             return protocol::decode(&self.serve_key_request(request).await?);
         }
-        let directory = self.router.directory();
+        let directory = self.shard_router.directory();
         let unknown = || ServeError::Unavailable(format!("node {node} is not in the cluster"));
         let address = &directory.node_entry(NodeId(node)).ok_or_else(unknown)?.peer_address;
-        let encoded = self.router.encode_request(&PeerRequest::Customers(protocol::encode(&request)));
-        protocol::decode(&self.router.request_directory_node(NodeId(node), address, encoded).await?)
+        let encoded =
+            self.shard_router.encode_request(&PeerRequest::CustomerRecords(protocol::encode(&request)));
+        protocol::decode(&self.shard_router.request_directory_node(NodeId(node), address, encoded).await?)
     }
 
     async fn store_keys(&self, keys: Vec<StoredKey>) -> Result<(), ServeError> {
-        self.customers.run_with_key_ring(move |ring| ring.insert(keys)).await?;
-        self.customers.keys_changed.notify_one();
+        self.customer_record_state.run_with_key_ring(move |ring| ring.insert(keys)).await?;
+        self.customer_record_state.keys_changed.notify_one();
         Ok(())
     }
 
     pub(super) async fn local_keys(&self, wanted: Vec<KeyRef>) -> Result<Vec<StoredKey>, ServeError> {
-        self.customers
+        self.customer_record_state
             .run_with_key_ring(move |ring| Ok(wanted.iter().filter_map(|key| ring.get(*key)).collect()))
             .await
     }
 
     async fn count_missing_keys(&self, group: GroupId) -> Result<usize, ServeError> {
         let records = self.read_local_replica_records(group).await?.records;
-        let counting = self.customers.run_with_key_ring(move |ring| {
+        let counting = self.customer_record_state.run_with_key_ring(move |ring| {
             Ok(records.occupied_slots().map(|slot| ring.missing_keys(&records, slot).len()).sum())
         });
         counting.await
@@ -85,23 +87,23 @@ impl NodeContext {
 
     /// Returns the nodes that have a replica of a shard or are about to get one.
     fn nodes_needing_keys(&self, group: GroupId) -> BTreeSet<u64> {
-        let directory = self.router.directory();
+        let directory = self.shard_router.directory();
         let holders =
-            directory.shard_entry(group).into_iter().flat_map(|shard| shard.holders.iter().copied());
+            directory.shard_entry(group).into_iter().flat_map(|shard| shard.replica_nodes.iter().copied());
         holders.chain(self.shard_voters(group)).collect()
     }
 
     /// Returns a shard's voters according to this node's replica, or else according to the directory.
     fn shard_voters(&self, group: GroupId) -> BTreeSet<u64> {
-        let status = self.router.proposer(group).map(|proposer| proposer.group().status());
+        let status = self.shard_router.proposer(group).map(|proposer| proposer.group().status());
         match status.filter(|status| !status.voters.is_empty()) {
             Some(status) => status.voters.iter().map(|voter| voter.0).collect(),
             None => self
-                .router
+                .shard_router
                 .directory()
                 .shard_entry(group)
                 .into_iter()
-                .flat_map(|shard| shard.holders.clone())
+                .flat_map(|shard| shard.replica_nodes.clone())
                 .collect(),
         }
     }
@@ -166,13 +168,19 @@ impl NodeContext {
     ) -> Result<Vec<StoredKey>, ServeError> {
         let mut wanted: BTreeSet<KeyRef> = wanted.into_iter().collect();
         let (holders, voters) = (self.nodes_needing_keys(group), self.shard_voters(group));
-        let (mut found, mut responded) = (Vec::new(), BTreeSet::from([self.node.0]));
-        let others: BTreeSet<u64> =
-            self.router.directory().nodes.keys().copied().filter(|node| !holders.contains(node)).collect();
+        let (mut found, mut responded) = (Vec::new(), BTreeSet::from([self.node_id.0]));
+        let others: BTreeSet<u64> = self
+            .shard_router
+            .directory()
+            .nodes
+            .keys()
+            .copied()
+            .filter(|node| !holders.contains(node))
+            .collect();
         for nodes in [holders, others] {
             let mut requests = FuturesUnordered::new();
             for node in nodes {
-                if node != self.node.0 && !wanted.is_empty() {
+                if node != self.node_id.0 && !wanted.is_empty() {
                     requests.push(self.fetch_keys_from_node(node, wanted.iter().copied().collect()));
                 }
             }
@@ -185,7 +193,7 @@ impl NodeContext {
             }
         }
         if !wanted.is_empty() {
-            let (dir, missing) = (self.customers.keys_dir.clone(), wanted.clone());
+            let (dir, missing) = (self.customer_record_state.encryption_keys_dir.clone(), wanted.clone());
             let archived = run_blocking(move || Ok(key_archive::read_from_source(&dir, &missing))).await?;
             found.extend(archived.into_iter().filter(|key| wanted.remove(&key.key_ref())));
         }
@@ -238,7 +246,7 @@ impl NodeContext {
 
     async fn check_new_voters_have_keys(&self, group: GroupId, voters: Vec<u64>) -> Result<(), ServeError> {
         let is_leader =
-            self.router.proposer(group).is_some_and(|proposer| proposer.group().status().is_leader);
+            self.shard_router.proposer(group).is_some_and(|proposer| proposer.group().status().is_leader);
         if !is_leader || self.read_local_replica_records(group).await?.records.has_no_applied_commands() {
             return Ok(());
         }

@@ -6,7 +6,7 @@
 //! **Invariants.** A key is durable before [`KeyRing::insert`] returns. A destroyed key is overwritten in place.
 //! A corrupt row is cleared, and the key is fetched from another replica. A read creates no file.
 
-use crate::shard::customer_records::{CustomerRecordId, CustomerRecords, StoredRecord};
+use crate::shard::customer_records::{CustomerRecordId, CustomerRecords, EncryptedCustomerRecord};
 use bytes::Buf as _;
 use fen_book::home::Slot;
 use fen_customers::{EntryEncryptionKey, EntryKind, SealedEntry};
@@ -30,7 +30,7 @@ pub(super) struct KeyRef {
 }
 
 impl KeyRef {
-    pub(super) fn for_record(id: CustomerRecordId, record: &StoredRecord) -> Self {
+    pub(super) fn for_record(id: CustomerRecordId, record: &EncryptedCustomerRecord) -> Self {
         Self { record: id, key_id: record.key_id }
     }
 }
@@ -40,13 +40,15 @@ impl KeyRef {
 pub(super) struct StoredKey {
     pub(super) record: CustomerRecordId,
     /// The version of the record for which the key was introduced.
-    pub(super) version: u64,
+    #[serde(rename = "version")]
+    pub(super) first_record_version: u64,
     pub(super) key: EntryEncryptionKey,
 }
 
 /// Returns the kind and number to which a record's ciphertext is bound.
 pub(super) fn entry_kind_and_number(id: CustomerRecordId) -> (EntryKind, u64) {
-    id.payment.map_or((EntryKind::Customer, id.customer), |payment| (EntryKind::Payment, payment))
+    id.payment_id_low_bits
+        .map_or((EntryKind::Customer, id.customer_id), |payment| (EntryKind::Payment, payment))
 }
 
 impl StoredKey {
@@ -63,24 +65,24 @@ impl StoredKey {
     /// only increase, so stale `records` never make a key that a later log entry uses appear obsolete.
     pub(super) fn is_obsolete(&self, records: &CustomerRecords) -> bool {
         records.get(self.record).is_some_and(|record| {
-            record.version >= self.version && (record.is_erased() || record.key_id != self.id())
+            record.version >= self.first_record_version && (record.is_erased() || record.key_id != self.id())
         })
     }
 
     /// Combines the key with its record.
-    pub(super) fn combine_with_record(&self, record: &StoredRecord) -> SealedEntry {
+    pub(super) fn combine_with_record(&self, record: &EncryptedCustomerRecord) -> SealedEntry {
         SealedEntry::from_parts(
             entry_kind_and_number(self.record),
             record.version,
             self.key,
-            record.content.to_vec(),
+            record.ciphertext.to_vec(),
         )
     }
 
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut row = Vec::with_capacity(KEY_ROW_BYTES);
         self.record.encode(&mut row);
-        row.extend_from_slice(&self.version.to_le_bytes());
+        row.extend_from_slice(&self.first_record_version.to_le_bytes());
         row.extend_from_slice(&self.key);
         let checksum = Sha256::digest(&row);
         row.extend_from_slice(&checksum[..KEY_ROW_BYTES - KEY_ROW_PAYLOAD_BYTES]);
@@ -93,8 +95,9 @@ impl StoredKey {
         if Sha256::digest(payload)[..KEY_ROW_BYTES - KEY_ROW_PAYLOAD_BYTES] != *checksum {
             return None;
         }
-        let (record, version) = (CustomerRecordId::decode(&mut payload)?, payload.try_get_u64_le().ok()?);
-        Some(Self { record, version, key: payload.try_into().ok()? })
+        let (record, first_record_version) =
+            (CustomerRecordId::decode(&mut payload)?, payload.try_get_u64_le().ok()?);
+        Some(Self { record, first_record_version, key: payload.try_into().ok()? })
     }
 }
 
@@ -103,11 +106,11 @@ impl StoredKey {
 pub(super) struct KeyRing {
     dir: PathBuf,
     /// Each key with its offset in the file.
-    slots: BTreeMap<Slot, BTreeMap<KeyRef, (u64, StoredKey)>>,
-    free_offsets: Vec<u64>,
-    end: u64,
+    keys_by_slot: BTreeMap<Slot, BTreeMap<KeyRef, (u64, StoredKey)>>,
+    free_file_offsets: Vec<u64>,
+    file_end_offset: u64,
     /// The slots that have gained keys since [`KeyRing::take_changed_slots`].
-    changed: BTreeSet<Slot>,
+    slots_with_new_keys: BTreeSet<Slot>,
 }
 
 impl KeyRing {
@@ -119,11 +122,11 @@ impl KeyRing {
         };
         let mut unusable = Vec::new();
         for row in bytes.chunks(KEY_ROW_BYTES) {
-            let offset = ring.end;
-            ring.end += KEY_ROW_BYTES as u64;
+            let offset = ring.file_end_offset;
+            ring.file_end_offset += KEY_ROW_BYTES as u64;
             match StoredKey::decode(row).filter(|key| ring.get(key.key_ref()).is_none()) {
                 Some(key) => ring.add_to_index(offset, key),
-                None if row.iter().all(|byte| *byte == 0) => ring.free_offsets.push(offset),
+                None if row.iter().all(|byte| *byte == 0) => ring.free_file_offsets.push(offset),
                 None => unusable.push(offset),
             }
         }
@@ -132,8 +135,8 @@ impl KeyRing {
     }
 
     fn add_to_index(&mut self, offset: u64, key: StoredKey) {
-        self.slots.entry(key.record.slot()).or_default().insert(key.key_ref(), (offset, key));
-        self.changed.insert(key.record.slot());
+        self.keys_by_slot.entry(key.record.slot()).or_default().insert(key.key_ref(), (offset, key));
+        self.slots_with_new_keys.insert(key.record.slot());
     }
 
     fn open(&self) -> io::Result<File> {
@@ -147,7 +150,7 @@ impl KeyRing {
     }
 
     fn offset_and_key(&self, reference: KeyRef) -> Option<(u64, StoredKey)> {
-        self.slots.get(&reference.record.slot())?.get(&reference).copied()
+        self.keys_by_slot.get(&reference.record.slot())?.get(&reference).copied()
     }
 
     pub(super) fn get(&self, reference: KeyRef) -> Option<StoredKey> {
@@ -156,11 +159,11 @@ impl KeyRing {
 
     /// Returns the slots that have keys.
     pub(super) fn slots(&self) -> impl Iterator<Item = Slot> {
-        self.slots.keys().copied()
+        self.keys_by_slot.keys().copied()
     }
 
     pub(super) fn keys_in_slot(&self, slot: Slot) -> impl Iterator<Item = StoredKey> {
-        self.slots.get(&slot).into_iter().flat_map(BTreeMap::values).map(|(_, key)| *key)
+        self.keys_by_slot.get(&slot).into_iter().flat_map(BTreeMap::values).map(|(_, key)| *key)
     }
 
     /// Returns the keys that the live records of a slot need and this node lacks.
@@ -182,7 +185,7 @@ impl KeyRing {
     ) -> io::Result<BTreeSet<Slot>> {
         let (mut with_unused_keys, mut incomplete) = (BTreeSet::new(), BTreeSet::new());
         for slot in slots {
-            let mut keys = self.slots.get(&slot).into_iter().flat_map(BTreeMap::keys).peekable();
+            let mut keys = self.keys_by_slot.get(&slot).into_iter().flat_map(BTreeMap::keys).peekable();
             for (id, record) in records.records_in_slot(slot) {
                 let mut lacks_key = !record.is_erased();
                 while let Some(key) = keys.next_if(|key| key.record <= id) {
@@ -200,21 +203,23 @@ impl KeyRing {
     }
 
     pub(super) fn take_changed_slots(&mut self) -> BTreeSet<Slot> {
-        std::mem::take(&mut self.changed)
+        std::mem::take(&mut self.slots_with_new_keys)
     }
 
     /// Stores keys durably. Of two versions of one key, the later is kept.
     pub(super) fn insert(&mut self, mut keys: Vec<StoredKey>) -> io::Result<()> {
-        keys.retain(|key| self.get(key.key_ref()).is_none_or(|known| known.version < key.version));
+        keys.retain(|key| {
+            self.get(key.key_ref()).is_none_or(|known| known.first_record_version < key.first_record_version)
+        });
         if keys.is_empty() {
             return Ok(());
         }
-        let (file, is_new) = (self.open()?, self.end == 0);
+        let (file, is_new) = (self.open()?, self.file_end_offset == 0);
         for key in keys {
             let known = self.offset_and_key(key.key_ref()).map(|(offset, _)| offset);
-            let offset = known.or_else(|| self.free_offsets.pop()).unwrap_or(self.end);
+            let offset = known.or_else(|| self.free_file_offsets.pop()).unwrap_or(self.file_end_offset);
             file.write_all_at(&key.encode(), offset)?;
-            self.end = self.end.max(offset + KEY_ROW_BYTES as u64);
+            self.file_end_offset = self.file_end_offset.max(offset + KEY_ROW_BYTES as u64);
             self.add_to_index(offset, key);
         }
         file.sync_data()?;
@@ -234,11 +239,11 @@ impl KeyRing {
     ) -> io::Result<()> {
         let mut offsets = Vec::new();
         for slot in slots {
-            let Some(keys) = self.slots.get_mut(&slot) else { continue };
+            let Some(keys) = self.keys_by_slot.get_mut(&slot) else { continue };
             offsets.extend(keys.values().filter(|(_, key)| matches(key)).map(|(offset, _)| *offset));
             keys.retain(|_, (_, key)| !matches(key));
             if keys.is_empty() {
-                self.slots.remove(&slot);
+                self.keys_by_slot.remove(&slot);
             }
         }
         self.clear_rows(offsets)
@@ -252,7 +257,7 @@ impl KeyRing {
         for offset in &offsets {
             file.write_all_at(&[0; KEY_ROW_BYTES], *offset)?;
         }
-        self.free_offsets.extend(offsets);
+        self.free_file_offsets.extend(offsets);
         file.sync_data()
     }
 }

@@ -37,18 +37,18 @@ const SLOTS_PER_KEY_FETCH: usize = 256;
 #[derive(Default)]
 struct KeySyncBacklog {
     /// The records as of the last round.
-    seen: CustomerRecords,
+    last_seen_records: CustomerRecords,
     /// The slots whose keys have not been compared with their records yet.
-    unchecked: BTreeSet<Slot>,
+    unchecked_slots: BTreeSet<Slot>,
     /// The slots that lack keys, and when to look for them next.
-    incomplete: BTreeSet<Slot>,
-    next_fetch: Option<Instant>,
+    slots_missing_keys: BTreeSet<Slot>,
+    next_fetch_at: Option<Instant>,
     fetch_delay: Duration,
     /// The numbers of the key files in the archive that may be outdated.
-    unarchived: BTreeSet<u16>,
+    outdated_archive_files: BTreeSet<u16>,
     /// The time of the last check of all archived key files, with the Raft term and the shard's number of slots at
     /// that time.
-    archive_checked: Option<(Instant, (u64, u32))>,
+    last_archive_check: Option<(Instant, (u64, u32))>,
 }
 
 impl KeySyncBacklog {
@@ -60,44 +60,45 @@ impl KeySyncBacklog {
         if records.has_no_applied_commands() {
             return Ok(());
         }
-        self.unchecked.extend(records.changed_slots(&self.seen));
-        self.seen = records;
-        self.unarchived.extend(self.unchecked.iter().map(|slot| key_file_number(*slot)));
+        self.unchecked_slots.extend(records.changed_slots(&self.last_seen_records));
+        self.last_seen_records = records;
+        self.outdated_archive_files.extend(self.unchecked_slots.iter().map(|slot| key_file_number(*slot)));
         self.reconcile_keys_with_records(context).await?;
         let archived = self.update_archive(context, group).await;
         self.fetch_missing_keys(context, group).await?;
-        context.maintain_name_index(group, &self.seen).await?;
+        context.maintain_name_index(group, &self.last_seen_records).await?;
         archived
     }
 
     /// Destroys obsolete keys and notes the slots that lack keys.
     async fn reconcile_keys_with_records(&mut self, context: &NodeContext) -> Result<(), ServeError> {
-        if self.unchecked.is_empty() {
+        if self.unchecked_slots.is_empty() {
             return Ok(());
         }
-        let (records, slots) = (self.seen.clone(), self.unchecked.clone());
+        let (records, slots) = (self.last_seen_records.clone(), self.unchecked_slots.clone());
         let incomplete = context
-            .customers
+            .customer_record_state
             .run_with_key_ring(move |ring| ring.destroy_obsolete_keys(&records, slots))
             .await?;
-        self.unchecked.clear();
+        self.unchecked_slots.clear();
         if !incomplete.is_empty() {
-            (self.next_fetch, self.fetch_delay) = (None, Duration::ZERO);
+            (self.next_fetch_at, self.fetch_delay) = (None, Duration::ZERO);
         }
-        self.incomplete.extend(incomplete);
+        self.slots_missing_keys.extend(incomplete);
         Ok(())
     }
 
     async fn fetch_missing_keys(&mut self, context: &NodeContext, group: GroupId) -> Result<(), ServeError> {
-        if self.incomplete.is_empty() || self.next_fetch.is_some_and(|time| Instant::now() < time) {
+        if self.slots_missing_keys.is_empty() || self.next_fetch_at.is_some_and(|time| Instant::now() < time)
+        {
             return Ok(());
         }
         self.fetch_delay = (self.fetch_delay * 2).clamp(KEY_SYNC_INTERVAL_MIN, FETCH_DELAY_MAX);
-        self.next_fetch = Some(Instant::now() + self.fetch_delay);
-        let slots: Vec<Slot> = self.incomplete.iter().copied().collect();
+        self.next_fetch_at = Some(Instant::now() + self.fetch_delay);
+        let slots: Vec<Slot> = self.slots_missing_keys.iter().copied().collect();
         for chunk in slots.chunks(SLOTS_PER_KEY_FETCH) {
-            let (records, slots) = (self.seen.clone(), chunk.to_vec());
-            let listing = context.customers.run_with_key_ring(move |ring| {
+            let (records, slots) = (self.last_seen_records.clone(), chunk.to_vec());
+            let listing = context.customer_record_state.run_with_key_ring(move |ring| {
                 Ok(slots.iter().flat_map(|slot| ring.missing_keys(&records, *slot)).collect())
             });
             let mut missing: BTreeSet<KeyRef> = listing.await?;
@@ -105,28 +106,31 @@ impl KeySyncBacklog {
             for key in context.fetch_keys(group, wanted).await? {
                 missing.remove(&key.key_ref());
             }
-            self.incomplete.retain(|slot| chunk.binary_search(slot).is_err());
-            self.incomplete.extend(missing.iter().map(|key| key.record.slot()));
+            self.slots_missing_keys.retain(|slot| chunk.binary_search(slot).is_err());
+            self.slots_missing_keys.extend(missing.iter().map(|key| key.record.slot()));
         }
         Ok(())
     }
 
     async fn update_archive(&mut self, context: &NodeContext, group: GroupId) -> Result<(), ServeError> {
-        let status = context.router.proposer(group).map(|proposer| proposer.group().status());
-        let (Some(disk), Some(status)) = (context.customers.archive.clone(), status) else { return Ok(()) };
-        let directory = context.router.directory();
+        let status = context.shard_router.proposer(group).map(|proposer| proposer.group().status());
+        let (Some(disk), Some(status)) = (context.customer_record_state.log_archive_disk.clone(), status)
+        else {
+            return Ok(());
+        };
+        let directory = context.shard_router.directory();
         let epoch = (status.term, directory.slot_count(group));
         let checks_all = self
-            .archive_checked
+            .last_archive_check
             .is_none_or(|(time, checked)| checked != epoch || time.elapsed() > ARCHIVE_CHECK_INTERVAL);
-        if !status.is_leader || (!checks_all && self.unarchived.is_empty()) {
+        if !status.is_leader || (!checks_all && self.outdated_archive_files.is_empty()) {
             return Ok(());
         }
         // A deposed leader must not write a key that its successor has erased.
         let records = context.read_records_as_leader(group).await?.records;
         let files: BTreeSet<u16> =
-            if checks_all { (0..KEY_FILES_PER_SHARD).collect() } else { self.unarchived.clone() };
-        let listing = context.customers.run_with_key_ring(move |ring| {
+            if checks_all { (0..KEY_FILES_PER_SHARD).collect() } else { self.outdated_archive_files.clone() };
+        let listing = context.customer_record_state.run_with_key_ring(move |ring| {
             let mut keys: BTreeMap<u16, Vec<StoredKey>> =
                 files.iter().map(|file| (*file, Vec::new())).collect();
             for slot in ring.slots() {
@@ -134,8 +138,8 @@ impl KeySyncBacklog {
             }
             Ok(keys)
         });
-        let (keys, cluster, node) = (listing.await?, context.cluster.clone(), context.node.0);
-        let is_first_check = self.archive_checked.is_none();
+        let (keys, cluster, node) = (listing.await?, context.cluster_id.clone(), context.node_id.0);
+        let is_first_check = self.last_archive_check.is_none();
         let writing = run_blocking(move || {
             let archive = ArchivedKeys::open(disk, &cluster, group, node)?;
             if checks_all {
@@ -150,9 +154,9 @@ impl KeySyncBacklog {
             keys.into_iter().try_for_each(|(file, keys)| archive.update(file, keys, is_needed))
         });
         writing.await?;
-        self.unarchived.clear();
+        self.outdated_archive_files.clear();
         if checks_all {
-            self.archive_checked = Some((Instant::now(), epoch));
+            self.last_archive_check = Some((Instant::now(), epoch));
         }
         Ok(())
     }
@@ -174,7 +178,8 @@ pub(super) async fn run_key_sync(context: &Arc<NodeContext>) {
         }
         last_error = error;
         sleep(KEY_SYNC_INTERVAL_MIN).await;
-        let _woken = timeout(KEY_SYNC_INTERVAL_MAX, context.customers.keys_changed.notified()).await;
+        let _woken =
+            timeout(KEY_SYNC_INTERVAL_MAX, context.customer_record_state.keys_changed.notified()).await;
     }
 }
 
@@ -182,27 +187,31 @@ async fn run_key_sync_round(
     context: &NodeContext,
     replicas: &mut HashMap<GroupId, KeySyncBacklog>,
 ) -> Result<(), ServeError> {
-    let directory = context.router.directory();
+    let directory = context.shard_router.directory();
     if !replicates_customer_records(&directory) {
         return Ok(());
     }
     if let Some(standby) = &directory.standby {
         // Store the primary's archive location on disk: the cluster directory drops it at the promotion, when this
         // node may still lack the last keys.
-        let source = ArchiveSource { archive: standby.archive.clone(), cluster: standby.cluster.clone() };
-        let keys_dir = context.customers.keys_dir.clone();
+        let source = ArchiveSource {
+            log_archive_path: standby.primary_archive_path.clone(),
+            cluster: standby.primary_cluster_id.clone(),
+        };
+        let keys_dir = context.customer_record_state.encryption_keys_dir.clone();
         run_blocking(move || source.write(&keys_dir)).await?;
     }
-    let changed = context.customers.run_with_key_ring(|ring| Ok(ring.take_changed_slots())).await?;
+    let changed =
+        context.customer_record_state.run_with_key_ring(|ring| Ok(ring.take_changed_slots())).await?;
     let groups: Vec<GroupId> =
-        context.router.proposers().iter().map(|proposer| proposer.group().id()).collect();
+        context.shard_router.proposers().iter().map(|proposer| proposer.group().id()).collect();
     replicas.retain(|group, _| groups.contains(group));
-    context.customers.drop_leader_state_except(&groups);
+    context.customer_record_state.drop_leader_state_except(&groups);
     for group in groups {
         let sync = replicas.entry(group).or_default();
         // A shard that a split is creating has no slots in the directory yet.
         let is_new = directory.slot_count(group) == 0;
-        sync.unchecked
+        sync.unchecked_slots
             .extend(changed.iter().filter(|slot| is_new || directory.shard_of_slot(**slot) == Some(group)));
     }
     let mut rounds = Vec::new();
@@ -214,12 +223,13 @@ async fn run_key_sync_round(
 
 /// Passes the keys of shards that this node does not hold to their replicas, then destroys them here.
 async fn hand_over_keys(context: &Arc<NodeContext>) -> Result<(), ServeError> {
-    let slots: Vec<Slot> = context.customers.run_with_key_ring(|ring| Ok(ring.slots().collect())).await?;
+    let slots: Vec<Slot> =
+        context.customer_record_state.run_with_key_ring(|ring| Ok(ring.slots().collect())).await?;
     if unhosted_slots_by_shard(context, &slots).is_empty() {
         return Ok(());
     }
     // This node may hold more shards than a stale directory shows.
-    context.router.read_latest_directory(Instant::now() + KEY_SYNC_INTERVAL_MAX).await?;
+    context.shard_router.read_latest_directory(Instant::now() + KEY_SYNC_INTERVAL_MAX).await?;
     let mut result = Ok(());
     for (group, slots) in unhosted_slots_by_shard(context, &slots) {
         result = result.and(hand_over_keys_of_slots(context, group, slots).await);
@@ -229,11 +239,11 @@ async fn hand_over_keys(context: &Arc<NodeContext>) -> Result<(), ServeError> {
 
 /// Groups by shard those of `slots` whose shard this node does not hold. The result is empty during a split.
 fn unhosted_slots_by_shard(context: &NodeContext, slots: &[Slot]) -> BTreeMap<u32, Vec<Slot>> {
-    let (directory, mut foreign) = (context.router.directory(), BTreeMap::<u32, Vec<Slot>>::new());
-    for slot in slots.iter().filter(|_| directory.shard_split.is_none()) {
+    let (directory, mut foreign) = (context.shard_router.directory(), BTreeMap::<u32, Vec<Slot>>::new());
+    for slot in slots.iter().filter(|_| directory.split_in_progress.is_none()) {
         let shard = directory.shard_of_slot(*slot).and_then(|group| directory.shard_entry(group));
-        if let Some(shard) = shard.filter(|shard| !shard.holders.contains(&context.node.0))
-            && context.router.proposer(GroupId(shard.group)).is_none()
+        if let Some(shard) = shard.filter(|shard| !shard.replica_nodes.contains(&context.node_id.0))
+            && context.shard_router.proposer(GroupId(shard.group)).is_none()
         {
             foreign.entry(shard.group).or_default().push(*slot);
         }
@@ -248,13 +258,13 @@ async fn hand_over_keys_of_slots(
 ) -> Result<(), ServeError> {
     let listed = slots.clone();
     let listing = context
-        .customers
+        .customer_record_state
         .run_with_key_ring(move |ring| Ok(listed.iter().flat_map(|slot| ring.keys_in_slot(*slot)).collect()));
     let keys: Vec<StoredKey> = listing.await?;
     context.replicate_keys(GroupId(group), &keys).await?;
     let sent: BTreeSet<KeyRef> = keys.iter().map(StoredKey::key_ref).collect();
     context
-        .customers
+        .customer_record_state
         .run_with_key_ring(move |ring| ring.destroy_matching_keys(slots, |key| sent.contains(&key.key_ref())))
         .await
 }

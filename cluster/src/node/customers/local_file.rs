@@ -35,9 +35,9 @@ enum CustomerSyncRequest {
     /// Stores the entries that are newer than the receiver's. The response is empty.
     Put(Bytes),
     /// Returns a digest for each bucket, as a little-endian `u64`.
-    Digests,
+    GetBucketDigests,
     /// Returns the customers of a bucket, each with its version, as two little-endian `u64`.
-    Versions(u32),
+    GetBucketVersions(u32),
     /// Returns these entries of one kind, in the encoding of [`SealedEntry`].
     Read(EntryKind, Vec<u64>),
 }
@@ -50,8 +50,8 @@ impl CustomerSyncRequest {
                 bytes.put_u8(1);
                 bytes.put_slice(customers);
             }
-            Self::Digests => bytes.put_u8(2),
-            Self::Versions(bucket) => {
+            Self::GetBucketDigests => bytes.put_u8(2),
+            Self::GetBucketVersions(bucket) => {
                 bytes.put_u8(3);
                 bytes.put_u32_le(*bucket);
             }
@@ -68,8 +68,8 @@ impl CustomerSyncRequest {
     fn decode(mut bytes: Bytes) -> Option<Self> {
         match bytes.try_get_u8().ok()? {
             1 => Some(Self::Put(bytes)),
-            2 => Some(Self::Digests),
-            3 => bytes.try_get_u32_le().ok().map(Self::Versions),
+            2 => Some(Self::GetBucketDigests),
+            3 => bytes.try_get_u32_le().ok().map(Self::GetBucketVersions),
             4 => Some(Self::Read(EntryKind::from_byte(bytes.try_get_u8().ok()?)?, decode_u64s(&bytes))),
             _unknown => None,
         }
@@ -107,8 +107,8 @@ fn handle_request(store: &CustomerStore, request: &CustomerSyncRequest) -> io::R
             store.store_if_newer(SealedEntry::decode_all(customers)?)?;
             Bytes::new()
         }
-        CustomerSyncRequest::Digests => encode_u64s(store.bucket_digests()?),
-        CustomerSyncRequest::Versions(bucket) => {
+        CustomerSyncRequest::GetBucketDigests => encode_u64s(store.bucket_digests()?),
+        CustomerSyncRequest::GetBucketVersions(bucket) => {
             let versions = store.bucket_versions(usize::try_from(*bucket).unwrap_or(TOTAL_BUCKET_COUNT))?;
             encode_u64s(versions.into_iter().flat_map(|(customer, version)| [customer, version]))
         }
@@ -179,19 +179,19 @@ impl NodeContext {
         &self,
         operation: impl FnOnce(&CustomerStore) -> io::Result<T> + Send + 'static,
     ) -> Result<T, ServeError> {
-        let file = self.customers.local_file.clone();
+        let file = self.customer_record_state.local_customer_file.clone();
         run_blocking(move || operation(&file.store.read().unwrap_or_else(PoisonError::into_inner))).await
     }
 
     /// Reads this node's customer file again, and returns its digests.
     pub(super) async fn reload_local_file(&self) -> Result<Vec<u64>, ServeError> {
-        let file = self.customers.local_file.clone();
+        let file = self.customer_record_state.local_customer_file.clone();
         run_blocking(move || file.reload_bucket_digests()).await
     }
 
     /// Destroys this node's customer file, unless it no longer has these digests.
     pub(super) async fn destroy_local_file(&self, digests: Vec<u64>) -> Result<(), ServeError> {
-        let file = self.customers.local_file.clone();
+        let file = self.customer_record_state.local_customer_file.clone();
         run_blocking(move || file.destroy_if_unchanged(&digests)).await
     }
 
@@ -199,15 +199,15 @@ impl NodeContext {
     pub(super) async fn serve_local_file(&self, encoded: Bytes) -> Result<Bytes, ServeError> {
         let request = CustomerSyncRequest::decode(encoded);
         let request =
-            request.ok_or_else(|| ServeError::Rejected("unknown customer file request".to_owned()))?;
+            request.ok_or_else(|| ServeError::InvalidRequest("unknown customer file request".to_owned()))?;
         self.with_local_file(move |store| handle_request(store, &request)).await
     }
 
     /// Fetches the entries that reachable peers have and this node lacks.
     pub(super) async fn merge_local_files(&self) {
-        let directory = self.router.directory();
+        let directory = self.shard_router.directory();
         let mut syncs = Vec::new();
-        for (node, entry) in directory.nodes.iter().filter(|(node, _)| **node != self.node.0) {
+        for (node, entry) in directory.nodes.iter().filter(|(node, _)| **node != self.node_id.0) {
             syncs.push(sync_with_peer(self, (NodeId(*node), &entry.peer_address)));
         }
         for error in join_all(syncs).await.into_iter().filter_map(Result::err) {
@@ -222,14 +222,14 @@ impl NodeContext {
     ) -> Result<Vec<String>, ServeError> {
         let chunks = encode_customer_chunks(&customers);
         self.with_local_file(move |store| store.store_if_newer(customers)).await?;
-        let directory = self.router.directory();
-        let others = directory.nodes.iter().filter(|(node, _)| **node != self.node.0);
+        let directory = self.shard_router.directory();
+        let others = directory.nodes.iter().filter(|(node, _)| **node != self.node_id.0);
         let sends = others.map(|(node, entry)| {
             let (peer, chunks) = ((NodeId(*node), entry.peer_address.as_str()), &chunks);
             async move {
                 for chunk in chunks {
                     if let Err(error) = self
-                        .router
+                        .shard_router
                         .send_customer_sync_request(peer, &CustomerSyncRequest::Put(chunk.clone()))
                         .await
                     {
@@ -249,7 +249,7 @@ impl ShardRouter {
         (node, address): (NodeId, &str),
         request: &CustomerSyncRequest,
     ) -> Result<Bytes, ServeError> {
-        let encoded = self.encode_request(&PeerRequest::Customers(request.encode()));
+        let encoded = self.encode_request(&PeerRequest::CustomerRecords(request.encode()));
         self.request_directory_node(node, address, encoded).await
     }
 }
@@ -259,7 +259,7 @@ pub(super) async fn sync_customer_file(context: &NodeContext) {
     // Preload the names, which the first search would otherwise wait for.
     let _read = context.with_local_file(CustomerStore::load_names).await;
     tokio::time::sleep(FIRST_SYNC_DELAY).await;
-    while !replicates_customer_records(&context.router.directory()) {
+    while !replicates_customer_records(&context.shard_router.directory()) {
         context.merge_local_files().await;
         tokio::time::sleep(CUSTOMER_FILE_SYNC_INTERVAL).await;
     }
@@ -267,13 +267,17 @@ pub(super) async fn sync_customer_file(context: &NodeContext) {
 
 /// Fetches newer entries from one peer.
 async fn sync_with_peer(context: &NodeContext, peer: (NodeId, &str)) -> Result<(), ServeError> {
-    let remote =
-        decode_u64s(&context.router.send_customer_sync_request(peer, &CustomerSyncRequest::Digests).await?);
+    let remote = decode_u64s(
+        &context
+            .shard_router
+            .send_customer_sync_request(peer, &CustomerSyncRequest::GetBucketDigests)
+            .await?,
+    );
     let local = context.with_local_file(CustomerStore::bucket_digests).await?;
     let differing = remote.iter().zip(&local).enumerate().filter(|(_, (remote, local))| remote != local);
     for bucket in differing.map(|(bucket, _)| bucket) {
-        let request = CustomerSyncRequest::Versions(u32::try_from(bucket).unwrap_or(u32::MAX));
-        let remote = decode_u64s(&context.router.send_customer_sync_request(peer, &request).await?);
+        let request = CustomerSyncRequest::GetBucketVersions(u32::try_from(bucket).unwrap_or(u32::MAX));
+        let remote = decode_u64s(&context.shard_router.send_customer_sync_request(peer, &request).await?);
         let local: std::collections::HashMap<u64, u64> =
             context.with_local_file(move |store| store.bucket_versions(bucket)).await?.into_iter().collect();
         let kind = CustomerStore::entry_kind_of_bucket(bucket);
@@ -281,7 +285,7 @@ async fn sync_with_peer(context: &NodeContext, peer: (NodeId, &str)) -> Result<(
         let newer: Vec<u64> = remote.chunks_exact(2).filter(is_newer).map(|pair| pair[0]).collect();
         for batch in newer.chunks(READ_BATCH_MAX) {
             let customers = context
-                .router
+                .shard_router
                 .send_customer_sync_request(peer, &CustomerSyncRequest::Read(kind, batch.to_vec()))
                 .await?;
             context
@@ -300,8 +304,8 @@ mod tests {
     fn sync_requests_round_trip() {
         for request in [
             CustomerSyncRequest::Put(Bytes::from_static(b"abc")),
-            CustomerSyncRequest::Digests,
-            CustomerSyncRequest::Versions(7),
+            CustomerSyncRequest::GetBucketDigests,
+            CustomerSyncRequest::GetBucketVersions(7),
             CustomerSyncRequest::Read(EntryKind::Payment, vec![1, u64::MAX]),
         ] {
             assert_eq!(CustomerSyncRequest::decode(request.encode()), Some(request));

@@ -47,10 +47,10 @@ const ENTRY_OVERHEAD_BYTES: usize = 64;
 fn record_id_of_entry(entry: &SealedEntry) -> Option<CustomerRecordId> {
     let details = entry.clone().open().ok()?;
     Some(match entry.kind {
-        EntryKind::Customer => CustomerRecordId::for_customer_details(entry.number),
+        EntryKind::Customer => CustomerRecordId::for_customer_details(entry.subject_id),
         EntryKind::Payment => CustomerRecordId {
-            customer: details.get(DetailField::Name).parse().ok()?,
-            payment: Some(entry.number),
+            customer_id: details.get(DetailField::Name).parse().ok()?,
+            payment_id_low_bits: Some(entry.subject_id),
         },
     })
 }
@@ -62,21 +62,22 @@ fn plan_import(
     entry: &SealedEntry,
 ) {
     let erased_version = records
-        .get(CustomerRecordId::for_customer_details(id.customer))
-        .map_or(0, |record| record.erased_version);
+        .get(CustomerRecordId::for_customer_details(id.customer_id))
+        .map_or(0, |record| record.last_erasure_version);
     if entry.version <= erased_version {
         return;
     }
     if entry.is_erased() {
-        if records.live_record(id).is_none_or(|record| record.key_version < entry.version) {
-            plan.erase_customer(records, id.customer, entry.version);
+        if records.live_record(id).is_none_or(|record| record.key_first_used_version < entry.version) {
+            plan.erase_customer(records, id.customer_id, entry.version);
         }
         return;
     }
     // A restored cluster has the record, but not its key.
     if let Some(record) = records.live_record(id) {
-        let key = StoredKey { record: id, version: record.key_version, key: entry.key() };
-        plan.keys.extend((key.id() == record.key_id).then_some(key));
+        let key =
+            StoredKey { record: id, first_record_version: record.key_first_used_version, key: entry.key() };
+        plan.keys_to_replicate.extend((key.id() == record.key_id).then_some(key));
     }
     if entry.version > records.record_version(id) {
         plan.replace_record(records, id, entry);
@@ -125,8 +126,8 @@ impl NodeContext {
     }
 
     async fn migrate_shard(self: &Arc<Self>, group: GroupId) -> Result<(), ServeError> {
-        let state = self.customers.leader_state(group);
-        let _changing = state.changing.lock().await;
+        let state = self.customer_record_state.leader_state(group);
+        let _changing = state.record_change_lock.lock().await;
         let view = self.read_records_as_leader(group).await?;
         if view.records.is_migrated() {
             return Ok(());
@@ -135,11 +136,11 @@ impl NodeContext {
             return Err(ServeError::Busy);
         }
         self.merge_local_files().await;
-        let directory = if self.customers.local_file.exists() {
+        let directory = if self.customer_record_state.local_customer_file.exists() {
             // A stale slot map would omit the customers of a new shard.
-            self.router.read_latest_directory(Instant::now() + IMPORT_TIMEOUT).await?
+            self.shard_router.read_latest_directory(Instant::now() + IMPORT_TIMEOUT).await?
         } else {
-            self.router.directory()
+            self.shard_router.directory()
         };
         for first_bucket in (0..TOTAL_BUCKET_COUNT).step_by(BUCKETS_PER_IMPORT_STEP) {
             let directory = directory.clone();
@@ -151,7 +152,7 @@ impl NodeContext {
             }
         }
         let mut plan = CustomerWritePlan::default();
-        (plan.command.id, plan.command.completes_migration) = (Uuid::new_v4().as_u128(), true);
+        (plan.command.idempotency_key, plan.command.completes_migration) = (Uuid::new_v4().as_u128(), true);
         self.commit_records(group, plan).await
     }
 
@@ -162,7 +163,7 @@ impl NodeContext {
         entries: &[SealedEntry],
     ) -> Result<(), ServeError> {
         let (view, mut plan) = (self.read_records_as_leader(group).await?, CustomerWritePlan::default());
-        plan.command.id = Uuid::new_v4().as_u128();
+        plan.command.idempotency_key = Uuid::new_v4().as_u128();
         for entry in entries {
             let Some(id) = record_id_of_entry(entry) else { continue };
             if !view.serves_slot(id.slot()) {
@@ -179,18 +180,20 @@ impl NodeContext {
         group: GroupId,
         request: CustomerRequest,
     ) -> Result<CustomerReply, ServeError> {
-        let directory = self.router.directory();
+        let directory = self.shard_router.directory();
         let querying = self.with_local_file(move |store| {
             let is_here = |customer: u64| directory.shard_of_slot(slot_of_customer(customer)) == Some(group);
             let mut reply = store.query(&request)?;
             if let CustomerReply::Found(found) = &mut reply {
                 found.retain(|found| is_here(found.customer));
             }
-            if let (CustomerRequest::Purposes(payments), CustomerReply::Names(texts)) = (&request, &mut reply)
+            if let (CustomerRequest::ReadPaymentPurposes(payments), CustomerReply::Names(texts)) =
+                (&request, &mut reply)
             {
                 for (payment, text) in payments.iter().zip(texts) {
                     let entry = store.sealed_entries(EntryKind::Payment, &[*payment])?.pop();
-                    if !entry.as_ref().and_then(record_id_of_entry).is_some_and(|id| is_here(id.customer)) {
+                    if !entry.as_ref().and_then(record_id_of_entry).is_some_and(|id| is_here(id.customer_id))
+                    {
                         *text = None;
                     }
                 }
@@ -234,10 +237,10 @@ pub(super) async fn run_local_file_import(context: &NodeContext) {
     let mut last_error = String::new();
     loop {
         tokio::time::sleep(LOCAL_FILE_POLL_INTERVAL).await;
-        let directory = context.router.directory();
+        let directory = context.shard_router.directory();
         if !replicates_customer_records(&directory)
             || context.check_site_is_writable().is_err()
-            || !context.customers.local_file.exists()
+            || !context.customer_record_state.local_customer_file.exists()
         {
             continue;
         }

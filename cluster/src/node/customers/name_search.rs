@@ -3,7 +3,7 @@
 //! A new leader indexes every customer on the runtime that also sends Raft's heartbeats. It does so in short steps,
 //! because a pause would cause another election.
 
-use super::NodeCustomers;
+use super::NodeCustomerRecordState;
 use super::key_ring::KeyRef;
 use crate::error::ServeError;
 use crate::node::NodeContext;
@@ -25,18 +25,19 @@ const MISSING_KEY_RETRY_DELAY: Duration = Duration::from_secs(2);
 #[derive(Default)]
 pub(super) struct CustomerNameIndex {
     names: SearchIndex,
-    /// The records that the index reflects, apart from `pending` and `without_key`.
-    records: CustomerRecords,
+    /// The records that the index reflects, apart from `customers_to_index` and `customers_missing_key`.
+    indexed_records: CustomerRecords,
     /// The customers whose changes have not been indexed yet. A cancelled refresh resumes with them.
-    pending: BTreeSet<u64>,
-    without_key: BTreeSet<u64>,
-    retried_at: Option<Instant>,
+    customers_to_index: BTreeSet<u64>,
+    customers_missing_key: BTreeSet<u64>,
+    missing_keys_retried_at: Option<Instant>,
 }
 
 impl CustomerNameIndex {
     fn queue_changed_customers(&mut self, records: &CustomerRecords, slot: Slot) {
-        let changed = records.changed_record_ids(&self.records, slot).into_iter();
-        self.pending.extend(changed.filter(|id| id.payment.is_none()).map(|id| id.customer));
+        let changed = records.changed_record_ids(&self.indexed_records, slot).into_iter();
+        self.customers_to_index
+            .extend(changed.filter(|id| id.payment_id_low_bits.is_none()).map(|id| id.customer_id));
     }
 
     async fn refresh(
@@ -45,25 +46,27 @@ impl CustomerNameIndex {
         group: GroupId,
         records: &CustomerRecords,
     ) -> Result<(), ServeError> {
-        for slot in records.changed_slots(&self.records) {
+        for slot in records.changed_slots(&self.indexed_records) {
             self.queue_changed_customers(records, slot);
             tokio::task::yield_now().await;
         }
-        self.records = records.clone();
-        if !self.without_key.is_empty()
-            && self.retried_at.is_none_or(|time| time.elapsed() > MISSING_KEY_RETRY_DELAY)
+        self.indexed_records = records.clone();
+        if !self.customers_missing_key.is_empty()
+            && self.missing_keys_retried_at.is_none_or(|time| time.elapsed() > MISSING_KEY_RETRY_DELAY)
         {
-            self.retried_at = Some(Instant::now());
-            let ids =
-                self.without_key.iter().map(|customer| CustomerRecordId::for_customer_details(*customer));
+            self.missing_keys_retried_at = Some(Instant::now());
+            let ids = self
+                .customers_missing_key
+                .iter()
+                .map(|customer| CustomerRecordId::for_customer_details(*customer));
             let wanted =
                 ids.filter_map(|id| Some(KeyRef::for_record(id, records.live_record(id)?))).collect();
             let arrived = context.local_keys(wanted).await?;
-            self.pending.extend(arrived.iter().map(|key| key.record.customer));
+            self.customers_to_index.extend(arrived.iter().map(|key| key.record.customer_id));
         }
-        while !self.pending.is_empty() {
+        while !self.customers_to_index.is_empty() {
             let ids: Vec<CustomerRecordId> = self
-                .pending
+                .customers_to_index
                 .iter()
                 .copied()
                 .take(CUSTOMERS_PER_DECRYPT_BATCH)
@@ -73,13 +76,13 @@ impl CustomerNameIndex {
             let mut changes = Vec::new();
             for id in ids {
                 let entry = entries.remove(&id);
-                self.pending.remove(&id.customer);
+                self.customers_to_index.remove(&id.customer_id);
                 if entry.is_none() && records.live_record(id).is_some() {
-                    self.without_key.insert(id.customer);
+                    self.customers_missing_key.insert(id.customer_id);
                 } else {
-                    self.without_key.remove(&id.customer);
+                    self.customers_missing_key.remove(&id.customer_id);
                 }
-                changes.push((id.customer, entry.and_then(|entry| entry.open().ok())));
+                changes.push((id.customer_id, entry.and_then(|entry| entry.open().ok())));
             }
             self.names.update(&changes);
         }
@@ -87,10 +90,13 @@ impl CustomerNameIndex {
     }
 }
 
-impl NodeCustomers {
+impl NodeCustomerRecordState {
     /// Drops the name indexes of the shards that this node no longer holds.
     pub(super) fn drop_leader_state_except(&self, groups: &[GroupId]) {
-        self.shards.lock().unwrap_or_else(PoisonError::into_inner).retain(|group, _| groups.contains(group));
+        self.leader_state_by_shard
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .retain(|group, _| groups.contains(group));
     }
 }
 
@@ -102,14 +108,14 @@ impl NodeContext {
         records: &CustomerRecords,
     ) -> Result<(), ServeError> {
         let is_leader =
-            self.router.proposer(group).is_some_and(|proposer| proposer.group().status().is_leader);
-        let state = self.customers.leader_state(group);
-        let mut index = state.index.lock().await;
+            self.shard_router.proposer(group).is_some_and(|proposer| proposer.group().status().is_leader);
+        let state = self.customer_record_state.leader_state(group);
+        let mut index = state.name_index.lock().await;
         if is_leader {
             return index.refresh(self, group, records).await;
         }
         let dropped = std::mem::take(&mut *index);
-        if !dropped.records.has_no_applied_commands() {
+        if !dropped.indexed_records.has_no_applied_commands() {
             tokio::task::spawn_blocking(move || drop(dropped));
         }
         Ok(())
@@ -121,8 +127,8 @@ impl NodeContext {
         records: &CustomerRecords,
         (text, limit): (&str, usize),
     ) -> Result<Vec<CustomerSearchHit>, ServeError> {
-        let state = self.customers.leader_state(group);
-        let mut index = state.index.lock().await;
+        let state = self.customer_record_state.leader_state(group);
+        let mut index = state.name_index.lock().await;
         index.refresh(self, group, records).await?;
         let ids: Vec<CustomerRecordId> = index
             .names
@@ -132,7 +138,8 @@ impl NodeContext {
             .collect();
         drop(index);
         let candidates = self.read_records(group, records, &ids).await?.into_iter();
-        let candidates = candidates.map(|(id, details)| CustomerSearchHit { customer: id.customer, details });
+        let candidates =
+            candidates.map(|(id, details)| CustomerSearchHit { customer: id.customer_id, details });
         Ok(SearchIndex::best_matches(candidates.collect(), text, limit))
     }
 }

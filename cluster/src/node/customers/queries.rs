@@ -44,8 +44,8 @@ impl NodeContext {
             }
             CustomerLeaderRequest::Import(entries) => {
                 self.ensure_migrated(group).await?;
-                let state = self.customers.leader_state(group);
-                let _changing = state.changing.lock().await;
+                let state = self.customer_record_state.leader_state(group);
+                let _changing = state.record_change_lock.lock().await;
                 protocol::encode(&self.import_entries(group, &protocol::decode_entries(&entries)?).await?)
             }
         })
@@ -79,7 +79,7 @@ impl NodeContext {
                     .collect();
                 self.read_field(group, records, ids, DetailField::Name).await
             }
-            CustomerRequest::Purposes(payments) => {
+            CustomerRequest::ReadPaymentPurposes(payments) => {
                 let text = |payment| {
                     records.payment_text_record_id(payment).filter(|id| view.serves_slot(id.slot()))
                 };
@@ -99,8 +99,8 @@ impl NodeContext {
             }
             CustomerRequest::Change(_)
             | CustomerRequest::Erase(_)
-            | CustomerRequest::Explain { .. }
-            | CustomerRequest::Copy(_) => Err(protocol::malformed_message_error()),
+            | CustomerRequest::SetPaymentPurpose { .. }
+            | CustomerRequest::ExportBucket(_) => Err(protocol::malformed_message_error()),
         }
     }
 
@@ -136,7 +136,8 @@ impl NodeContext {
     ) -> Result<EntryPage, ServeError> {
         let mut view = self.read_records_as_leader(group).await?;
         // A standby cannot migrate a shard, and need not if it has no local file.
-        let can_skip = self.check_site_is_writable().is_err() && !self.customers.local_file.exists();
+        let can_skip = self.check_site_is_writable().is_err()
+            && !self.customer_record_state.local_customer_file.exists();
         if !view.records.is_migrated() && !can_skip {
             self.ensure_migrated(group).await?;
             view = self.read_records_as_leader(group).await?;
@@ -148,7 +149,7 @@ impl NodeContext {
             }
             for (id, record) in view.records.records_in_slot(*slot) {
                 ids.push(id);
-                bytes += record.content.len();
+                bytes += record.ciphertext.len();
             }
             next += 1;
             if bytes >= RECORD_BYTES_PER_MESSAGE {

@@ -78,18 +78,18 @@ impl NodeContext {
         request: &CustomerLeaderRequest,
         deadline: Instant,
     ) -> Result<T, ServeError> {
-        let request = PeerRequest::Customers(protocol::encode(request));
-        protocol::decode(&self.router.request_from_leader(group, &request, deadline).await?.bytes)
+        let request = PeerRequest::CustomerRecords(protocol::encode(request));
+        protocol::decode(&self.shard_router.request_from_leader(group, &request, deadline).await?.bytes)
     }
 
     /// Returns whether customer records are stored in the shards rather than in local files. A negative result is
     /// confirmed with a linearizable read: a node that has just started may not know of the upgrade yet, and its
     /// local file may still have customers who were erased since.
     async fn are_customers_stored_in_shards(&self, deadline: Instant) -> Result<bool, ServeError> {
-        if replicates_customer_records(&self.router.directory()) {
+        if replicates_customer_records(&self.shard_router.directory()) {
             return Ok(true);
         }
-        Ok(replicates_customer_records(&*self.router.read_latest_directory(deadline).await?))
+        Ok(replicates_customer_records(&*self.shard_router.read_latest_directory(deadline).await?))
     }
 
     /// Executes a query or a change.
@@ -100,7 +100,9 @@ impl NodeContext {
     ) -> Result<CustomerReply, ServeError> {
         let is_change = matches!(
             request,
-            CustomerRequest::Change(_) | CustomerRequest::Erase(_) | CustomerRequest::Explain { .. }
+            CustomerRequest::Change(_)
+                | CustomerRequest::Erase(_)
+                | CustomerRequest::SetPaymentPurpose { .. }
         );
         if is_change {
             self.check_site_is_writable()?;
@@ -109,7 +111,7 @@ impl NodeContext {
             if !is_change {
                 return self.with_local_file(move |store| store.query(&request)).await;
             }
-            let now = self.router.clocks().now() / 1_000;
+            let now = self.shard_router.clocks().now() / 1_000;
             let entries = self.with_local_file(move |store| store.prepare_entries(&request, now)).await?;
             return Ok(CustomerReply::Done { missing: self.broadcast_entries(entries).await? });
         }
@@ -132,8 +134,8 @@ impl NodeContext {
         request: CustomerRequest,
         deadline: Instant,
     ) -> Result<CustomerReply, ServeError> {
-        let directory = self.router.directory();
-        if let CustomerRequest::Explain { payer, text, .. } = &request {
+        let directory = self.shard_router.directory();
+        if let CustomerRequest::SetPaymentPurpose { payer, text, .. } = &request {
             check_fields(&build_payment_purpose_entry(*payer, text))?;
         }
         match request {
@@ -146,7 +148,7 @@ impl NodeContext {
                 )
                 .await
             }
-            CustomerRequest::Erase(customer) | CustomerRequest::Explain { payer: customer, .. } => {
+            CustomerRequest::Erase(customer) | CustomerRequest::SetPaymentPurpose { payer: customer, .. } => {
                 let group = require_shard_of_slot(&directory, slot_of_customer(customer))?;
                 let request = CustomerLeaderRequest::Change { id, request };
                 let reply: Option<_> = self.request_customer_shard(group, &request, deadline).await?;
@@ -155,7 +157,7 @@ impl NodeContext {
             CustomerRequest::Names(customers) => {
                 self.read_names(&directory, &customers, deadline).await.map(CustomerReply::Names)
             }
-            CustomerRequest::Purposes(payments) => {
+            CustomerRequest::ReadPaymentPurposes(payments) => {
                 self.read_payment_texts(&directory, payments, deadline).await
             }
             CustomerRequest::Find { text, limit } => {
@@ -167,15 +169,15 @@ impl NodeContext {
                     None => Ok(CustomerReply::Found(results.found)),
                 }
             }
-            CustomerRequest::Copy(bucket) => {
+            CustomerRequest::ExportBucket(bucket) => {
                 let Some(slot) = all_slots().get(bucket) else {
-                    return Ok(CustomerReply::Copied(String::new()));
+                    return Ok(CustomerReply::ExportedEntries(String::new()));
                 };
                 let request = CustomerLeaderRequest::Export { from: bucket, to: bucket + 1 };
                 let page: EntryPage = self
                     .request_customer_shard(require_shard_of_slot(&directory, *slot)?, &request, deadline)
                     .await?;
-                Ok(CustomerReply::Copied(page.entries))
+                Ok(CustomerReply::ExportedEntries(page.entries))
             }
             CustomerRequest::Change(_) => Err(protocol::malformed_message_error()),
         }
@@ -195,8 +197,9 @@ impl NodeContext {
     /// Returns whether so many of a shard's nodes have stopped responding that it cannot have a leader.
     fn has_shard_lost_quorum(&self, directory: &Directory, group: GroupId) -> bool {
         directory.shard_entry(group).is_some_and(|shard| {
-            let silent = shard.holders.iter().filter(|node| self.router.clocks().is_unresponsive(**node));
-            silent.count() * 2 > shard.holders.len()
+            let silent =
+                shard.replica_nodes.iter().filter(|node| self.shard_router.clocks().is_unresponsive(**node));
+            silent.count() * 2 > shard.replica_nodes.len()
         })
     }
 
@@ -282,7 +285,7 @@ impl NodeContext {
     ) -> Result<CustomerReply, ServeError> {
         let mut texts: Vec<Option<String>> = vec![None; payments.len()];
         let (replies, _missing) = self
-            .query_customers_everywhere(directory, &CustomerRequest::Purposes(payments), deadline)
+            .query_customers_everywhere(directory, &CustomerRequest::ReadPaymentPurposes(payments), deadline)
             .await?;
         for reply in replies {
             let CustomerReply::Names(found) = reply else { return Err(protocol::malformed_message_error()) };
@@ -325,7 +328,7 @@ impl NodeContext {
             return Ok(CustomerMatches { found, missing_shards: Vec::new() });
         }
         loop {
-            let result = self.search_shards(&self.router.directory(), (&text, limit), deadline).await;
+            let result = self.search_shards(&self.shard_router.directory(), (&text, limit), deadline).await;
             if !wait_if_retryable(is_busy(&result), deadline).await {
                 return result;
             }
@@ -353,7 +356,7 @@ impl NodeContext {
             need_name.extend(fields.get(DetailField::Name).is_empty().then_some(*customer));
         }
         if merged.len() > 1 && !need_name.is_empty() {
-            let names = self.read_names(&self.router.directory(), &need_name, deadline).await?;
+            let names = self.read_names(&self.shard_router.directory(), &need_name, deadline).await?;
             if let Some((customer, _)) = need_name.iter().zip(names).find(|(_, name)| name.is_none()) {
                 return Err(missing_name_error(*customer));
             }
@@ -370,7 +373,7 @@ impl NodeContext {
         let mut pending = self.validate_and_merge_changes(changes, deadline).await?;
         while !pending.is_empty() {
             let (directory, mut by_shard) =
-                (self.router.directory(), BTreeMap::<u32, CustomerDetailChanges>::new());
+                (self.shard_router.directory(), BTreeMap::<u32, CustomerDetailChanges>::new());
             for change in std::mem::take(&mut pending) {
                 by_shard
                     .entry(require_shard_of_slot(&directory, slot_of_customer(change.0))?.0)
@@ -437,10 +440,10 @@ impl NodeContext {
         }
         let from = if cursor == 0 { Some(0) } else { cursor.checked_sub(FIRST_SLOT_EXPORT_CURSOR) };
         let from = from.filter(|from| *from < all_slots().len()).ok_or_else(|| {
-            ServeError::Rejected("the cluster was upgraded during the backup: run it again".to_owned())
+            ServeError::InvalidRequest("the cluster was upgraded during the backup: run it again".to_owned())
         })?;
         loop {
-            let directory = self.router.directory();
+            let directory = self.shard_router.directory();
             let group = require_shard_of_slot(&directory, all_slots()[from])?;
             let count = all_slots()[from..]
                 .iter()

@@ -55,10 +55,10 @@ const IDLE_ENTRY_TIMEOUT: Duration = Duration::from_secs(2);
 type ProbeError = Arc<fen_objects::ProbeError>;
 
 #[derive(Debug, Error)]
-#[error("entries {first} to {last} are no longer in the log")]
+#[error("entries {first_log_index} to {last_log_index} are no longer in the log")]
 struct MissingEntriesError {
-    first: u64,
-    last: u64,
+    first_log_index: u64,
+    last_log_index: u64,
 }
 
 /// The reason why a round failed.
@@ -71,7 +71,7 @@ enum ArchiverError {
     #[error(transparent)]
     Executor(#[from] io::Error),
     #[error(transparent)]
-    Probe(ProbeError),
+    StorageProbe(ProbeError),
     #[error(
         "the archive holds a different history up to entry {entry}: the nodes were restored from older \
          disks, or a copy of the cluster writes to it"
@@ -87,7 +87,7 @@ pub(crate) struct ArchiveStatus {
     /// The time since which applied changes have been unarchived, or `None` if all are archived.
     lagging_since: Option<Instant>,
     /// The error of the last round, or empty if it succeeded.
-    pub(crate) error: String,
+    pub(crate) last_error: String,
     /// Whether the archive holds a different history than the log.
     pub(crate) is_diverged: bool,
 }
@@ -103,14 +103,14 @@ impl ArchiveStatus {
 #[derive(Default)]
 struct GroupArchiveState {
     /// The term and time of the last check of the archive.
-    last_check: Option<(u64, Instant)>,
-    position: ArchivePosition,
-    /// Whether the archive up to `position` was compared with this node's log, and matches it.
-    is_verified: bool,
+    last_check_term_and_time: Option<(u64, Instant)>,
+    archived_position: ArchivePosition,
+    /// Whether the archive up to `archived_position` was compared with this node's log, and matches it.
+    archive_matches_local_log: bool,
     /// Whether the last comparison found a different history.
     is_diverged: bool,
     /// The digest of the entry before `position.next`, if known.
-    previous: Option<NonZeroU64>,
+    previous_entry_digest: Option<NonZeroU64>,
     /// The time since which no replica has recorded progress.
     stalled_since: Option<Instant>,
     /// Whether the archive contains any of the group's log.
@@ -124,7 +124,7 @@ struct GroupArchiveState {
     /// The time since which every round has failed.
     failing_since: Option<Instant>,
     /// For the directory group: the time and result of the last probe of the storage.
-    probed: Option<(Instant, Result<(), ProbeError>)>,
+    last_storage_probe: Option<(Instant, Result<(), ProbeError>)>,
     status: ArchiveStatus,
 }
 
@@ -141,29 +141,29 @@ pub(crate) struct LogArchiver {
     cluster: u128,
     router: ShardRouter,
     /// The node's data directory, on the disk that holds its log.
-    data: PathBuf,
+    data_dir: PathBuf,
     /// The archive directory, for display.
-    directory: PathBuf,
+    archive_dir: PathBuf,
     /// The window length in nanoseconds.
-    window: u64,
-    statuses: Arc<Mutex<BTreeMap<u32, ArchiveStatus>>>,
+    archive_interval_ns: u64,
+    status_by_group: Arc<Mutex<BTreeMap<u32, ArchiveStatus>>>,
 }
 
 impl LogArchiver {
     pub(crate) fn new(
         config: &ArchiveConfig,
         (disk, executor): (Arc<dyn Disk>, Executor),
-        (cluster, data): (u128, PathBuf),
+        (cluster, data_dir): (u128, PathBuf),
         router: ShardRouter,
     ) -> Self {
-        let window = config.every_seconds.max(1).saturating_mul(NANOSECONDS_PER_SECOND);
-        let (directory, statuses) = (config.directory.clone(), Arc::default());
-        Self { disk, executor, cluster, router, data, directory, window, statuses }
+        let archive_interval_ns = config.interval_seconds.max(1).saturating_mul(NANOSECONDS_PER_SECOND);
+        let (archive_dir, status_by_group) = (config.directory.clone(), Arc::default());
+        Self { disk, executor, cluster, router, data_dir, archive_dir, archive_interval_ns, status_by_group }
     }
 
     /// Returns the archive status of each of this node's groups.
     pub(crate) fn statuses_by_group(&self) -> BTreeMap<u32, ArchiveStatus> {
-        self.statuses.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.status_by_group.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Runs until the node stops.
@@ -190,7 +190,7 @@ impl LogArchiver {
             let (directory, shards) = tokio::join!(directory, shards);
             states = directory.into_iter().chain(shards).collect();
             let statuses = states.iter().map(|(group, state)| (*group, state.status.clone())).collect();
-            *self.statuses.lock().unwrap_or_else(PoisonError::into_inner) = statuses;
+            *self.status_by_group.lock().unwrap_or_else(PoisonError::into_inner) = statuses;
         }
     }
 
@@ -209,7 +209,7 @@ impl LogArchiver {
             result = self.probe_storage(&mut state).await;
         }
         let error = result.err().map(|error| error.to_string()).unwrap_or_default();
-        if error != state.status.error {
+        if error != state.status.last_error {
             if error.is_empty() {
                 tracing::info!(group = group.id().0, "log archiving has resumed");
             } else {
@@ -229,7 +229,7 @@ impl LogArchiver {
         // If the archive cannot even be read, its lag is unknown.
         state.status = ArchiveStatus {
             lagging_since: since.or(state.failing_since),
-            error,
+            last_error: error,
             is_diverged: state.is_diverged,
         };
         (group.id().0, state)
@@ -238,30 +238,30 @@ impl LogArchiver {
     /// Probes the archive's storage, and returns an error if it lacks a required guarantee. The files are still
     /// written: an unreliable copy is better than none.
     async fn probe_storage(&self, state: &mut GroupArchiveState) -> Result<(), ArchiverError> {
-        if let Some((at, result)) = &state.probed
+        if let Some((at, result)) = &state.last_storage_probe
             && (result.is_ok() || at.elapsed() < STORAGE_PROBE_INTERVAL)
         {
-            return result.clone().map_err(ArchiverError::Probe);
+            return result.clone().map_err(ArchiverError::StorageProbe);
         }
-        let (disk, location, writer) = (self.disk.clone(), self.directory.clone(), self.router.node().0);
+        let (disk, location, writer) = (self.disk.clone(), self.archive_dir.clone(), self.router.node().0);
         let directory = group_dir(self.log_owner(GroupId::DIRECTORY));
         let probe = move || {
             fen_objects::reject_mounted_bucket(&location)?;
             fen_objects::probe_storage_guarantees(&*disk, &directory, writer)
         };
         let result = self.executor.run_blocking(probe).await?.map_err(ProbeError::from);
-        state.probed = Some((Instant::now(), result.clone()));
-        result.map_err(ArchiverError::Probe)
+        state.last_storage_probe = Some((Instant::now(), result.clone()));
+        result.map_err(ArchiverError::StorageProbe)
     }
 
     /// Returns whether the node's disk is too full to retain any log for the archive.
     fn is_low_on_space(&self) -> bool {
-        let stats = rustix::fs::statvfs(&self.data);
+        let stats = rustix::fs::statvfs(&self.data_dir);
         stats.is_ok_and(|disk| disk.f_bavail.saturating_mul(MIN_FREE_DISK_DIVISOR) < disk.f_blocks)
     }
 
     fn archive_windows_to_duration(&self, count: u64) -> Duration {
-        Duration::from_nanos(self.window.saturating_mul(count))
+        Duration::from_nanos(self.archive_interval_ns.saturating_mul(count))
     }
 
     /// Runs one round for one group.
@@ -272,7 +272,7 @@ impl LogArchiver {
     ) -> Result<(), ArchiverError> {
         let status = group.status();
         // The leader checks in every round: a clone of the cluster may be writing to the same archive.
-        let is_known = state.last_check.is_some_and(|(term, at)| {
+        let is_known = state.last_check_term_and_time.is_some_and(|(term, at)| {
             term == status.term
                 && state.gap_since.is_none()
                 && !status.is_leader
@@ -280,7 +280,7 @@ impl LogArchiver {
         });
         if !is_known {
             self.refresh_position(state, group.id()).await?;
-            state.last_check = Some((status.term, Instant::now()));
+            state.last_check_term_and_time = Some((status.term, Instant::now()));
         }
         let writes = status.is_leader
             || state.is_diverged
@@ -288,16 +288,16 @@ impl LogArchiver {
                 since.elapsed() > self.archive_windows_to_duration(FOLLOWER_ARCHIVE_DELAY_WINDOWS)
             });
         if writes {
-            if !state.is_verified {
+            if !state.archive_matches_local_log {
                 self.verify(state, group).await?;
             }
-            if !state.is_verified {
+            if !state.archive_matches_local_log {
                 return Ok(());
             }
             self.write_files(state, group).await?;
         }
         // The last archived entry stays in the log, so that the next writer can compare it.
-        if let Some(released) = state.position.next.checked_sub(2) {
+        if let Some(released) = state.archived_position.next_log_index.checked_sub(2) {
             group.mark_archived(released);
         }
         // An idle log gets an entry that closes the last file and shows readers that nothing is missing.
@@ -322,10 +322,11 @@ impl LogArchiver {
         state: &mut GroupArchiveState,
         group: &ReplicationGroup<M>,
     ) -> Result<(), ArchiverError> {
-        let (disk, owner, next) = (self.disk.clone(), self.log_owner(group.id()), state.position.next);
+        let (disk, owner, next) =
+            (self.disk.clone(), self.log_owner(group.id()), state.archived_position.next_log_index);
         let end = self.run_blocking(move || ArchiveEnd::read(&*disk, owner, next)).await?;
         match end.compare_with_log(group).await? {
-            ArchiveContinuity::Same { previous } => {
+            ArchiveContinuity::LogContinuesArchive { previous_entry_digest } => {
                 if group.id() == GroupId::DIRECTORY {
                     let (disk, writer, window) =
                         (self.disk.clone(), self.router.node().0, self.archive_windows_to_duration(1));
@@ -334,17 +335,22 @@ impl LogArchiver {
                     })
                     .await?;
                 }
-                (state.is_verified, state.is_diverged, state.previous) = (true, false, previous);
+                (state.archive_matches_local_log, state.is_diverged, state.previous_entry_digest) =
+                    (true, false, previous_entry_digest);
                 Ok(())
             }
-            ArchiveContinuity::Unknown => {
+            ArchiveContinuity::NotYetComparable => {
                 state.is_diverged = false;
                 Ok(())
             }
             ArchiveContinuity::Diverged => {
                 // Forget this archive, so that an empty one in its place is used without a restart.
-                (state.is_diverged, state.position, state.has_files, state.last_check) =
-                    (true, ArchivePosition::default(), false, None);
+                (
+                    state.is_diverged,
+                    state.archived_position,
+                    state.has_files,
+                    state.last_check_term_and_time,
+                ) = (true, ArchivePosition::default(), false, None);
                 if !end.has_diverged_marker() {
                     let (disk, writer, next) = (self.disk.clone(), self.router.node().0, end.next());
                     self.run_blocking(move || continuity::mark_diverged(&*disk, owner, next, writer)).await?;
@@ -365,31 +371,38 @@ impl LogArchiver {
         group: GroupId,
     ) -> Result<(), ArchiverError> {
         let (disk, owner, has_files) = (self.disk.clone(), self.log_owner(group), state.has_files);
-        let directory = self.directory.display().to_string();
-        let read_position = move || {
-            let disk_error = |source| ArchiveError::Io { file: directory, source };
-            disk.create_dir(&group_dir(owner)).map_err(disk_error)?;
-            let recorded = ArchivePosition::read(&*disk, owner)?;
-            if recorded.is_some() || has_files {
-                return Ok(recorded);
-            }
-            // The position file is lost, so derive the position from the log files.
-            let last = LogArchiveCatalogue::open(&*disk, owner)?
-                .ranges()
-                .iter()
-                .map(|range| (range.last, range.time))
-                .max();
-            Ok::<_, ArchiveError>(last.map(|(last, time)| ArchivePosition { next: last + 1, time }))
-        };
+        let directory = self.archive_dir.display().to_string();
+        let read_position =
+            move || {
+                let disk_error = |source| ArchiveError::Io { file: directory, source };
+                disk.create_dir(&group_dir(owner)).map_err(disk_error)?;
+                let recorded = ArchivePosition::read(&*disk, owner)?;
+                if recorded.is_some() || has_files {
+                    return Ok(recorded);
+                }
+                // The position file is lost, so derive the position from the log files.
+                let last = LogArchiveCatalogue::open(&*disk, owner)?
+                    .ranges()
+                    .iter()
+                    .map(|range| (range.last_index, range.latest_log_time))
+                    .max();
+                Ok::<_, ArchiveError>(last.map(|(last, latest_log_time)| ArchivePosition {
+                    next_log_index: last + 1,
+                    latest_log_time,
+                }))
+            };
         let found = self.run_blocking(read_position).await?;
         state.has_files |= found.is_some();
         state.stalled_since.get_or_insert_with(Instant::now);
         // A former leader's position may arrive late, but it is still valid.
-        let is_newer =
-            |found: &ArchivePosition| (found.next, found.time) > (state.position.next, state.position.time);
+        let is_newer = |found: &ArchivePosition| {
+            (found.next_log_index, found.latest_log_time)
+                > (state.archived_position.next_log_index, state.archived_position.latest_log_time)
+        };
         if let Some(found) = found.filter(is_newer) {
-            (state.position, state.gap_since, state.stalled_since) = (found, None, Some(Instant::now()));
-            state.is_verified = false;
+            (state.archived_position, state.gap_since, state.stalled_since) =
+                (found, None, Some(Instant::now()));
+            state.archive_matches_local_log = false;
         }
         Ok(())
     }
@@ -400,10 +413,10 @@ impl LogArchiver {
         state: &mut GroupArchiveState,
         group: &ReplicationGroup<M>,
     ) -> Result<(), ArchiverError> {
-        let (id, before) = (group.id(), state.position);
+        let (id, before) = (group.id(), state.archived_position);
         self.check_for_gap(state, group)?;
         let mut pending: Vec<CommittedEntry> = Vec::new();
-        let mut next = state.position.next;
+        let mut next = state.archived_position.next_log_index;
         loop {
             let chunk = group.read_committed_entries(next).await?;
             let Some(last) = chunk.last() else { break };
@@ -411,26 +424,30 @@ impl LogArchiver {
             state.last_entry = Some(with_first_seen_time(last.position.index, state.last_entry));
             pending.extend(chunk);
             Self::track_first_unarchived_entry(state, id, &pending);
-            while let Some(count) =
-                next_file_entry_count(pending.iter().map(|entry| entry_boundary_info(id, entry)), self.window)
-            {
+            while let Some(count) = next_file_entry_count(
+                pending.iter().map(|entry| entry_boundary_info(id, entry)),
+                self.archive_interval_ns,
+            ) {
                 let file: Vec<CommittedEntry> = pending.drain(..count).collect();
                 let last = file.last().map(entry_digest);
-                let written = self.write_file(id, state.previous, file).await?;
-                state.previous = last;
-                state.position =
-                    ArchivePosition { next: written.last + 1, time: written.time.max(state.position.time) };
+                let written = self.write_file(id, state.previous_entry_digest, file).await?;
+                state.previous_entry_digest = last;
+                state.archived_position = ArchivePosition {
+                    next_log_index: written.last_index + 1,
+                    latest_log_time: written.latest_log_time.max(state.archived_position.latest_log_time),
+                };
                 state.has_files = true;
                 Self::track_first_unarchived_entry(state, id, &pending);
             }
         }
-        let idle = pending.iter().take_while(|entry| entry_boundary_info(id, entry).is_idle);
-        state.position.time =
-            idle.map(|entry| to_archive_entry(id, entry).time).fold(state.position.time, u64::max);
-        if state.position != before {
+        let idle = pending.iter().take_while(|entry| entry_boundary_info(id, entry).only_advances_time);
+        state.archived_position.latest_log_time = idle
+            .map(|entry| to_archive_entry(id, entry).log_time)
+            .fold(state.archived_position.latest_log_time, u64::max);
+        if state.archived_position != before {
             state.stalled_since = Some(Instant::now());
             let (disk, owner, writer, position) =
-                (self.disk.clone(), self.log_owner(id), self.router.node().0, state.position);
+                (self.disk.clone(), self.log_owner(id), self.router.node().0, state.archived_position);
             self.run_blocking(move || position.write(&*disk, owner, writer)).await?;
         }
         Ok(())
@@ -441,7 +458,7 @@ impl LogArchiver {
         group: GroupId,
         pending: &[CommittedEntry],
     ) {
-        let first = pending.iter().find(|entry| !entry_boundary_info(group, entry).is_idle);
+        let first = pending.iter().find(|entry| !entry_boundary_info(group, entry).only_advances_time);
         state.first_unarchived =
             first.map(|entry| with_first_seen_time(entry.position.index, state.first_unarchived));
     }
@@ -454,12 +471,15 @@ impl LogArchiver {
         group: &ReplicationGroup<M>,
     ) -> Result<(), ArchiverError> {
         let first_index = group.first_log_index();
-        if first_index <= state.position.next {
+        if first_index <= state.archived_position.next_log_index {
             state.gap_since = None;
             return Ok(());
         }
         if state.has_files {
-            let missing = MissingEntriesError { first: state.position.next, last: first_index - 1 };
+            let missing = MissingEntriesError {
+                first_log_index: state.archived_position.next_log_index,
+                last_log_index: first_index - 1,
+            };
             let since = state.gap_since.get_or_insert_with(Instant::now);
             if since.elapsed() < self.archive_windows_to_duration(ARCHIVE_GAP_TIMEOUT_WINDOWS) {
                 return Err(ArchiverError::Gap(missing));
@@ -472,7 +492,8 @@ impl LogArchiver {
                  here on"
             );
         }
-        (state.position.next, state.gap_since, state.previous) = (first_index, None, None);
+        (state.archived_position.next_log_index, state.gap_since, state.previous_entry_digest) =
+            (first_index, None, None);
         Ok(())
     }
 
@@ -488,7 +509,7 @@ impl LogArchiver {
                 entries.iter().map(|entry| to_archive_entry(group, entry)).collect();
             let (range, bytes) = files::encode_with_previous_digest(owner, previous, &entries);
             let path = range_file_path(owner, &range);
-            let bucket = group_dir(owner).join(files::range_directory(range.first));
+            let bucket = group_dir(owner).join(files::range_directory(range.first_index));
             let is_new_bucket = disk.list(&bucket).is_err();
             disk.create_dir(&bucket)
                 .map_err(|source| ArchiveError::Io { file: bucket.display().to_string(), source })?;
@@ -503,7 +524,7 @@ impl LogArchiver {
             Ok::<_, ArchiveError>(range)
         };
         let range = self.run_blocking(write).await?;
-        metrics::counter!("fen_archive_bytes_total").increment(range.bytes);
+        metrics::counter!("fen_archive_bytes_total").increment(range.file_bytes);
         Ok(range)
     }
 
@@ -523,28 +544,28 @@ impl LogArchiver {
                 drop(directory.propose(entry_batch).await);
             }
         } else if let Some(proposer) = self.router.proposer(group) {
-            let pulse = PeerRequest::Submit(PackedCommand { kind: PULSE, body: Bytes::new() });
+            let pulse = PeerRequest::SubmitCommand(PackedCommand { kind: PULSE, body: Bytes::new() });
             drop(proposer.serve(pulse).await);
         }
     }
 }
 
 fn mark_applied_entries_archived<M: StateMachine>(group: &ReplicationGroup<M>) {
-    if let Some(applied) = group.status().applied {
+    if let Some(applied) = group.status().last_applied {
         group.mark_archived(applied.index);
     }
 }
 
 /// Returns the properties of an entry that determine file boundaries.
 fn entry_boundary_info(group: GroupId, entry: &CommittedEntry) -> EntryBoundaryInfo {
-    let is_idle = entry.entry_batch().is_none_or(|entry_batch| match group {
+    let only_advances_time = entry.entry_batch().is_none_or(|entry_batch| match group {
         GroupId::DIRECTORY => entry_batch.body.first() == Some(&IDLE_ENTRY_TAG),
         _shard => entry_batch::only_advances_time(&entry_batch.body),
     });
     EntryBoundaryInfo {
-        index: entry.position.index,
+        log_index: entry.position.index,
         timestamp: entry.timestamp,
-        bytes: entry.body.len() as u64,
-        is_idle,
+        size_bytes: entry.body.len() as u64,
+        only_advances_time,
     }
 }

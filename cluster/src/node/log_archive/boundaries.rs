@@ -20,13 +20,13 @@ pub(super) const ENTRIES_PER_ARCHIVE_BLOCK: u64 = 4_096;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct EntryBoundaryInfo {
     /// The entry's log index.
-    pub(super) index: u64,
+    pub(super) log_index: u64,
     /// The leader's clock when the entry was proposed, or 0 if the clock was not read.
     pub(super) timestamp: u64,
     /// The entry's length.
-    pub(super) bytes: u64,
+    pub(super) size_bytes: u64,
     /// Whether the entry only advances time.
-    pub(super) is_idle: bool,
+    pub(super) only_advances_time: bool,
 }
 
 /// Given the entries after the last file, returns how many form the next file, or `None` if that is not
@@ -39,13 +39,13 @@ pub(super) fn next_file_entry_count(
     for (count, entry) in entries.into_iter().enumerate() {
         let is_later = entry.timestamp != 0
             && active_window.is_some_and(|active_window| entry.timestamp / window != active_window);
-        let is_full = entry.index.is_multiple_of(ENTRIES_PER_ARCHIVE_BLOCK)
-            || bytes + entry.bytes > ARCHIVE_FILE_BYTES_MAX;
+        let is_full = entry.log_index.is_multiple_of(ENTRIES_PER_ARCHIVE_BLOCK)
+            || bytes + entry.size_bytes > ARCHIVE_FILE_BYTES_MAX;
         if count > 0 && (is_later || is_full) {
             return Some(count);
         }
-        bytes += entry.bytes;
-        if !entry.is_idle {
+        bytes += entry.size_bytes;
+        if !entry.only_advances_time {
             active_window = Some(if entry.timestamp == 0 {
                 active_window.unwrap_or(0)
             } else {
@@ -62,11 +62,11 @@ mod tests {
 
     /// Builds entries from index `first` on, given their timestamps and idle flags.
     fn sample_log_entries(first: u64, timestamps: &[(u64, bool)]) -> Vec<EntryBoundaryInfo> {
-        let info = |(index, (timestamp, is_idle)): (u64, &(u64, bool))| EntryBoundaryInfo {
-            index,
+        let info = |(log_index, (timestamp, is_idle)): (u64, &(u64, bool))| EntryBoundaryInfo {
+            log_index,
             timestamp: *timestamp,
-            bytes: 1_000,
-            is_idle: *is_idle,
+            size_bytes: 1_000,
+            only_advances_time: *is_idle,
         };
         (first..).zip(timestamps).map(info).collect()
     }
@@ -75,7 +75,7 @@ mod tests {
     fn complete_file_start_indexes(log: &[EntryBoundaryInfo]) -> Vec<u64> {
         let (mut firsts, mut rest) = (Vec::new(), log);
         while let Some(count) = next_file_entry_count(rest.iter().copied(), 10) {
-            firsts.push(rest[0].index);
+            firsts.push(rest[0].log_index);
             rest = &rest[count..];
         }
         firsts
@@ -121,7 +121,12 @@ mod tests {
 
     #[test]
     fn archive_file_ends_at_its_size_limit() {
-        let entry = |index| EntryBoundaryInfo { index, timestamp: 5, bytes: 20 << 20, is_idle: false };
+        let entry = |log_index| EntryBoundaryInfo {
+            log_index,
+            timestamp: 5,
+            size_bytes: 20 << 20,
+            only_advances_time: false,
+        };
         assert_eq!(next_file_entry_count([entry(1)], 10), None);
         assert_eq!(next_file_entry_count([entry(1), entry(2)], 10), Some(1));
     }

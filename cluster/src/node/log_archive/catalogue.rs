@@ -18,18 +18,18 @@ const POSITION_FORMAT_VERSION: u8 = 1;
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct ArchivePosition {
     /// The first entry that is not in any file.
-    pub(crate) next: u64,
+    pub(crate) next_log_index: u64,
     /// The latest log time of any entry so far; nothing before it is missing. Entries after the last file
     /// only advance time.
-    pub(crate) time: u64,
+    pub(crate) latest_log_time: u64,
 }
 
 /// The archived ranges of one group, ordered by first entry.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct LogArchiveCatalogue {
-    ranges: Vec<LogRange>,
+    archived_ranges: Vec<LogRange>,
     /// Error messages for the files that cannot be read.
-    pub(crate) corrupt: Vec<String>,
+    pub(crate) corrupt_file_errors: Vec<String>,
 }
 
 pub(super) fn checksum(bytes: &[u8]) -> [u8; 4] {
@@ -43,18 +43,22 @@ impl ArchivePosition {
         let bytes = read_file(disk, &group_dir(owner).join("reached"))?;
         let fields: Option<(u64, u64)> =
             bytes.and_then(|bytes| cold::decode_table(POSITION_FORMAT_VERSION, &bytes, checksum));
-        Ok(fields.map(|(next, time)| Self { next, time }))
+        Ok(fields.map(|(next_log_index, latest_log_time)| Self { next_log_index, latest_log_time }))
     }
 
     /// Returns whether `time` is valid for a reader whose next entry is `next`. A position that precedes the end of
     /// the reader's last file adds no information, and may describe another history.
     pub(crate) fn is_valid_for_reader(self, next: u64, has_read_files: bool) -> bool {
-        self.next == next || (self.next < next && !has_read_files)
+        self.next_log_index == next || (self.next_log_index < next && !has_read_files)
     }
 
     /// Records the position for other nodes.
     pub(crate) fn write(self, disk: &dyn Disk, owner: LogOwner, writer: u64) -> Result<(), ArchiveError> {
-        let bytes = cold::encode_table(POSITION_FORMAT_VERSION, &(self.next, self.time), checksum);
+        let bytes = cold::encode_table(
+            POSITION_FORMAT_VERSION,
+            &(self.next_log_index, self.latest_log_time),
+            checksum,
+        );
         files::write_file_atomically(disk, &group_dir(owner).join("reached"), &bytes, writer)
     }
 }
@@ -68,16 +72,24 @@ impl LogArchiveCatalogue {
         let directory = group_dir(owner);
         let stored = read_file(disk, &directory.join("catalogue"))?;
         let (open_bucket, full): FullArchiveBuckets = stored
-            .and_then(|bytes| cold::decode_table(POSITION_FORMAT_VERSION, &bytes, checksum))
+            .and_then(|file_bytes| cold::decode_table(POSITION_FORMAT_VERSION, &file_bytes, checksum))
             .unwrap_or_default();
-        let to_range = |(first, last, time, bytes)| LogRange { first, last, time, bytes };
-        let mut catalogue = Self { ranges: full.into_iter().map(to_range).collect(), corrupt: Vec::new() };
+        let to_range = |(first_index, last_index, latest_log_time, file_bytes)| LogRange {
+            first_index,
+            last_index,
+            latest_log_time,
+            file_bytes,
+        };
+        let mut catalogue = Self {
+            archived_ranges: full.into_iter().map(to_range).collect(),
+            corrupt_file_errors: Vec::new(),
+        };
         for bucket in list_bucket_names(disk, &directory)? {
             if bucket.parse().is_ok_and(|number: u64| number >= open_bucket) {
                 catalogue.scan_bucket(disk, &directory.join(bucket), owner)?;
             }
         }
-        catalogue.ranges.sort_unstable();
+        catalogue.archived_ranges.sort_unstable();
         Ok(catalogue)
     }
 
@@ -86,13 +98,15 @@ impl LogArchiveCatalogue {
             let Some((first, last)) = LogRange::parse_name(&name) else { continue };
             let path = bucket.join(&name);
             match files::read_summary(disk, &path, owner) {
-                Ok(range) if (range.first, range.last) == (first, last) => self.ranges.push(range),
+                Ok(range) if (range.first_index, range.last_index) == (first, last) => {
+                    self.archived_ranges.push(range);
+                }
                 Ok(_other) => {
-                    self.corrupt
+                    self.corrupt_file_errors
                         .push(format!("{}: the file name does not match its content", path.display()));
                 }
                 Err(error @ ArchiveError::Io { .. }) => return Err(error),
-                Err(error) => self.corrupt.push(error.to_string()),
+                Err(error) => self.corrupt_file_errors.push(error.to_string()),
             }
         }
         Ok(())
@@ -104,10 +118,13 @@ impl LogArchiveCatalogue {
         let open_bucket =
             list_bucket_names(disk, &directory)?.iter().filter_map(|bucket| bucket.parse().ok()).max();
         let open_bucket: u64 = open_bucket.unwrap_or(0);
-        let is_full = |range: &&LogRange| bucket_number(range.first) < open_bucket;
-        let full = self.ranges.iter().filter(is_full);
-        let full: FullArchiveBuckets =
-            (open_bucket, full.map(|range| (range.first, range.last, range.time, range.bytes)).collect());
+        let is_full = |range: &&LogRange| bucket_number(range.first_index) < open_bucket;
+        let full = self.archived_ranges.iter().filter(is_full);
+        let full: FullArchiveBuckets = (
+            open_bucket,
+            full.map(|range| (range.first_index, range.last_index, range.latest_log_time, range.file_bytes))
+                .collect(),
+        );
         files::write_file_atomically(
             disk,
             &directory.join("catalogue"),
@@ -118,7 +135,7 @@ impl LogArchiveCatalogue {
 
     /// Returns all ranges.
     pub(crate) fn ranges(&self) -> &[LogRange] {
-        &self.ranges
+        &self.archived_ranges
     }
 
     /// Returns the files that hold the log from entry `first` up to the next gap. Of overlapping files, the
@@ -126,20 +143,20 @@ impl LogArchiveCatalogue {
     pub(crate) fn contiguous_ranges_from(&self, first: u64) -> Vec<LogRange> {
         let (mut chain, mut next): (Vec<LogRange>, u64) = (Vec::new(), first);
         let mut best: Option<LogRange> = None;
-        for range in &self.ranges {
-            if range.first > next {
+        for range in &self.archived_ranges {
+            if range.first_index > next {
                 let Some(chosen) = best.take() else { break };
-                next = chosen.last + 1;
+                next = chosen.last_index + 1;
                 chain.push(chosen);
-                if range.first > next {
+                if range.first_index > next {
                     break;
                 }
             }
-            if range.last >= next && best.is_none_or(|best| range.last > best.last) {
+            if range.last_index >= next && best.is_none_or(|best| range.last_index > best.last_index) {
                 best = Some(*range);
             }
         }
-        chain.extend(best.filter(|best| best.first <= next));
+        chain.extend(best.filter(|best| best.first_index <= next));
         chain
     }
 
@@ -152,8 +169,8 @@ impl LogArchiveCatalogue {
         writer: u64,
     ) -> Result<(), ArchiveError> {
         let (old, retained): (Vec<LogRange>, Vec<LogRange>) =
-            self.ranges.iter().partition(|range| range.last < first);
-        self.ranges = retained;
+            self.archived_ranges.iter().partition(|range| range.last_index < first);
+        self.archived_ranges = retained;
         // Update the catalogue first, so that it never lists a deleted file.
         self.write(disk, owner, writer)?;
         for range in old {
@@ -165,7 +182,7 @@ impl LogArchiveCatalogue {
 
 /// Returns the path of a range's file in an archive.
 pub(crate) fn range_file_path(owner: LogOwner, range: &LogRange) -> PathBuf {
-    group_dir(owner).join(files::range_directory(range.first)).join(range.name())
+    group_dir(owner).join(files::range_directory(range.first_index)).join(range.name())
 }
 
 fn bucket_number(first: u64) -> u64 {
@@ -181,8 +198,10 @@ pub(super) fn find_furthest_range(
     for bucket in list_bucket_names(disk, &directory)?.iter().rev() {
         let names = list_directory(disk, &directory.join(bucket))?;
         let ranges = names.iter().filter_map(|name| LogRange::parse_name(name));
-        if let Some((first, last)) = ranges.max_by_key(|(first, last)| (*last, *first)) {
-            return Ok(Some(LogRange { first, last, time: 0, bytes: 0 }));
+        if let Some((first_index, last_index)) =
+            ranges.max_by_key(|(first_index, last_index)| (*last_index, *first_index))
+        {
+            return Ok(Some(LogRange { first_index, last_index, latest_log_time: 0, file_bytes: 0 }));
         }
     }
     Ok(None)
@@ -206,7 +225,7 @@ mod tests {
             term: 1,
             kind: 2,
             timestamp: 0,
-            time: index,
+            log_time: index,
             body: b"x",
         };
         let entries: Vec<files::ArchivedLogEntry<'_>> = (first..=last).map(entry).collect();
@@ -218,7 +237,11 @@ mod tests {
 
     fn chained_ranges_from(disk: &MemoryDisk, first: u64) -> Vec<(u64, u64)> {
         let catalogue = LogArchiveCatalogue::open(disk, SAMPLE_LOG_OWNER).unwrap();
-        catalogue.contiguous_ranges_from(first).iter().map(|range| (range.first, range.last)).collect()
+        catalogue
+            .contiguous_ranges_from(first)
+            .iter()
+            .map(|range| (range.first_index, range.last_index))
+            .collect()
     }
 
     #[test]
@@ -259,17 +282,21 @@ mod tests {
         let disk = MemoryDisk::new();
         write_range(&disk, 1, 9);
         assert_eq!(ArchivePosition::read(&disk, SAMPLE_LOG_OWNER).unwrap(), None);
-        let position = ArchivePosition { next: 10, time: 99 };
+        let position = ArchivePosition { next_log_index: 10, latest_log_time: 99 };
         position.write(&disk, SAMPLE_LOG_OWNER, 1).unwrap();
         assert_eq!(ArchivePosition::read(&disk, SAMPLE_LOG_OWNER).unwrap(), Some(position));
         assert!(disk.flip_bit(&group_dir(SAMPLE_LOG_OWNER).join("reached"), 6, 1));
         assert_eq!(ArchivePosition::read(&disk, SAMPLE_LOG_OWNER).unwrap(), None);
 
-        let path = range_file_path(SAMPLE_LOG_OWNER, &LogRange { first: 1, last: 9, time: 0, bytes: 0 });
+        let path = range_file_path(
+            SAMPLE_LOG_OWNER,
+            &LogRange { first_index: 1, last_index: 9, latest_log_time: 0, file_bytes: 0 },
+        );
         assert!(disk.flip_bit(&path, 30, 1));
         let catalogue = LogArchiveCatalogue::open(&disk, SAMPLE_LOG_OWNER).unwrap();
         assert!(
-            catalogue.ranges().is_empty() && catalogue.corrupt[0].contains("header checksum does not match")
+            catalogue.ranges().is_empty()
+                && catalogue.corrupt_file_errors[0].contains("header checksum does not match")
         );
     }
 }

@@ -19,16 +19,16 @@ use thiserror::Error;
 /// The entries of an archive file, and its link to the entry before them.
 pub(crate) struct HashLinkedEntries {
     /// The digest of the entry before the first one, if recorded.
-    pub(crate) previous: Option<NonZeroU64>,
+    pub(crate) previous_entry_digest: Option<NonZeroU64>,
     /// Contiguous entries.
     pub(crate) entries: Vec<CommittedEntry>,
 }
 
 /// A file does not continue the entries before it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]
-#[error("entry {index} in the log archive belongs to a different history")]
+#[error("entry {log_index} in the log archive belongs to a different history")]
 pub(crate) struct DivergedHistoryError {
-    index: u64,
+    log_index: u64,
 }
 
 /// Identifies an entry. It is stored in archive files, so it must never change.
@@ -50,39 +50,42 @@ pub(super) fn entry_digest(entry: &CommittedEntry) -> NonZeroU64 {
 #[derive(Clone, Copy)]
 struct ChainStartState {
     group: GroupId,
-    index: u64,
-    latest: u64,
+    log_index: u64,
+    latest_log_time: u64,
 }
 
 /// The part of one group's log that a reader has verified.
 #[derive(Default)]
 pub(crate) struct VerifiedLogChain {
-    base: Option<ChainStartState>,
+    start_state: Option<ChainStartState>,
     /// The last verified entry and its digest.
-    tip: Option<(LogPosition, NonZeroU64)>,
+    last_verified_entry: Option<(LogPosition, NonZeroU64)>,
 }
 
 impl VerifiedLogChain {
-    /// Starts from a state that contains the log up to `index`, with no log time later than `latest`.
-    pub(crate) fn starting_after(group: GroupId, index: u64, latest: u64) -> Self {
-        Self { base: Some(ChainStartState { group, index, latest }), tip: None }
+    /// Starts from a state that contains the log up to `log_index`, with no log time later than `latest_log_time`.
+    pub(crate) fn starting_after(group: GroupId, log_index: u64, latest_log_time: u64) -> Self {
+        Self {
+            start_state: Some(ChainStartState { group, log_index, latest_log_time }),
+            last_verified_entry: None,
+        }
     }
 
     /// Verifies the next file, which may overlap the one before. After an error the chain is unchanged.
     pub(crate) fn extend(&mut self, file: &HashLinkedEntries) -> Result<(), DivergedHistoryError> {
         let (Some(first), Some(last)) = (file.entries.first(), file.entries.last()) else { return Ok(()) };
-        if let Some((tip, tip_digest)) = self.tip
+        if let Some((tip, tip_digest)) = self.last_verified_entry
             && first.position.index == tip.index + 1
             && (first.position.term < tip.term
-                || file.previous.is_some_and(|previous| previous != tip_digest))
+                || file.previous_entry_digest.is_some_and(|previous| previous != tip_digest))
         {
-            return Err(DivergedHistoryError { index: first.position.index });
+            return Err(DivergedHistoryError { log_index: first.position.index });
         }
         if let Some(entry) = file.entries.iter().find(|entry| self.has_conflicting_entry(entry)) {
-            return Err(DivergedHistoryError { index: entry.position.index });
+            return Err(DivergedHistoryError { log_index: entry.position.index });
         }
-        if self.tip.is_none_or(|(tip, _)| tip.index < last.position.index) {
-            self.tip = Some((last.position, entry_digest(last)));
+        if self.last_verified_entry.is_none_or(|(tip, _)| tip.index < last.position.index) {
+            self.last_verified_entry = Some((last.position, entry_digest(last)));
         }
         Ok(())
     }
@@ -91,12 +94,14 @@ impl VerifiedLogChain {
     fn has_conflicting_entry(&self, entry: &CommittedEntry) -> bool {
         let index = entry.position.index;
         let is_too_late = |base: ChainStartState| {
-            index <= base.index
-                && entry.entry_batch().is_some_and(|batch| log_time_of(base.group, &batch) > base.latest)
+            index <= base.log_index
+                && entry
+                    .entry_batch()
+                    .is_some_and(|batch| log_time_of(base.group, &batch) > base.latest_log_time)
         };
-        self.base.is_some_and(is_too_late)
+        self.start_state.is_some_and(is_too_late)
             || self
-                .tip
+                .last_verified_entry
                 .is_some_and(|(tip, tip_digest)| tip.index == index && tip_digest != entry_digest(entry))
     }
 }
@@ -115,7 +120,7 @@ mod tests {
         previous: Option<&CommittedEntry>,
         entries: &[CommittedEntry],
     ) -> HashLinkedEntries {
-        HashLinkedEntries { previous: previous.map(entry_digest), entries: entries.to_vec() }
+        HashLinkedEntries { previous_entry_digest: previous.map(entry_digest), entries: entries.to_vec() }
     }
 
     #[test]
@@ -125,11 +130,11 @@ mod tests {
         chain.extend(&sample_linked_entries(None, &[sample_entry(1, 1, 10), old.clone()])).unwrap();
         assert_eq!(
             chain.extend(&sample_linked_entries(Some(&new), &[sample_entry(3, 1, 80)])),
-            Err(DivergedHistoryError { index: 3 })
+            Err(DivergedHistoryError { log_index: 3 })
         );
         assert_eq!(
             chain.extend(&sample_linked_entries(None, &[new, sample_entry(3, 1, 80)])),
-            Err(DivergedHistoryError { index: 2 })
+            Err(DivergedHistoryError { log_index: 2 })
         );
         assert_eq!(chain.extend(&sample_linked_entries(Some(&old), &[sample_entry(3, 1, 30)])), Ok(()));
     }
@@ -141,7 +146,7 @@ mod tests {
         chain.extend(&sample_linked_entries(None, &[sample_entry(2, 3, 20)])).unwrap();
         assert_eq!(
             chain.extend(&sample_linked_entries(None, &[sample_entry(3, 2, 30)])),
-            Err(DivergedHistoryError { index: 3 })
+            Err(DivergedHistoryError { log_index: 3 })
         );
     }
 
@@ -153,7 +158,7 @@ mod tests {
         );
         assert_eq!(
             VerifiedLogChain::starting_after(GroupId(1), 2, 20).extend(&archived),
-            Err(DivergedHistoryError { index: 2 })
+            Err(DivergedHistoryError { log_index: 2 })
         );
         assert_eq!(VerifiedLogChain::starting_after(GroupId(1), 2, 70).extend(&archived), Ok(()));
     }

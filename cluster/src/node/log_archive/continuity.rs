@@ -46,12 +46,12 @@ pub(crate) fn has_diverged(disk: &dyn Disk, owner: LogOwner, next: u64) -> Resul
 /// The result of comparing an archive with a log.
 pub(super) enum ArchiveContinuity {
     /// The log continues the archive.
-    Same {
+    LogContinuesArchive {
         /// The digest of the entry before the next file, if the log or the archive has that entry.
-        previous: Option<NonZeroU64>,
+        previous_entry_digest: Option<NonZeroU64>,
     },
     /// This replica has not yet committed the archive's last entry.
-    Unknown,
+    NotYetComparable,
     /// The archive has entries that the group does not have.
     Diverged,
 }
@@ -59,29 +59,38 @@ pub(super) enum ArchiveContinuity {
 /// The end of one group's archive.
 pub(super) struct ArchiveEnd {
     /// The index at which the next file starts. Files may exist beyond it if a writer crashed.
-    resume_at: u64,
+    next_file_start_index: u64,
     /// The index after the last archived entry.
-    next: u64,
+    next_log_index: u64,
     /// The entries of the last file; empty if there is none or it is corrupt.
-    entries: Vec<CommittedEntry>,
+    last_file_entries: Vec<CommittedEntry>,
     has_diverged_marker: bool,
 }
 
 impl ArchiveEnd {
-    pub(super) fn read(disk: &dyn Disk, owner: LogOwner, resume_at: u64) -> Result<Self, ArchiveError> {
+    pub(super) fn read(
+        disk: &dyn Disk,
+        owner: LogOwner,
+        next_file_start_index: u64,
+    ) -> Result<Self, ArchiveError> {
         let file = find_furthest_range(disk, owner)?;
-        let entries = match file.map(|file| read(disk, owner, &file)) {
+        let last_file_entries = match file.map(|file| read(disk, owner, &file)) {
             Some(Ok(file)) => file.entries,
             // No reader gets past a corrupt file, so appending after it cannot join two histories.
             Some(Err(ArchiveError::Corrupt { .. })) | None => Vec::new(),
             Some(Err(error)) => return Err(error),
         };
-        let next = file.map_or(0, |file| file.last + 1).max(resume_at);
-        Ok(Self { resume_at, next, entries, has_diverged_marker: has_diverged(disk, owner, next)? })
+        let next_log_index = file.map_or(0, |file| file.last_index + 1).max(next_file_start_index);
+        Ok(Self {
+            next_file_start_index,
+            next_log_index,
+            last_file_entries,
+            has_diverged_marker: has_diverged(disk, owner, next_log_index)?,
+        })
     }
 
     pub(super) fn next(&self) -> u64 {
-        self.next
+        self.next_log_index
     }
 
     pub(super) fn has_diverged_marker(&self) -> bool {
@@ -92,13 +101,13 @@ impl ArchiveEnd {
         &self,
         group: &ReplicationGroup<M>,
     ) -> Result<ArchiveContinuity, GroupError> {
-        let Some(last) = self.next.checked_sub(1) else {
-            return Ok(ArchiveContinuity::Same { previous: None });
+        let Some(last) = self.next_log_index.checked_sub(1) else {
+            return Ok(ArchiveContinuity::LogContinuesArchive { previous_entry_digest: None });
         };
-        let archived = self.entries.last().filter(|entry| entry.position.index == last);
+        let archived = self.last_file_entries.last().filter(|entry| entry.position.index == last);
         let is_same = if last < group.first_log_index() {
             // The archive's last entry has been purged from the log. At most its term is left to compare.
-            let purged = group.status().purged.filter(|purged| purged.index == last);
+            let purged = group.status().last_purged.filter(|purged| purged.index == last);
             !self.has_diverged_marker
                 && purged.zip(archived).is_none_or(|(purged, archived)| purged == archived.position)
         } else if let Some(own) = read_committed_entry(group, last).await? {
@@ -108,20 +117,20 @@ impl ArchiveEnd {
             // The archive was read first, so a confirmed leader of the same history has committed all of it.
             return Ok(match tokio::time::timeout(READ_INDEX_TIMEOUT, group.read_index()).await {
                 Ok(Ok(committed)) if committed < last => ArchiveContinuity::Diverged,
-                Ok(_) | Err(_) => ArchiveContinuity::Unknown,
+                Ok(_) | Err(_) => ArchiveContinuity::NotYetComparable,
             });
         };
         if !is_same {
             return Ok(ArchiveContinuity::Diverged);
         }
-        let Some(before) = self.resume_at.checked_sub(1) else {
-            return Ok(ArchiveContinuity::Same { previous: None });
+        let Some(before) = self.next_file_start_index.checked_sub(1) else {
+            return Ok(ArchiveContinuity::LogContinuesArchive { previous_entry_digest: None });
         };
-        let previous = match self.entries.iter().find(|entry| entry.position.index == before) {
+        let previous = match self.last_file_entries.iter().find(|entry| entry.position.index == before) {
             Some(entry) => Some(entry_digest(entry)),
             None => read_committed_entry(group, before).await?.as_ref().map(entry_digest),
         };
-        Ok(ArchiveContinuity::Same { previous })
+        Ok(ArchiveContinuity::LogContinuesArchive { previous_entry_digest: previous })
     }
 }
 

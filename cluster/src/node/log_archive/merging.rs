@@ -25,18 +25,19 @@ pub(super) fn merge_completed_block_or_bucket(
     last: &LogRange,
     writer: u64,
 ) -> Result<(), ArchiveError> {
-    let next = last.last + 1;
+    let next = last.last_index + 1;
     if !next.is_multiple_of(ENTRIES_PER_ARCHIVE_BLOCK) {
         return Ok(());
     }
-    let bucket = range_directory(last.first);
+    let bucket = range_directory(last.first_index);
     let is_full = range_directory(next) != bucket;
     let first = if is_full { 0 } else { next - ENTRIES_PER_ARCHIVE_BLOCK };
     let catalogue = LogArchiveCatalogue::open(disk, owner)?;
     let is_candidate = |range: &&LogRange| {
-        range_directory(range.first) == bucket && range.first >= first && range.last < next
+        range_directory(range.first_index) == bucket && range.first_index >= first && range.last_index < next
     };
-    let Some(first_index) = catalogue.ranges().iter().find(is_candidate).map(|range| range.first) else {
+    let Some(first_index) = catalogue.ranges().iter().find(is_candidate).map(|range| range.first_index)
+    else {
         return Ok(());
     };
     let chain: Vec<LogRange> = catalogue
@@ -46,8 +47,11 @@ pub(super) fn merge_completed_block_or_bucket(
         .collect();
     for run in mergeable_file_runs(&chain) {
         let Some(merged) = merge(disk, owner, run, writer)? else { continue };
-        let is_replaced =
-            |range: &&LogRange| **range != merged && range.first >= merged.first && range.last <= merged.last;
+        let is_replaced = |range: &&LogRange| {
+            **range != merged
+                && range.first_index >= merged.first_index
+                && range.last_index <= merged.last_index
+        };
         for range in catalogue.ranges().iter().filter(is_replaced) {
             remove(disk, &range_file_path(owner, range))?;
         }
@@ -59,11 +63,11 @@ pub(super) fn merge_completed_block_or_bucket(
 fn mergeable_file_runs(chain: &[LogRange]) -> Vec<&[LogRange]> {
     let (mut runs, mut start, mut bytes) = (Vec::new(), 0, 0);
     for (index, file) in chain.iter().enumerate() {
-        if index > start && bytes + file.bytes > ARCHIVE_FILE_BYTES_MAX {
+        if index > start && bytes + file.file_bytes > ARCHIVE_FILE_BYTES_MAX {
             runs.push(&chain[start..index]);
             (start, bytes) = (index, 0);
         }
-        bytes += file.bytes;
+        bytes += file.file_bytes;
     }
     runs.push(&chain[start..]);
     runs.retain(|run| run.len() > 1);
@@ -86,19 +90,21 @@ fn merge(
     let mut entries: Vec<ArchivedLogEntry<'_>> = Vec::new();
     let (mut chain, mut link) = (VerifiedLogChain::default(), None);
     for (file, bytes) in run.iter().zip(&parts) {
-        let next = entries.last().map_or(file.first, |entry| entry.index + 1);
+        let next = entries.last().map_or(file.first_index, |entry| entry.index + 1);
         match files::decode(owner, bytes, &file.name()) {
             Ok((_, decoded)) => {
-                let previous = files::read_previous_digest(owner, bytes, &file.name())?;
+                let previous_entry_digest = files::read_previous_digest(owner, bytes, &file.name())?;
                 // Merging drops the hash links between the merged files, so it must not hide a broken link.
-                let linked =
-                    HashLinkedEntries { previous, entries: decoded.iter().map(from_archive_entry).collect() };
+                let linked = HashLinkedEntries {
+                    previous_entry_digest,
+                    entries: decoded.iter().map(from_archive_entry).collect(),
+                };
                 if let Err(error) = chain.extend(&linked) {
                     tracing::warn!(%error, "log archive files are not merged");
                     return Ok(None);
                 }
                 if entries.is_empty() {
-                    link = previous;
+                    link = previous_entry_digest;
                 }
                 // Files from different writers may overlap if archiving was restarted.
                 entries.extend(decoded.into_iter().filter(|entry| entry.index >= next));
@@ -124,9 +130,10 @@ pub(crate) fn read(
     let (path, bytes) = if let Some(bytes) = read_file(disk, &path)? {
         (path, bytes)
     } else {
-        let bucket = group_dir(owner).join(range_directory(file.first));
+        let bucket = group_dir(owner).join(range_directory(file.first_index));
         let covers = |name: &String| {
-            LogRange::parse_name(name).is_some_and(|(first, last)| first <= file.first && last >= file.last)
+            LogRange::parse_name(name)
+                .is_some_and(|(first, last)| first <= file.first_index && last >= file.last_index)
         };
         let merged = disk.list(&bucket).unwrap_or_default().into_iter().find(covers);
         let path = merged.map_or(path, |name| bucket.join(name));
@@ -135,12 +142,12 @@ pub(crate) fn read(
     };
     let name = path.display().to_string();
     let (_, entries) = files::decode(owner, &bytes, &name)?;
-    let previous = match entries.iter().find(|entry| entry.index + 1 == file.first) {
+    let previous_entry_digest = match entries.iter().find(|entry| entry.index + 1 == file.first_index) {
         Some(entry) => Some(entry_digest(&from_archive_entry(entry))),
         None => files::read_previous_digest(owner, &bytes, &name)?,
     };
-    let selected = entries.iter().filter(|entry| (file.first..=file.last).contains(&entry.index));
-    Ok(HashLinkedEntries { previous, entries: selected.map(from_archive_entry).collect() })
+    let selected = entries.iter().filter(|entry| (file.first_index..=file.last_index).contains(&entry.index));
+    Ok(HashLinkedEntries { previous_entry_digest, entries: selected.map(from_archive_entry).collect() })
 }
 
 #[cfg(test)]
@@ -156,8 +163,14 @@ mod tests {
         let mut written = Vec::new();
         for part in indexes.chunks(each) {
             let bodies: Vec<[u8; 8]> = part.iter().map(|index| index.to_le_bytes()).collect();
-            let entry =
-                |(index, body)| ArchivedLogEntry { index, term: 1, kind: 2, timestamp: 5, time: index, body };
+            let entry = |(index, body)| ArchivedLogEntry {
+                index,
+                term: 1,
+                kind: 2,
+                timestamp: 5,
+                log_time: index,
+                body,
+            };
             let entries: Vec<ArchivedLogEntry<'_>> =
                 (part[0]..).zip(bodies.iter().map(<[u8; 8]>::as_slice)).map(entry).collect();
             let (range, bytes) = files::encode(SAMPLE_LOG_OWNER, &entries);
@@ -171,7 +184,7 @@ mod tests {
 
     fn index_ranges(disk: &MemoryDisk) -> Vec<(u64, u64)> {
         let catalogue = LogArchiveCatalogue::open(disk, SAMPLE_LOG_OWNER).unwrap();
-        catalogue.ranges().iter().map(|file| (file.first, file.last)).collect()
+        catalogue.ranges().iter().map(|file| (file.first_index, file.last_index)).collect()
     }
 
     #[test]
@@ -185,8 +198,8 @@ mod tests {
         assert_eq!(index_ranges(&disk), [(4_000, 4_699), (4_700, 2 * ENTRIES_PER_ARCHIVE_BLOCK - 1)]);
         let entries = read(&disk, SAMPLE_LOG_OWNER, &small[3]).unwrap().entries;
         let (first, last) = (entries.first().unwrap(), entries.last().unwrap());
-        assert_eq!((first.position.index, last.position.index), (small[3].first, small[3].last));
-        assert_eq!(first.body[..], small[3].first.to_le_bytes());
+        assert_eq!((first.position.index, last.position.index), (small[3].first_index, small[3].last_index));
+        assert_eq!(first.body[..], small[3].first_index.to_le_bytes());
     }
 
     #[test]
@@ -198,7 +211,7 @@ mod tests {
             term: 1,
             kind: 2,
             timestamp: 5,
-            time: 0,
+            log_time: 0,
             body: b"other",
         };
         let (last, bytes) =

@@ -41,7 +41,7 @@ pub(crate) async fn sync_remittance_texts(router: ShardRouter) {
 /// Ignores a rejection, which would recur on retry and must not block other work.
 fn ignore_rejection<T>(result: Result<T, ServeError>) -> Result<(), ServeError> {
     match result {
-        Ok(_) | Err(ServeError::Rejected(_)) => Ok(()),
+        Ok(_) | Err(ServeError::InvalidRequest(_)) => Ok(()),
         Err(error) => Err(error),
     }
 }
@@ -65,7 +65,7 @@ impl SyncPeer<'_> {
                 .send_texts_request(
                     self.node,
                     self.address,
-                    &RemittanceTextsRequest::Names(local_digest, after.clone()),
+                    &RemittanceTextsRequest::ListFileNames(local_digest, after.clone()),
                 )
                 .await?;
             let lines = String::from_utf8_lossy(&lines).into_owned();
@@ -101,8 +101,10 @@ impl SyncPeer<'_> {
     async fn list_local_file_names(&self) -> Result<BTreeSet<String>, ServeError> {
         let (mut local, mut after) = (BTreeSet::new(), String::new());
         loop {
-            let lines =
-                self.router.serve_texts_request(RemittanceTextsRequest::Names([0; 32], after)).await?;
+            let lines = self
+                .router
+                .serve_texts_request(RemittanceTextsRequest::ListFileNames([0; 32], after))
+                .await?;
             let lines = String::from_utf8_lossy(&lines).into_owned();
             let Some(last) = lines.lines().next_back() else { return Ok(local) };
             after = String::from(last);

@@ -17,7 +17,7 @@ impl ShardRouter {
         &self,
         request: RemittanceTextsRequest,
     ) -> Result<Bytes, ServeError> {
-        match self.texts.get() {
+        match self.remittance_texts.get() {
             Some(store) => store.serve(request).await,
             None => Err(ServeError::Unavailable("the node is still starting".to_owned())),
         }
@@ -48,8 +48,12 @@ impl ShardRouter {
         if node == self.node() {
             return self.serve_texts_request(request.clone()).await;
         }
-        self.request_directory_node(node, address, self.encode_request(&PeerRequest::Texts(request.clone())))
-            .await
+        self.request_directory_node(
+            node,
+            address,
+            self.encode_request(&PeerRequest::RemittanceTexts(request.clone())),
+        )
+        .await
     }
 
     /// Runs a command on every node and reports the nodes on which it failed.

@@ -37,21 +37,21 @@ pub(super) struct BalancerTimers {
     down_since: BTreeMap<u64, Instant>,
     /// The conditions that must stay unchanged for the settling period before the balancer acts, and the time of
     /// their last change.
-    conditions: Option<(BalancerConditions, Instant)>,
+    last_seen_conditions: Option<(BalancerConditions, Instant)>,
     /// The revision of the current hold, and the time at which it was first seen. A hold keeps the balancer from
     /// changing an operator's placement.
-    hold: Option<(u64, Instant)>,
+    manual_placement_hold: Option<(u64, Instant)>,
     /// The number of attempts and the time of the last, by shard and target node.
-    attempts: BTreeMap<(u32, u64), (u32, Instant)>,
-    last_move: Option<Instant>,
+    replica_move_attempts: BTreeMap<(u32, u64), (u32, Instant)>,
+    last_move_at: Option<Instant>,
 }
 
 #[derive(PartialEq)]
 struct BalancerConditions {
     /// Whether each node is unresponsive, and its zone.
-    nodes: Vec<(u64, bool, Option<String>)>,
+    node_health_and_zones: Vec<(u64, bool, Option<String>)>,
     is_automatic: bool,
-    is_requested: bool,
+    is_run_requested: bool,
 }
 
 impl BalancerTimers {
@@ -59,10 +59,10 @@ impl BalancerTimers {
         Self {
             config,
             down_since: BTreeMap::new(),
-            conditions: None,
-            hold: None,
-            attempts: BTreeMap::new(),
-            last_move: None,
+            last_seen_conditions: None,
+            manual_placement_hold: None,
+            replica_move_attempts: BTreeMap::new(),
+            last_move_at: None,
         }
     }
 
@@ -72,19 +72,19 @@ impl BalancerTimers {
         let is_down = |node: &u64| *node != router.node().0 && router.clocks().is_unresponsive(*node);
         let since = |node: u64| (node, self.down_since.get(&node).copied().unwrap_or(now));
         self.down_since = directory.nodes.keys().copied().filter(is_down).map(since).collect();
-        let node = |node: &u64| (*node, self.is_down(*node), state.zones.get(node).cloned());
+        let node = |node: &u64| (*node, self.is_down(*node), state.zones_by_node.get(node).cloned());
         let conditions = BalancerConditions {
-            nodes: directory.nodes.keys().map(node).collect(),
+            node_health_and_zones: directory.nodes.keys().map(node).collect(),
             is_automatic: state.is_automatic,
-            is_requested: state.is_requested,
+            is_run_requested: state.is_run_requested,
         };
-        if self.conditions.as_ref().is_none_or(|(earlier, _)| *earlier != conditions) {
-            self.conditions = Some((conditions, now));
-            self.attempts.clear();
+        if self.last_seen_conditions.as_ref().is_none_or(|(earlier, _)| *earlier != conditions) {
+            self.last_seen_conditions = Some((conditions, now));
+            self.replica_move_attempts.clear();
         }
-        self.attempts.retain(|_, (_, at)| at.elapsed() < MOVE_ATTEMPT_TTL);
-        let earlier = self.hold;
-        self.hold = state.hold.as_ref().map(|hold| {
+        self.replica_move_attempts.retain(|_, (_, at)| at.elapsed() < MOVE_ATTEMPT_TTL);
+        let earlier = self.manual_placement_hold;
+        self.manual_placement_hold = state.manual_placement_hold.as_ref().map(|hold| {
             earlier.filter(|(revision, _)| *revision == hold.revision).unwrap_or((hold.revision, now))
         });
     }
@@ -95,7 +95,7 @@ impl BalancerTimers {
 
     /// Returns whether a node has been down for so long that a split should stop waiting for it.
     pub(super) fn has_stalled_split(&self, node: u64) -> bool {
-        self.is_down_for(node, self.config.split_seconds)
+        self.is_down_for(node, self.config.split_node_timeout_seconds)
     }
 
     /// Returns whether a node has been down for `seconds`. A node is detected as unresponsive only after
@@ -108,8 +108,8 @@ impl BalancerTimers {
     fn node_state(&self, node: u64, clock_offsets_ms: &BTreeMap<u64, i64>) -> NodeState {
         let is_skewed =
             clock_offsets_ms.get(&node).is_some_and(|ms| ms.abs() > CLOCK_SKEW_MAX_NS / 1_000_000);
-        let mut attempts = self.attempts.iter().filter(|((_, to), _)| *to == node);
-        if self.is_down_for(node, self.config.lost_seconds) {
+        let mut attempts = self.replica_move_attempts.iter().filter(|((_, to), _)| *to == node);
+        if self.is_down_for(node, self.config.node_lost_after_seconds) {
             NodeState::Lost
         } else if self.is_down(node) {
             NodeState::Down
@@ -122,12 +122,13 @@ impl BalancerTimers {
 
     /// Returns the seconds for which an operator's placement is still kept, if there is such a hold.
     fn placement_hold_remaining_seconds(&self) -> Option<u64> {
-        self.hold.map(|(_, since)| self.config.hold_seconds.saturating_sub(since.elapsed().as_secs()))
+        self.manual_placement_hold
+            .map(|(_, since)| self.config.placement_hold_seconds.saturating_sub(since.elapsed().as_secs()))
     }
 
     fn settle_delay_remaining_seconds(&self) -> u64 {
-        let elapsed = self.conditions.as_ref().map_or(0, |(_, since)| since.elapsed().as_secs());
-        self.config.settle_seconds.saturating_sub(elapsed)
+        let elapsed = self.last_seen_conditions.as_ref().map_or(0, |(_, since)| since.elapsed().as_secs());
+        self.config.stability_wait_seconds.saturating_sub(elapsed)
     }
 }
 
@@ -137,48 +138,56 @@ const UNRESPONSIVE_AFTER: Duration = Duration::from_secs(5);
 impl ReconcilerRound<'_> {
     /// Makes at most one move, and returns the state that `fen cluster rebalance --dry-run` shows.
     pub(super) async fn rebalance_one_step(&mut self) -> BalancerView {
-        let (state, placement) = (&self.directory.balancer, self.current_placement());
+        let (state, placement) = (&self.cluster_directory.balancer, self.current_placement());
         let waiting = self.waiting_reason();
         let finish = DirectoryChange::Balancer(BalancerChange::Finish { revision: state.revision });
-        if self.timers.placement_hold_remaining_seconds() == Some(0) {
+        if self.balancer_timers.placement_hold_remaining_seconds() == Some(0) {
             self.try_change_directory(&finish).await;
-        } else if state.is_automatic || state.is_requested {
+        } else if state.is_automatic || state.is_run_requested {
             let is_free = waiting.is_none();
             match self.next_repair(&placement).or_else(|| is_free.then(|| placement.next_move())?) {
                 Some(planned) => self.start_move(planned).await,
-                None if is_free && state.is_requested => self.try_change_directory(&finish).await,
+                None if is_free && state.is_run_requested => self.try_change_directory(&finish).await,
                 None => {}
             }
         }
-        let held = self.timers.placement_hold_remaining_seconds().map(|seconds| {
+        let held = self.balancer_timers.placement_hold_remaining_seconds().map(|seconds| {
             format!("shards that an operator placed stay where they are for another {seconds} s")
         });
-        BalancerView { placement, waiting: waiting.or(held) }
+        BalancerView { placement, postponement_reason: waiting.or(held) }
     }
 
     /// Returns the reason why no optional move may start now.
     fn waiting_reason(&self) -> Option<String> {
-        let state = &self.directory.balancer;
+        let state = &self.cluster_directory.balancer;
         let has_moving_shard = self.moving_shards().next().is_some();
-        if !state.is_automatic && !state.is_requested {
+        if !state.is_automatic && !state.is_run_requested {
             return Some("the balancer is paused".to_owned());
         }
-        if state.hold.as_ref().is_some_and(|hold| hold.covers_all) {
-            let seconds = self.timers.placement_hold_remaining_seconds().unwrap_or(0);
+        if state.manual_placement_hold.as_ref().is_some_and(|hold| hold.pins_all_shards) {
+            let seconds = self.balancer_timers.placement_hold_remaining_seconds().unwrap_or(0);
             return Some(format!("an operator's placement is kept for another {seconds} s"));
         }
-        if !self.steps.is_empty() || has_moving_shard || !self.directory.leaving.is_empty() {
+        if !self.pending_steps.is_empty()
+            || has_moving_shard
+            || !self.cluster_directory.departing_nodes.is_empty()
+        {
             return Some("another change is in progress".to_owned());
         }
-        let seconds = self.timers.settle_delay_remaining_seconds();
-        (seconds > 0 && !state.is_requested).then(|| format!("the cluster settles for another {seconds} s"))
+        let seconds = self.balancer_timers.settle_delay_remaining_seconds();
+        (seconds > 0 && !state.is_run_requested)
+            .then(|| format!("the cluster settles for another {seconds} s"))
     }
 
     /// Returns the shards that are changing their replicas and have a leader to do so.
     fn moving_shards(&self) -> impl Iterator<Item = u32> {
-        let shards = self.directory.shards.iter().filter(|shard| self.leaders.contains_key(&shard.group));
+        let shards = self
+            .cluster_directory
+            .shards
+            .iter()
+            .filter(|shard| self.leaders_by_group.contains_key(&shard.group));
         shards
-            .filter(|shard| sorted_ids(&shard.holders) != sorted_ids(&shard.wanted))
+            .filter(|shard| sorted_ids(&shard.replica_nodes) != sorted_ids(&shard.desired_voters))
             .map(|shard| shard.group)
     }
 
@@ -190,58 +199,62 @@ impl ReconcilerRound<'_> {
     }
 
     fn current_placement(&self) -> ClusterPlacement {
-        let (directory, offsets) = (self.directory, self.router.clocks().peer_offsets_ms());
+        let (directory, offsets) = (self.cluster_directory, self.router.clocks().peer_offsets_ms());
         let node = |id: &u64| {
-            let state = self.timers.node_state(*id, &offsets);
-            let is_leaving = state == NodeState::Up && directory.leaving.contains(id);
+            let state = self.balancer_timers.node_state(*id, &offsets);
+            let is_leaving = state == NodeState::Up && directory.departing_nodes.contains(id);
             let zone = directory.zone_of(*id).map(str::to_owned);
-            (*id, PlacedNode { zone, state: if is_leaving { NodeState::Unschedulable } else { state } })
+            (
+                *id,
+                PlacedNode { zone, availability: if is_leaving { NodeState::Unschedulable } else { state } },
+            )
         };
-        let hold = directory.balancer.hold.as_ref();
+        let hold = directory.balancer.manual_placement_hold.as_ref();
         let shards = directory.shards.iter().map(|shard| PlacedShard {
             group: shard.group,
-            replicas: shard.wanted.clone(),
-            leader: self.leaders.get(&shard.group).copied(),
-            is_pinned: hold.is_some_and(|hold| hold.groups.contains(&shard.group)),
+            replica_nodes: shard.desired_voters.clone(),
+            leader: self.leaders_by_group.get(&shard.group).copied(),
+            is_pinned: hold.is_some_and(|hold| hold.pinned_groups.contains(&shard.group)),
         });
         ClusterPlacement { nodes: directory.nodes.keys().map(node).collect(), shards: shards.collect() }
     }
 
     async fn start_move(&mut self, planned: PlannedMove) {
-        self.steps.push(planned.to_string());
-        if self.timers.last_move.is_some_and(|at| at.elapsed() < BALANCER_MOVE_INTERVAL_MIN) {
+        self.pending_steps.push(planned.to_string());
+        if self.balancer_timers.last_move_at.is_some_and(|at| at.elapsed() < BALANCER_MOVE_INTERVAL_MIN) {
             return;
         }
-        let PlannedMove { group, from, to, reason } = planned;
-        let earlier = self.timers.attempts.get(&(group, to)).map_or(0, |(count, _)| *count);
+        let PlannedMove { group, source_node: from, target_node: to, reason } = planned;
+        let earlier =
+            self.balancer_timers.replica_move_attempts.get(&(group, to)).map_or(0, |(count, _)| *count);
         if self.is_move_target_ready(&planned).await {
             tracing::info!(shard = group, from, to, reason = reason.name(), "balancer move started");
-            if reason == MovePurpose::Leaders {
+            if reason == MovePurpose::BalanceLeaderCounts {
                 let request = MembershipRequest::TransferLeadership(wire::NodeIds { ids: vec![to] });
                 if let Err(error) = self.send_membership_request(GroupId(group), request).await {
                     tracing::warn!(shard = group, to, fault = %error, "leadership transfer failed");
                 }
             } else {
-                let revision = self.directory.balancer.revision;
+                let revision = self.cluster_directory.balancer.revision;
                 let change = BalancerChange::Move { revision, group, from, to };
                 self.try_change_directory(&DirectoryChange::Balancer(change)).await;
             }
         }
         let now = Instant::now();
-        self.timers.attempts.insert((group, to), (earlier + 1, now));
-        self.timers.last_move = Some(now);
+        self.balancer_timers.replica_move_attempts.insert((group, to), (earlier + 1, now));
+        self.balancer_timers.last_move_at = Some(now);
     }
 
     /// Checks the target just before a move. A shard accepts no commands while it transfers its leadership,
     /// so that target must have caught up, too.
     async fn is_move_target_ready(&self, planned: &PlannedMove) -> bool {
-        let to = NodeId(planned.to);
-        let Some(entry) = self.directory.node_entry(to) else { return false };
+        let to = NodeId(planned.target_node);
+        let Some(entry) = self.cluster_directory.node_entry(to) else { return false };
         self.router.fetch_node_release(to, &entry.peer_address).await.is_ok()
             && self.router.has_disk_space(to).await
-            && (planned.reason != MovePurpose::Leaders
+            && (planned.reason != MovePurpose::BalanceLeaderCounts
                 || self.router.is_caught_up(to, GroupId(planned.group)).await)
             // An operator may have acted during this round.
-            && self.router.directory().balancer.revision == self.directory.balancer.revision
+            && self.router.directory().balancer.revision == self.cluster_directory.balancer.revision
     }
 }

@@ -26,20 +26,20 @@ use zerocopy::IntoBytes;
 impl ReconcilerRound<'_> {
     /// Runs one or more steps of the shard split in progress.
     pub(super) async fn advance_split(&mut self) {
-        let Some(shard_split) = self.directory.shard_split.clone() else { return };
-        let name = format!("shard {}", shard_split.shard.group);
-        let result = match shard_split.end {
+        let Some(shard_split) = self.cluster_directory.split_in_progress.clone() else { return };
+        let name = format!("shard {}", shard_split.new_shard.group);
+        let result = match shard_split.outcome {
             Some(end) => self.end_shard_split(&shard_split, end).await,
             None => self.advance_shard_split(&shard_split).await,
         };
         match result {
-            Ok(description) => self.steps.push(format!("{name}: {description}")),
-            Err(error) => self.steps.push(format!("{name}: the next step is blocked: {error}")),
+            Ok(description) => self.pending_steps.push(format!("{name}: {description}")),
+            Err(error) => self.pending_steps.push(format!("{name}: the next step is blocked: {error}")),
         }
     }
 
     async fn advance_shard_split(&mut self, shard_split: &ShardSplit) -> Result<String, ServeError> {
-        let (group, parent) = (shard_split.shard.group, shard_split.parent);
+        let (group, parent) = (shard_split.new_shard.group, shard_split.parent_shard);
         let (child_id, parent_id) = (GroupId(group), GroupId(parent));
         if let Some((lost, nodes)) = self.plan_split_restart(shard_split) {
             tracing::warn!(
@@ -54,9 +54,11 @@ impl ReconcilerRound<'_> {
             .await;
             return Ok(format!("node {lost} does not respond: restarting the split"));
         }
-        if shard_split.released_at.is_none() {
-            for node in shard_split.shard.wanted.iter().filter(|_| !shard_split.is_releasing) {
-                if self.timers.is_down(*node) {
+        if shard_split.parent_release_log_index.is_none() {
+            for node in
+                shard_split.new_shard.desired_voters.iter().filter(|_| !shard_split.is_slot_release_requested)
+            {
+                if self.balancer_timers.is_down(*node) {
                     return Ok(format!(
                         "node {node} does not respond: start it, or run fen cluster cancel-split"
                     ));
@@ -66,7 +68,7 @@ impl ReconcilerRound<'_> {
                 }
             }
             // An abort must know whether customers may be blocked, so the intent is recorded first.
-            if self.directory.has_balancer() && !shard_split.is_releasing {
+            if self.cluster_directory.has_balancer() && !shard_split.is_slot_release_requested {
                 self.try_change_directory(&DirectoryChange::Split {
                     group,
                     change: SplitChange::Release { parent },
@@ -80,22 +82,23 @@ impl ReconcilerRound<'_> {
             let at = at.map_err(|_| {
                 ServeError::Unavailable("cannot read the parent shard's log index".to_owned())
             })?;
-            self.try_change_directory(&DirectoryChange::SplitReleased { group, at }).await;
+            self.try_change_directory(&DirectoryChange::ParentReleasedSlots { group, parent_log_index: at })
+                .await;
             return Ok(format!("shard {parent} has released its customers"));
         }
-        if !self.reconcile_group_membership(child_id, &shard_split.shard.wanted, &[]).await {
+        if !self.reconcile_group_membership(child_id, &shard_split.new_shard.desired_voters, &[]).await {
             return Ok(format!("its replicas are catching up with shard {parent}"));
         }
         if !shard_split.is_fully_replicated {
-            self.try_change_directory(&DirectoryChange::ReplicasReady { group }).await;
+            self.try_change_directory(&DirectoryChange::NewShardReplicasReady { group }).await;
             return Ok("its replicas are complete".to_owned());
         }
-        if self.directory.has_balancer() && shard_split.copied_at.is_none() {
+        if self.cluster_directory.has_balancer() && shard_split.copied_parent_log_index.is_none() {
             return self.record_new_shard_origin(group, parent).await;
         }
         self.submit_split_command(child_id, kind::SPLIT_TAKE_OVER_KIND, parent, shard_split).await?;
         self.submit_split_command(parent_id, kind::SPLIT_STOP_SERVING_KIND, group, shard_split).await?;
-        self.try_change_directory(&DirectoryChange::Open { group }).await;
+        self.try_change_directory(&DirectoryChange::OpenNewShard { group }).await;
         Ok(format!("it has taken over from shard {parent}"))
     }
 
@@ -107,7 +110,7 @@ impl ReconcilerRound<'_> {
         let at = at.map_err(|_| ServeError::Unavailable("cannot read the new shard's origin".to_owned()))?;
         self.try_change_directory(&DirectoryChange::Split {
             group,
-            change: SplitChange::Copied { parent, at },
+            change: SplitChange::Copied { parent, copied_parent_log_index: at },
         })
         .await;
         Ok(format!("it starts from entry {at} of shard {parent}"))
@@ -116,19 +119,27 @@ impl ReconcilerRound<'_> {
     /// If the split must restart, returns the node that has stalled it and the nodes of the next attempt.
     /// Without a spare node, it restarts only to unblock customers, and then waits for the node.
     fn plan_split_restart(&self, shard_split: &ShardSplit) -> Option<(u64, Vec<u64>)> {
-        if shard_split.is_fully_replicated || !self.directory.has_balancer() {
+        if shard_split.is_fully_replicated || !self.cluster_directory.has_balancer() {
             return None;
         }
-        let (directory, shard) = (self.directory, &shard_split.shard);
-        let lost = shard.wanted.iter().copied().find(|node| self.timers.has_stalled_split(*node))?;
-        let is_available = |node: &u64| !self.timers.is_down(*node) && !directory.leaving.contains(node);
+        let (directory, shard) = (self.cluster_directory, &shard_split.new_shard);
+        let lost = shard
+            .desired_voters
+            .iter()
+            .copied()
+            .find(|node| self.balancer_timers.has_stalled_split(*node))?;
+        let is_available =
+            |node: &u64| !self.balancer_timers.is_down(*node) && !directory.departing_nodes.contains(node);
         let available: Vec<u64> = directory.nodes.keys().copied().filter(is_available).collect();
         let spare = directory.choose_replacement(shard, lost, &available);
-        if spare.is_none() && !shard_split.is_releasing && shard_split.released_at.is_none() {
+        if spare.is_none()
+            && !shard_split.is_slot_release_requested
+            && shard_split.parent_release_log_index.is_none()
+        {
             return None;
         }
         let replace = |node: &u64| spare.filter(|_| *node == lost).unwrap_or(*node);
-        Some((lost, shard.wanted.iter().map(replace).collect()))
+        Some((lost, shard.desired_voters.iter().map(replace).collect()))
     }
 
     async fn end_shard_split(
@@ -136,24 +147,29 @@ impl ReconcilerRound<'_> {
         shard_split: &ShardSplit,
         end: SplitOutcome,
     ) -> Result<String, ServeError> {
-        let group = shard_split.shard.group;
-        if shard_split.is_releasing && shard_split.released_at.is_none() {
+        let group = shard_split.new_shard.group;
+        if shard_split.is_slot_release_requested && shard_split.parent_release_log_index.is_none() {
             // A `release` command may still be in flight. Submit one first, because the parent ignores a late
             // `release` only if it has already applied one.
             self.submit_split_command(
-                GroupId(shard_split.parent),
+                GroupId(shard_split.parent_shard),
                 kind::SPLIT_RELEASE_SLOTS_KIND,
                 group,
                 shard_split,
             )
             .await?;
         }
-        self.submit_split_command(GroupId(shard_split.parent), kind::SPLIT_RESUME_KIND, group, shard_split)
-            .await?;
+        self.submit_split_command(
+            GroupId(shard_split.parent_shard),
+            kind::SPLIT_RESUME_KIND,
+            group,
+            shard_split,
+        )
+        .await?;
         self.try_change_directory(&DirectoryChange::SplitDone { group }).await;
         Ok(match end {
-            SplitOutcome::Open => "split completed".to_owned(),
-            SplitOutcome::GivenUp => "split aborted".to_owned(),
+            SplitOutcome::NewShardServing => "split completed".to_owned(),
+            SplitOutcome::Aborted => "split aborted".to_owned(),
         })
     }
 
@@ -164,8 +180,10 @@ impl ReconcilerRound<'_> {
         other: u32,
         shard_split: &ShardSplit,
     ) -> Result<(), ServeError> {
-        let (kept_slots, moved_slots) = self.directory.slots_after_split(shard_split);
+        let (kept_slots, moved_slots) = self.cluster_directory.slots_after_split(shard_split);
         let body = Bytes::copy_from_slice(SplitCommand::new(other, kept_slots, moved_slots).as_bytes());
-        self.request_from_leader(target, &PeerRequest::Submit(PackedCommand { kind, body })).await.map(|_| ())
+        self.request_from_leader(target, &PeerRequest::SubmitCommand(PackedCommand { kind, body }))
+            .await
+            .map(|_| ())
     }
 }

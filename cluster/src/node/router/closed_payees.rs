@@ -76,7 +76,7 @@ impl ShardRouter {
             return Err(ServeError::NotLeader(status.leader));
         }
         // A new leader may not have applied the reservation yet.
-        if status.applied.is_none_or(|applied| applied.term < status.term) {
+        if status.last_applied.is_none_or(|applied| applied.term < status.term) {
             group.read_index().await?;
         }
         let ids: Vec<TransferId> =

@@ -31,16 +31,16 @@ impl ShardRouter {
     }
 
     fn node_release(&self) -> wire::NodeRelease {
-        let versions = self.links.peer_versions().release();
+        let versions = self.peer_connections.peer_versions().release();
         wire::NodeRelease {
             node: self.node.0,
             release: env!("CARGO_PKG_VERSION").to_owned(),
-            behaviour: u32::from(versions.behaviour),
-            protocol: u32::from(versions.protocol),
+            behaviour: u32::from(versions.behaviour_version_max),
+            protocol: u32::from(versions.protocol_version_max),
             fault: String::new(),
-            clock: self.clocks.system_time(),
-            folder: self.links.peer_versions().identity().data_dir_id,
-            start: self.links.peer_versions().identity().start_id,
+            clock: self.peer_clock_monitor.system_time(),
+            folder: self.peer_connections.peer_versions().identity().data_dir_id,
+            start: self.peer_connections.peer_versions().identity().start_id,
         }
     }
 
@@ -48,21 +48,22 @@ impl ShardRouter {
         let group = self.directory_group().ok_or(GroupError::NotLeader { leader: None })?;
         match request {
             // Keep changes that this release cannot decode out of the log, where they would stop every node.
-            PeerRequest::Change(change) => {
+            PeerRequest::ChangeClusterDirectory(change) => {
                 DirectoryChange::decode(&change).map_err(|error| GroupError::Rejected(error.to_string()))?;
                 // A directory change has no timestamp of its own, so the field holds the entry's log time.
                 Ok(group
-                    .propose(EntryBatch { timestamp: self.clocks.next_log_time(), body: change })
+                    .propose(EntryBatch { timestamp: self.peer_clock_monitor.next_log_time(), body: change })
                     .await?
                     .0)
             }
-            PeerRequest::Batch(command) => {
+            PeerRequest::PaymentFileCommand(command) => {
                 if let Some(reason) = self.read_only_reason() {
                     return Err(GroupError::Rejected(reason));
                 }
                 BatchOrder::decode(&command).map_err(GroupError::Rejected)?;
-                let (now, log_time) = (self.clocks.now(), self.clocks.next_log_time());
-                let caller = Caller::current().filter(|_| self.directory().behaviour >= GRANTS_SINCE);
+                let (now, log_time) =
+                    (self.peer_clock_monitor.now(), self.peer_clock_monitor.next_log_time());
+                let caller = Caller::current().filter(|_| self.directory().behaviour_version >= GRANTS_SINCE);
                 let entry_batch = if let Some(caller) = caller.and_then(|caller| caller.logged_identity()) {
                     registry_batch_with_requester(log_time, now, caller.name(), &command)
                 } else if self.uses_log_time() {
@@ -72,19 +73,19 @@ impl ShardRouter {
                 };
                 Ok(group.propose(entry_batch).await?.0)
             }
-            PeerRequest::Batches(query) => {
+            PeerRequest::ListPaymentFiles(query) => {
                 let listed = group
                     .read(move |machine| query_batch_files(machine.payment_file_registry(), &query))
                     .await?;
                 Ok(Bytes::from(listed.encode_to_vec()))
             }
-            PeerRequest::StandingInstructions(query) => {
+            PeerRequest::ListStandingInstructions(query) => {
                 let listed = group
                     .read(move |machine| query_standing_instructions(machine.payment_file_registry(), &query))
                     .await?;
                 Ok(Bytes::from(listed.encode_to_vec()))
             }
-            PeerRequest::Snapshot(snapshot_request) => {
+            PeerRequest::BackupSnapshotStep(snapshot_request) => {
                 let snapshot = group.read(|machine| machine.encode_for_backup()).await?;
                 let offset =
                     usize::try_from(snapshot_request.offset).unwrap_or(usize::MAX).min(snapshot.len());
@@ -92,19 +93,19 @@ impl ShardRouter {
                 let chunk = wire::BackupPiece { content, size: snapshot.len() as u64 };
                 Ok(Bytes::from(chunk.encode_to_vec()))
             }
-            PeerRequest::Release => Ok(Bytes::from(self.node_release().encode_to_vec())),
-            PeerRequest::Report => {
-                let reply = self.recent.build_node_report().await;
+            PeerRequest::GetSupportedVersions => Ok(Bytes::from(self.node_release().encode_to_vec())),
+            PeerRequest::GetNodeReport => {
+                let reply = self.recent_activity.build_node_report().await;
                 let reply =
                     reply.ok_or_else(|| GroupError::Rejected("the node is still starting".to_owned()))?;
                 Ok(Bytes::from(reply.encode_to_vec()))
             }
-            PeerRequest::Plan => {
+            PeerRequest::GetReconcilerPlan => {
                 // Only the leader has a plan. The read index confirms leadership or identifies the leader.
                 group.read_index().await?;
                 let directory = self.directory();
                 let steps = self
-                    .plan
+                    .reconciler_plan
                     .lock()
                     .unwrap_or_else(PoisonError::into_inner)
                     .pending_reconciler_steps(&directory);
@@ -114,7 +115,7 @@ impl ShardRouter {
                 group.read_index().await?;
                 let directory = self.directory();
                 let view = self
-                    .plan
+                    .reconciler_plan
                     .lock()
                     .unwrap_or_else(PoisonError::into_inner)
                     .current_balancer_view(&directory);
@@ -134,13 +135,13 @@ impl ShardRouter {
                 Ok(Bytes::new())
             }
             PeerRequest::ReadIndex => Ok(Bytes::copy_from_slice(&group.read_index().await?.to_le_bytes())),
-            PeerRequest::Submit(_)
-            | PeerRequest::Follow(_)
+            PeerRequest::SubmitCommand(_)
+            | PeerRequest::ApplyPrimarySiteEntries(_)
             | PeerRequest::OnBehalfOf(..)
-            | PeerRequest::CrossShard(..)
-            | PeerRequest::Texts(_)
+            | PeerRequest::SubmitCrossShardBatch(..)
+            | PeerRequest::RemittanceTexts(_)
             | PeerRequest::Console(_)
-            | PeerRequest::Customers(_)
+            | PeerRequest::CustomerRecords(_)
             | PeerRequest::HostsShard
             | PeerRequest::Read(_)
             | PeerRequest::StaleRead(_)

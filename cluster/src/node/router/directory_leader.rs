@@ -65,7 +65,7 @@ impl ShardRouter {
         address: &str,
         request: Bytes,
     ) -> Result<Bytes, ServeError> {
-        let link = self.links.link_to(node, address, StreamKind::Forward);
+        let link = self.peer_connections.link_to(node, address, StreamKind::ForwardedRequests);
         let result = fen_raft::forward_to_leader(&link, GroupId::DIRECTORY, request, PEER_TIMEOUT).await;
         self.decode_response(result.map_err(|error| ServeError::Unavailable(error.to_string()))?)
     }

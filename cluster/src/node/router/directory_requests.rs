@@ -23,7 +23,9 @@ impl ShardRouter {
         change: &DirectoryChange,
         deadline: Instant,
     ) -> Result<(), ServeError> {
-        let request = PeerRequest::Change(attach_requester_to_change(change, &self.directory()).encode());
+        let request = PeerRequest::ChangeClusterDirectory(
+            attach_requester_to_change(change, &self.directory()).encode(),
+        );
         let reason = self.request_from_directory_leader(&request, deadline).await?;
         rejection_to_result(&reason)
     }
@@ -55,7 +57,7 @@ impl ShardRouter {
                 Ok(response) => return Ok(response),
                 Err(error) => error.into(),
             };
-            if let ServeError::Rejected(_)
+            if let ServeError::InvalidRequest(_)
             | ServeError::Forbidden(_)
             | ServeError::NeedsApproval(_)
             | ServeError::AwaitingApproval { .. }
@@ -73,7 +75,7 @@ impl ShardRouter {
                     }
                     ServeError::Busy
                     | ServeError::DiskFull(_)
-                    | ServeError::Rejected(_)
+                    | ServeError::InvalidRequest(_)
                     | ServeError::Forbidden(_)
                     | ServeError::NeedsApproval(_)
                     | ServeError::AwaitingApproval { .. }
@@ -92,13 +94,13 @@ impl ShardRouter {
         address: &str,
     ) -> Result<wire::NodeRelease, ServeError> {
         let response = if node == self.node {
-            self.serve_directory_request(PeerRequest::Release).await?
+            self.serve_directory_request(PeerRequest::GetSupportedVersions).await?
         } else {
-            let link = self.links.link_to(node, address, StreamKind::Forward);
+            let link = self.peer_connections.link_to(node, address, StreamKind::ForwardedRequests);
             let result = fen_raft::forward_to_leader(
                 &link,
                 GroupId::DIRECTORY,
-                PeerRequest::Release.encode(),
+                PeerRequest::GetSupportedVersions.encode(),
                 PEER_TIMEOUT,
             )
             .await;
@@ -107,7 +109,7 @@ impl ShardRouter {
             )?
         };
         let release: wire::NodeRelease = peer_request::decode_message(response)?;
-        self.links
+        self.peer_connections
             .peer_versions()
             .record_response(node, Incarnation { data_dir_id: release.folder, start_id: release.start });
         Ok(release)
@@ -122,11 +124,11 @@ impl ShardRouter {
         if node == self.node {
             return self.fetch_node_release(node, address).await;
         }
-        let link = self.links.link_to_address(node, address, StreamKind::Forward);
+        let link = self.peer_connections.link_to_address(node, address, StreamKind::ForwardedRequests);
         let result = fen_raft::forward_to_leader(
             &link,
             GroupId::DIRECTORY,
-            PeerRequest::Release.encode(),
+            PeerRequest::GetSupportedVersions.encode(),
             PEER_TIMEOUT,
         )
         .await;

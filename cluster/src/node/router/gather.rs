@@ -95,7 +95,7 @@ pub(crate) fn require_all_shard_results<T>(parts: Vec<Result<T, ServeError>>) ->
 
 impl ShardRouter {
     pub(crate) fn slow_shards(&self) -> &RecentShardOutages {
-        &self.slow_shards
+        &self.recent_shard_outages
     }
 
     /// Runs reads concurrently and returns their responses. Shards that exceed their grace period are omitted
@@ -112,12 +112,14 @@ impl ShardRouter {
             pending.push(async move { (group, read.await) });
         }
         let (mut responses, mut errors) = (ShardResponses::new(), Vec::new());
-        while let Some(grace) = waiting.iter().map(|group| self.slow_shards.grace_period(*group)).max() {
+        while let Some(grace) =
+            waiting.iter().map(|group| self.recent_shard_outages.grace_period(*group)).max()
+        {
             let next = match tokio::time::timeout_at(started + grace, pending.next()).await {
                 Ok(next) => next,
                 Err(_elapsed) if !responses.is_empty() && is_certain(&responses) => {
                     for group in waiting {
-                        self.slow_shards.record_slow_shard(group);
+                        self.recent_shard_outages.record_slow_shard(group);
                     }
                     return Ok(responses);
                 }
@@ -127,7 +129,7 @@ impl ShardRouter {
             waiting.retain(|other| *other != group);
             match result {
                 Ok(response) => {
-                    self.slow_shards.record_response(group);
+                    self.recent_shard_outages.record_response(group);
                     let position = responses.partition_point(|(other, _)| *other < group);
                     responses.insert(position, (group, response));
                 }
@@ -147,19 +149,19 @@ impl ShardRouter {
         (group, read): PendingShardRead<'_>,
     ) -> Option<Result<Bytes, ServeError>> {
         let is_down = async {
-            tokio::time::sleep(self.slow_shards.grace_period(group)).await;
-            while !self.slow_shards.has_recent_outage(group, ShardOutageKind::Down)
+            tokio::time::sleep(self.recent_shard_outages.grace_period(group)).await;
+            while !self.recent_shard_outages.has_recent_outage(group, ShardOutageKind::Down)
                 && self.has_quorum(group).await
             {
                 tokio::time::sleep(PROBE_TIMEOUT).await;
             }
-            self.slow_shards.record_outage(group, ShardOutageKind::Down);
+            self.recent_shard_outages.record_outage(group, ShardOutageKind::Down);
         };
         tokio::select! {
             biased;
             result = read => {
                 if result.is_ok() {
-                    self.slow_shards.record_response(group);
+                    self.recent_shard_outages.record_response(group);
                 }
                 Some(result)
             }
@@ -170,7 +172,7 @@ impl ShardRouter {
     /// Returns whether a shard has a leader with a quorum. Counting its replicas first is faster if they are down.
     async fn has_quorum(&self, group: GroupId) -> bool {
         let directory = self.directory();
-        let holders = directory.shard_entry(group).map_or(&[][..], |shard| &shard.holders);
+        let holders = directory.shard_entry(group).map_or(&[][..], |shard| &shard.replica_nodes);
         let mut probes = Vec::with_capacity(holders.len());
         for holder in holders {
             probes.push(self.hosts_shard(NodeId(*holder), group));

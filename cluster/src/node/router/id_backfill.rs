@@ -33,14 +33,14 @@ pub(super) struct IdBackfillProgress {
     is_done: bool,
     /// The shard being listed, and the directory's next shard number at that time. A split changes that number,
     /// which restarts the listing from the first page.
-    listed: (u32, u32),
+    current_and_new_shard_ids: (u32, u32),
     next_page: u64,
 }
 
 impl ShardRouter {
     /// Advances the backfill. Returns a description of the remaining work, if there is any.
     pub(crate) async fn record_existing_ids(&self) -> Option<String> {
-        let mut progress = self.backfill.lock().await;
+        let mut progress = self.id_backfill_progress.lock().await;
         let directory = self.directory();
         if progress.is_done || !directory.supports_forwarding_records() {
             return None;
@@ -49,7 +49,7 @@ impl ShardRouter {
         if directory
             .shards
             .iter()
-            .any(|shard| !Behaviour::new(shard.behaviour).forwards_ids_from_home_slots())
+            .any(|shard| !Behaviour::new(shard.behaviour_version).forwards_ids_from_home_slots())
         {
             return Some(format!("{step}: waiting for all shards to be upgraded"));
         }
@@ -72,16 +72,16 @@ impl ShardRouter {
             let group = GroupId(shard.group);
             match self.register_shard_ids(directory, group, progress, until).await? {
                 BackfillStage::Pending => return Ok(Some(group)),
-                BackfillStage::Exported => incomplete.push(group),
-                BackfillStage::Complete => {}
+                BackfillStage::ThisShardComplete => incomplete.push(group),
+                BackfillStage::AllShardsComplete => {}
             }
         }
         for group in incomplete {
-            self.submit_backfill_stage(group, BackfillStage::Complete).await?;
+            self.submit_backfill_stage(group, BackfillStage::AllShardsComplete).await?;
         }
         // A shard that a split is creating may have been copied at an earlier backfill stage, so the backfill is
         // done only if no split is in progress or has started since.
-        progress.is_done = directory.shard_split.is_none()
+        progress.is_done = directory.split_in_progress.is_none()
             && self.directory().next_shard_number() == directory.next_shard_number();
         Ok(None)
     }
@@ -96,25 +96,30 @@ impl ShardRouter {
     ) -> Result<BackfillStage, ServeError> {
         let listed = (group.0, directory.next_shard_number());
         loop {
-            let page = if progress.listed == listed { progress.next_page } else { 0 };
+            let page = if progress.current_and_new_shard_ids == listed { progress.next_page } else { 0 };
             let query = ShardQuery::UnrecordedIds(page);
             let listing = self.query_ids(group, query, Instant::now() + STEP_TIMEOUT).await?;
-            if listing.stage != BackfillStage::Pending {
-                return Ok(listing.stage);
+            if listing.backfill_stage != BackfillStage::Pending {
+                return Ok(listing.backfill_stage);
             }
-            if directory.shard_split.is_some() || !directory.response_matches_shard_slots(group, &listing) {
+            if directory.split_in_progress.is_some()
+                || !directory.response_matches_shard_slots(group, &listing)
+            {
                 return Ok(BackfillStage::Pending);
             }
-            let foreign =
-                listing.entries.iter().filter(|entry| directory.home_shard_of(entry.object.id) != group);
-            let records: Vec<_> =
-                foreign.map(|entry| entry.with_code(ForwardingRecordChange::Register)).collect();
+            let foreign = listing
+                .entries
+                .iter()
+                .filter(|entry| directory.home_shard_of(entry.id_with_owner.id) != group);
+            let records: Vec<_> = foreign
+                .map(|entry| entry.with_code(ForwardingRecordChange::RegisterExistingObject))
+                .collect();
             self.change_forwarding_records(records, Instant::now() + STEP_TIMEOUT).await?;
             if !listing.has_more {
-                self.submit_backfill_stage(group, BackfillStage::Exported).await?;
-                return Ok(BackfillStage::Exported);
+                self.submit_backfill_stage(group, BackfillStage::ThisShardComplete).await?;
+                return Ok(BackfillStage::ThisShardComplete);
             }
-            (progress.listed, progress.next_page) = (listed, page + 1);
+            (progress.current_and_new_shard_ids, progress.next_page) = (listed, page + 1);
             if Instant::now() >= until {
                 return Ok(BackfillStage::Pending);
             }

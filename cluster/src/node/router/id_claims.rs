@@ -46,31 +46,38 @@ const ID_RELEASE_TIMEOUT: Duration = Duration::from_millis(500);
 /// The work that a command's new ids require before it is logged.
 struct IdClaimPlan {
     /// The ids that the shard does not have yet.
-    unused: Vec<IdWithOwner>,
+    new_ids: Vec<IdWithOwner>,
     /// Those of them that need a forwarding record.
-    foreign: Vec<IdWithOwner>,
-    writes_records: bool,
+    ids_needing_forwarding: Vec<IdWithOwner>,
+    writes_forwarding_records: bool,
     /// Whether all other shards must be queried, because existing objects may have no records yet.
     queries_all_shards: bool,
-    served_slots: u32,
+    served_slot_count: u32,
 }
 
 impl IdClaimPlan {
-    fn new(books: &ShardLedger, directory: &Directory, mut unused: Vec<IdWithOwner>) -> Self {
+    fn new(books: &ShardLedger, directory: &Directory, mut new_ids: Vec<IdWithOwner>) -> Self {
         let book = books.shard().book();
-        unused.retain(|object| !object.kind.is_known_to_book(book, object.id));
-        let writes_records =
+        new_ids.retain(|object| !object.kind.is_known_to_book(book, object.id));
+        let writes_forwarding_records =
             directory.supports_forwarding_records() || book.behaviour().forwards_ids_from_home_slots();
         let is_local = |object: &IdWithOwner| {
             directory.home_shard_of(object.id).0 == books.number()
                 && books.can_create_without_id_claim(object)
         };
-        let foreign = unused.iter().filter(|object| writes_records && !is_local(object)).copied().collect();
-        let queries_all_shards = !unused.is_empty()
+        let ids_needing_forwarding =
+            new_ids.iter().filter(|object| writes_forwarding_records && !is_local(object)).copied().collect();
+        let queries_all_shards = !new_ids.is_empty()
             && directory.shards.len() > 1
-            && Behaviour::new(directory.behaviour).keeps_ids_unique_across_shards()
-            && books.id_records().stage() != BackfillStage::Complete;
-        Self { unused, foreign, writes_records, queries_all_shards, served_slots: books.served_slot_count() }
+            && Behaviour::new(directory.behaviour_version).keeps_ids_unique_across_shards()
+            && books.id_records().stage() != BackfillStage::AllShardsComplete;
+        Self {
+            new_ids,
+            ids_needing_forwarding,
+            writes_forwarding_records,
+            queries_all_shards,
+            served_slot_count: books.served_slot_count(),
+        }
     }
 }
 
@@ -103,18 +110,21 @@ impl ShardRouter {
         let unrecorded = (!directory.supports_forwarding_records())
             .then(|| proposer.announced_ids().track_pre_upgrade_command());
         // A new leader may not have applied an upgrade or a split yet.
-        if initial.applied.is_none_or(|applied| applied.term < initial.term) {
+        if initial.last_applied.is_none_or(|applied| applied.term < initial.term) {
             group.read_index().await?;
         }
         let plan =
             group.read_local(move |machine| IdClaimPlan::new(machine.books(), &directory, created)).await?;
-        let announcement =
-            proposer.announced_ids().announce(&plan.unused, unrecorded.filter(|_| !plan.writes_records));
+        let announcement = proposer
+            .announced_ids()
+            .announce(&plan.new_ids, unrecorded.filter(|_| !plan.writes_forwarding_records));
         let mut claims = Vec::new();
-        if plan.queries_all_shards || !plan.foreign.is_empty() {
+        if plan.queries_all_shards || !plan.ids_needing_forwarding.is_empty() {
             claims = self.reserve_ids(group.id(), &plan).await.map_err(into_claim_error)?;
             // A split may have moved the home slot of an id that needed no record.
-            if group.read_local(|machine| machine.books().served_slot_count()).await? != plan.served_slots {
+            if group.read_local(|machine| machine.books().served_slot_count()).await?
+                != plan.served_slot_count
+            {
                 return Err(ServeError::Busy);
             }
         }
@@ -139,22 +149,24 @@ impl ShardRouter {
         plan: &IdClaimPlan,
     ) -> Result<Vec<IdEntry<IdPresence>>, ServeError> {
         if plan.queries_all_shards {
-            self.wait_until_ids_are_free(local, &plan.unused).await?;
+            self.wait_until_ids_are_free(local, &plan.new_ids).await?;
         }
         let deadline = Instant::now() + ID_CLAIM_TIMEOUT;
         let wanted: BTreeMap<_, _> =
-            plan.foreign.iter().map(|object| ((object.kind, object.id), *object)).collect();
-        let wanted_for =
-            |result: &IdEntry<IdPresence>| wanted.get(&(result.object.kind, result.object.id)).copied();
+            plan.ids_needing_forwarding.iter().map(|object| ((object.kind, object.id), *object)).collect();
+        let wanted_for = |result: &IdEntry<IdPresence>| {
+            wanted.get(&(result.id_with_owner.kind, result.id_with_owner.id)).copied()
+        };
         // A record names one slot, so the gateway never sends one new id for two slots in the same command.
         let has_two_slots =
             |object: &IdWithOwner| !wanted[&(object.kind, object.id)].owner.shares_slot(object.owner);
-        if plan.foreign.iter().any(has_two_slots) {
+        if plan.ids_needing_forwarding.iter().any(has_two_slots) {
             return Err(ServeError::Busy);
         }
         let is_claimed = |result: &IdEntry<IdPresence>| {
-            result.code == IdPresence::Forwarded
-                && wanted_for(result).is_some_and(|object| object.owner.shares_slot(result.object.owner))
+            result.action_or_status == IdPresence::HasForwardingRecord
+                && wanted_for(result)
+                    .is_some_and(|object| object.owner.shares_slot(result.id_with_owner.owner))
         };
         let claims: Vec<_> =
             wanted.values().map(|object| IdEntry::new(*object, ForwardingRecordChange::Claim)).collect();
@@ -163,15 +175,15 @@ impl ShardRouter {
         if contested.is_empty() {
             return Ok(claimed);
         }
-        if contested.iter().any(|result| result.code != IdPresence::Forwarded) {
+        if contested.iter().any(|result| result.action_or_status != IdPresence::HasForwardingRecord) {
             return Err(ServeError::Busy);
         }
         self.confirm_id_records_are_orphaned(&contested, deadline).await?;
         let replace = |record: &IdEntry<IdPresence>| {
             Some(IdEntry {
-                object: wanted_for(record)?,
-                generation: record.generation,
-                code: ForwardingRecordChange::Claim,
+                id_with_owner: wanted_for(record)?,
+                forwarding_generation: record.forwarding_generation,
+                action_or_status: ForwardingRecordChange::Claim,
             })
         };
         let replacements: Vec<_> = contested.iter().filter_map(replace).collect();
@@ -189,16 +201,17 @@ impl ShardRouter {
         let directory = self.directory();
         let mut by_shard: BTreeMap<GroupId, Vec<IdEntry<IdQueryPurpose>>> = BTreeMap::new();
         for record in records {
-            let probes = by_shard.entry(directory.shard_of_owner(record.object.owner)).or_default();
-            probes.push(record.with_code(IdQueryPurpose::Probe));
+            let probes = by_shard.entry(directory.shard_of_owner(record.id_with_owner.owner)).or_default();
+            probes.push(record.with_code(IdQueryPurpose::LocateIncludingPending));
         }
         let mut queries = Vec::with_capacity(by_shard.len());
         for (group, probes) in &by_shard {
             queries.push(self.query_ids(*group, ShardQuery::LocateIds(id_entries::encode(probes)), deadline));
         }
         let listings = try_join_all(queries).await?;
-        let is_unused =
-            |entry: &IdEntry<IdPresence>| matches!(entry.code, IdPresence::Absent | IdPresence::Forwarded);
+        let is_unused = |entry: &IdEntry<IdPresence>| {
+            matches!(entry.action_or_status, IdPresence::Absent | IdPresence::HasForwardingRecord)
+        };
         let are_orphaned = by_shard.keys().zip(&listings).all(|(group, listing)| {
             directory.response_matches_shard_slots(*group, listing) && listing.entries.iter().all(is_unused)
         });
@@ -212,8 +225,9 @@ impl ShardRouter {
         mut claims: Vec<IdEntry<IdPresence>>,
     ) -> Result<(), ServeError> {
         let unused = proposer.group().read_local(move |machine| {
-            claims
-                .retain(|claim| !claim.object.kind.is_known_to_book(machine.shard().book(), claim.object.id));
+            claims.retain(|claim| {
+                !claim.id_with_owner.kind.is_known_to_book(machine.shard().book(), claim.id_with_owner.id)
+            });
             claims
         });
         let unused = unused.await?;

@@ -21,7 +21,7 @@ use tokio::time::Instant;
 impl Directory {
     /// Returns whether all nodes support forwarding records.
     pub(crate) fn supports_forwarding_records(&self) -> bool {
-        Behaviour::new(self.behaviour).forwards_ids_from_home_slots()
+        Behaviour::new(self.behaviour_version).forwards_ids_from_home_slots()
     }
 
     /// Returns the shard that serves an owner's objects. The cluster must be initialised.
@@ -37,7 +37,7 @@ impl Directory {
     /// Returns whether a shard served the slots that this directory assigns to it when it produced a listing.
     /// Otherwise a split is in progress, and an id that the listing lacks may be on the new shard.
     pub(crate) fn response_matches_shard_slots(&self, group: GroupId, listing: &IdQueryResponse) -> bool {
-        listing.slots == 0 || listing.slots == self.slot_count(group)
+        listing.served_slot_count == 0 || listing.served_slot_count == self.slot_count(group)
     }
 }
 
@@ -56,7 +56,7 @@ impl ShardRouter {
         let directory = self.directory();
         let mut by_home: BTreeMap<GroupId, Vec<IdEntry<ForwardingRecordChange>>> = BTreeMap::new();
         for change in changes {
-            by_home.entry(directory.home_shard_of(change.object.id)).or_default().push(change);
+            by_home.entry(directory.home_shard_of(change.id_with_owner.id)).or_default().push(change);
         }
         let mut commands = Vec::with_capacity(by_home.len());
         for (home, changes) in by_home {
@@ -82,7 +82,7 @@ impl ShardRouter {
         body: Bytes,
         deadline: Instant,
     ) -> Result<Bytes, ServeError> {
-        let request = PeerRequest::Submit(PackedCommand { kind, body });
+        let request = PeerRequest::SubmitCommand(PackedCommand { kind, body });
         Ok(Arc::new(Caller::cluster_internal())
             .run_in_scope(self.request_from_leader(group, &request, deadline))
             .await?

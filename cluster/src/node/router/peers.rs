@@ -27,22 +27,22 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 impl ShardRouter {
     /// Returns whether all nodes support log times.
     pub(crate) fn uses_log_time(&self) -> bool {
-        self.directory.borrow().behaviour >= log_time::LOG_TIME_BEHAVIOUR_MIN
+        self.cluster_directory.borrow().behaviour_version >= log_time::LOG_TIME_BEHAVIOUR_MIN
     }
 
     /// Returns the last connection error for a peer.
     pub(crate) fn last_connection_error(&self, node: NodeId) -> Option<String> {
-        self.links.peer_versions().last_error(node)
+        self.peer_connections.peer_versions().last_error(node)
     }
 
     /// Returns the callers that failed this node's identity check, each with the cause and its message.
     pub fn rejected_peers(&self) -> Vec<(u64, PeerRejection, String)> {
-        self.links.peer_versions().rejected_callers()
+        self.peer_connections.peer_versions().rejected_callers()
     }
 
     /// Returns the peers that reject this node, with the reasons.
     pub(crate) fn rejections_by_peers(&self) -> Vec<(u64, String)> {
-        self.links.peer_versions().rejections_by_peers()
+        self.peer_connections.peer_versions().rejections_by_peers()
     }
 
     /// Returns an error if so many of a group's replicas reject this node that the rest cannot form a quorum,
@@ -52,7 +52,7 @@ impl ShardRouter {
         let replicas = if group == GroupId::DIRECTORY {
             &directory.directory_voters
         } else {
-            &directory.shard_entry(group)?.holders
+            &directory.shard_entry(group)?.replica_nodes
         };
         no_quorum_message(replicas, &self.rejections_by_peers()).map(ServeError::Unavailable)
     }
@@ -62,9 +62,9 @@ impl ShardRouter {
     /// space.
     pub(crate) async fn has_disk_space(&self, node: NodeId) -> bool {
         let directory = self.directory();
-        let hosted = directory.shards.iter().find(|shard| shard.holders.contains(&node.0));
+        let hosted = directory.shards.iter().find(|shard| shard.replica_nodes.contains(&node.0));
         let Some(shard) = hosted else { return true };
-        let peer_request = PeerRequest::Submit(PackedCommand { kind: PULSE, body: Bytes::new() });
+        let peer_request = PeerRequest::SubmitCommand(PackedCommand { kind: PULSE, body: Bytes::new() });
         let response = self.send_to_node(node, GroupId(shard.group), &peer_request).await;
         !matches!(response, Err(ServeError::DiskFull(_)))
     }
@@ -81,8 +81,10 @@ impl ShardRouter {
 
     /// Encodes a request in the same way for a peer that uses `protocol`.
     pub(super) fn encode_request_for_protocol(&self, peer_request: &PeerRequest, protocol: u16) -> Bytes {
-        peer_request
-            .encode_for_protocol(protocol, self.uses_log_time().then(|| self.clocks.log_time().latest()))
+        peer_request.encode_for_protocol(
+            protocol,
+            self.uses_log_time().then(|| self.peer_clock_monitor.log_time().latest()),
+        )
     }
 
     async fn serve_peer_request(
@@ -104,8 +106,9 @@ impl ShardRouter {
         read: Option<AuthorisedRead>,
         peer_request: PeerRequest,
     ) -> Result<Bytes, ServeError> {
-        let read = read.ok_or_else(|| ServeError::Rejected("the read has a malformed caller".to_owned()))?;
-        let response = if let PeerRequest::Customers(request) = peer_request {
+        let read =
+            read.ok_or_else(|| ServeError::InvalidRequest("the read has a malformed caller".to_owned()))?;
+        let response = if let PeerRequest::CustomerRecords(request) = peer_request {
             self.serve_customers(group, request).await?
         } else {
             self.serve_peer_request(group, peer_request).await?
@@ -124,11 +127,11 @@ impl ShardRouter {
         if node == self.node {
             return Ok(self.recent_activity().build_node_report().await);
         }
-        let link = self.links.link_to(node, address, StreamKind::Forward);
+        let link = self.peer_connections.link_to(node, address, StreamKind::ForwardedRequests);
         let result = fen_raft::forward_to_leader(
             &link,
             GroupId::DIRECTORY,
-            PeerRequest::Report.encode(),
+            PeerRequest::GetNodeReport.encode(),
             REPORT_TIMEOUT,
         )
         .await;
@@ -136,7 +139,7 @@ impl ShardRouter {
             result.map_err(|error| ServeError::Unavailable(error.to_string()))?,
         ) {
             Ok(response) => peer_request::decode_message(response).map(Some),
-            Err(ServeError::Rejected(_)) => Ok(None),
+            Err(ServeError::InvalidRequest(_)) => Ok(None),
             Err(error) => Err(error),
         }
     }
@@ -144,7 +147,7 @@ impl ShardRouter {
     /// Decodes a peer's response, and merges the log time that it carries into this node's.
     pub(super) fn decode_response(&self, response: Bytes) -> Result<Bytes, ServeError> {
         let (log_time, response) = peer_request::split_log_time(response);
-        self.clocks.log_time().observe(log_time.unwrap_or_default());
+        self.peer_clock_monitor.log_time().observe(log_time.unwrap_or_default());
         peer_request::decode_response(response)
     }
 }
@@ -161,7 +164,7 @@ fn is_caused_by_another_shard(peer_request: &PeerRequest) -> bool {
     if let PeerRequest::OnBehalfOf(_, peer_request) = peer_request {
         return is_caused_by_another_shard(peer_request);
     }
-    matches!(peer_request, PeerRequest::Submit(step) if is_from_another_shard(step.kind))
+    matches!(peer_request, PeerRequest::SubmitCommand(step) if is_from_another_shard(step.kind))
 }
 
 impl ForwardHandler for ShardRouter {
@@ -174,8 +177,8 @@ impl ForwardHandler for ShardRouter {
         let router = self.clone();
         Box::pin(async move {
             let (log_time, request) = peer_request::split_log_time(request);
-            router.clocks.log_time().observe(log_time.unwrap_or_default());
-            let local_protocol = router.links.peer_versions().release().protocol;
+            router.peer_clock_monitor.log_time().observe(log_time.unwrap_or_default());
+            let local_protocol = router.peer_connections.peer_versions().release().protocol_version_max;
             let peer_request = if peer_request::is_decodable_by(local_protocol, &request) {
                 PeerRequest::decode(request)
             } else {
@@ -192,13 +195,13 @@ impl ForwardHandler for ShardRouter {
                 {
                     Err(ServeError::Busy)
                 }
-                Ok(PeerRequest::Texts(peer_request)) => {
+                Ok(PeerRequest::RemittanceTexts(peer_request)) => {
                     Box::pin(router.serve_texts_request(peer_request)).await
                 }
                 Ok(PeerRequest::Console(peer_request)) => {
                     Box::pin(router.serve_peer_console_request(&peer_request)).await
                 }
-                Ok(PeerRequest::Customers(peer_request)) => {
+                Ok(PeerRequest::CustomerRecords(peer_request)) => {
                     Box::pin(router.serve_customers(group, peer_request)).await
                 }
                 Ok(PeerRequest::OnBehalfOf(context, peer_request))
@@ -229,7 +232,7 @@ impl ForwardHandler for ShardRouter {
                 }
                 Ok(peer_request) => router.serve_peer_request(group, peer_request).await,
             };
-            let log_time = log_time.map(|_| router.clocks.log_time().latest());
+            let log_time = log_time.map(|_| router.peer_clock_monitor.log_time().latest());
             Ok(peer_request::encode_response_with_log_time(log_time, &response))
         })
     }

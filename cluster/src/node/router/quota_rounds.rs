@@ -55,12 +55,12 @@ impl ShardRouter {
         mut demands: Vec<QuotaDemand>,
     ) -> Result<Bytes, ServeError> {
         let group = proposer.group().id();
-        let _turn = if let Ok(turn) = self.quota_rounds.try_lock() {
+        let _turn = if let Ok(turn) = self.lending_quota_lock.try_lock() {
             turn
         } else {
             // The round in progress may leave enough quota for this command, so retry it before starting another round.
             demands.clear();
-            self.quota_rounds.lock().await
+            self.lending_quota_lock.lock().await
         };
         for attempt in 0..LENDING_QUOTA_ROUNDS_MAX {
             for demand in &demands {
@@ -82,11 +82,12 @@ impl ShardRouter {
     async fn run_lending_quota_round(&self, local: GroupId, demand: &QuotaDemand) -> Result<(), ServeError> {
         let (directory, deadline) = (self.directory(), Instant::now() + LENDING_QUOTA_ROUND_TIMEOUT);
         // Reading first also keeps the quotas of healthy shards intact while another shard is down.
-        let read = QuotaCommand { product: demand.product, ballot: 0, grant: None };
+        let read = QuotaCommand { product: demand.product, round_number: 0, grant: None };
         let seen = self.send_quota_command_to_all(&directory, read, deadline).await?;
-        let ballot = 1 + seen.iter().map(|response| response.ballot).max().unwrap_or(0);
-        let frozen =
-            self.send_quota_command_to_all(&directory, QuotaCommand { ballot, ..read }, deadline).await?;
+        let round_number = 1 + seen.iter().map(|response| response.highest_round_number).max().unwrap_or(0);
+        let frozen = self
+            .send_quota_command_to_all(&directory, QuotaCommand { round_number, ..read }, deadline)
+            .await?;
         if !frozen.iter().all(|response| response.is_accepted) {
             return Ok(());
         }
@@ -94,7 +95,11 @@ impl ShardRouter {
         let (own, other) = lending_quotas::divide_remaining_limits(demand, &usages);
         let grants = directory.shards.iter().map(|shard| {
             let grant = Some(if shard.group == local.0 { own } else { other });
-            self.send_quota_command(GroupId(shard.group), QuotaCommand { ballot, grant, ..read }, deadline)
+            self.send_quota_command(
+                GroupId(shard.group),
+                QuotaCommand { round_number, grant, ..read },
+                deadline,
+            )
         });
         // A shard that misses its grant starts a round of its own when it needs one.
         join_all(grants).await;
@@ -111,7 +116,8 @@ impl ShardRouter {
         let requests = directory.shards.iter().map(|shard| async move {
             let group = GroupId(shard.group);
             let response = self.send_quota_command(group, command, deadline).await?;
-            let is_current = response.slots == 0 || response.slots == directory.slot_count(group);
+            let is_current =
+                response.served_slot_count == 0 || response.served_slot_count == directory.slot_count(group);
             if is_current { Ok(response) } else { Err(ServeError::Busy) }
         });
         try_join_all(requests).await
@@ -124,7 +130,8 @@ impl ShardRouter {
         deadline: Instant,
     ) -> Result<QuotaResponse, ServeError> {
         let body = Bytes::from(serde_json::to_vec(&command).expect("a quota command always serialises"));
-        let request = PeerRequest::Submit(PackedCommand { kind: lending_quotas::QUOTA_COMMAND_KIND, body });
+        let request =
+            PeerRequest::SubmitCommand(PackedCommand { kind: lending_quotas::QUOTA_COMMAND_KIND, body });
         let response = self.request_from_leader(group, &request, deadline).await.map_err(|error| {
             if error.is_outcome_unknown() {
                 ServeError::Unavailable(format!("cannot check the limits of the loan product: {error}"))

@@ -35,7 +35,7 @@ pub(super) fn can_return_customer_data(request: &PeerRequest) -> bool {
         PeerRequest::Read(_)
             | PeerRequest::StaleRead(_)
             | PeerRequest::FollowerRead(_)
-            | PeerRequest::Customers(_)
+            | PeerRequest::CustomerRecords(_)
     )
 }
 
@@ -82,17 +82,21 @@ impl ShardRouter {
         if !can_return_customer_data(request) {
             return None;
         }
-        let caller = Caller::current().filter(|caller| !caller.is_approved)?;
+        let caller = Caller::current().filter(|caller| !caller.has_second_user_approval)?;
         let operation = caller.lock_audit_details().operation?;
         let directory = self.directory();
-        let is_checked = directory.access.enforcement_mode() == EnforcementMode::Closed
-            && Behaviour::new(directory.behaviour).authorises_reads_on_shards()
+        let is_checked = directory.access_control.enforcement_mode() == EnforcementMode::Enforced
+            && Behaviour::new(directory.behaviour_version).authorises_reads_on_shards()
             && matches!(
                 operation.permission(),
-                Permission::ReadCustomers | Permission::FollowFeed | Permission::ReadAggregates
+                Permission::ReadCustomers | Permission::FollowChangeFeed | Permission::ReadAggregates
             );
         let principal = caller.principal.clone().filter(|_| is_checked)?;
-        Some(AuthorisedRead { principal, operation, grants_version: directory.access.grants_version() })
+        Some(AuthorisedRead {
+            principal,
+            operation,
+            grants_version: directory.access_control.grants_version(),
+        })
     }
 
     /// Checks a read that this node's replica has just served, so its grants are at least as new as the data.

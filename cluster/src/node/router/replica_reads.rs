@@ -26,7 +26,7 @@ async fn wait_for_read_index<M: StateMachine>(
 ) -> Result<(), ServeError> {
     let index = <[u8; 8]>::try_from(response).map_or(u64::MAX, u64::from_le_bytes);
     let is_caught_up = |status: &fen_raft::GroupStatus| {
-        index == 0 || status.applied.is_some_and(|position| position.index >= index)
+        index == 0 || status.last_applied.is_some_and(|position| position.index >= index)
     };
     group.wait_for_status(timeout, is_caught_up).await?;
     Ok(())
@@ -90,7 +90,7 @@ impl ShardRouter {
                 Ok(Err(error)) => error,
                 Err(_elapsed) => ServeError::Unavailable("the request timed out".to_owned()),
             };
-            if matches!(error, ServeError::Busy | ServeError::Rejected(_) | ServeError::Forbidden(_))
+            if matches!(error, ServeError::Busy | ServeError::InvalidRequest(_) | ServeError::Forbidden(_))
                 || Instant::now() + NO_LEADER_RETRY_DELAY >= deadline
             {
                 return Err(error.attribute_to_shard(group));
@@ -125,7 +125,10 @@ impl ShardRouter {
         if !status.is_leader {
             return status.leader.map(|_leader| self.node);
         }
-        let responsive = status.lag.iter().filter(|(replica, _)| !status.unacknowledged.contains(replica));
+        let responsive = status
+            .lag_entries_by_replica
+            .iter()
+            .filter(|(replica, _)| !status.replicas_without_ack.contains(replica));
         responsive.min_by_key(|(_, entries)| **entries).map(|(replica, _)| *replica)
     }
 
@@ -157,14 +160,15 @@ impl ShardRouter {
         group: GroupId,
         proposer: &Proposer,
     ) -> Result<(Instant, Duration), ServeError> {
-        let cached = || self.last_synced.lock().unwrap_or_else(PoisonError::into_inner).get(&group).copied();
+        let cached =
+            || self.last_caught_up_at.lock().unwrap_or_else(PoisonError::into_inner).get(&group).copied();
         if let Some(synced_at) = cached().filter(|synced_at| synced_at.elapsed() < STALE_READ_SYNC_TTL) {
             return Ok((synced_at, Duration::ZERO));
         }
         let started = Instant::now();
         match self.catch_up_with_leader(group, proposer).await {
             Ok(()) => {
-                self.last_synced.lock().unwrap_or_else(PoisonError::into_inner).insert(group, started);
+                self.last_caught_up_at.lock().unwrap_or_else(PoisonError::into_inner).insert(group, started);
                 Ok((started, Duration::ZERO))
             }
             Err(_no_leader) => {
@@ -177,7 +181,7 @@ impl ShardRouter {
                     proposer.group().read_local(|machine| machine.shard().book().clock().get()).await?;
                 Ok((
                     Instant::now(),
-                    Duration::from_nanos(self.clocks.system_time().saturating_sub(timestamp)),
+                    Duration::from_nanos(self.peer_clock_monitor.system_time().saturating_sub(timestamp)),
                 ))
             }
         }

@@ -4,7 +4,7 @@ use super::ShardRouter;
 use crate::directory::SiteFence;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
-use crate::node::standby::state::SiteState;
+use crate::node::standby::state::SiteFailoverState;
 use crate::peer_request::PeerRequest;
 use crate::shard::kind::PULSE;
 use bytes::Bytes;
@@ -15,35 +15,40 @@ use tokio::time::Instant;
 
 impl ShardRouter {
     /// Returns this node's view of the other site.
-    pub(crate) fn sites(&self) -> &SiteState {
-        &self.sites
+    pub(crate) fn sites(&self) -> &SiteFailoverState {
+        &self.site_failover_state
     }
 
     /// Returns the fence of the site that has taken over from this one, according to the archive or the
     /// cluster directory.
     pub(crate) fn site_fence(&self) -> Option<SiteFence> {
-        self.directory.borrow().fence.clone().or_else(|| self.sites.fence_read_from_archive())
+        self.cluster_directory
+            .borrow()
+            .site_fence
+            .clone()
+            .or_else(|| self.site_failover_state.fence_read_from_archive())
     }
 
     /// Returns the reason why this site rejects writes, or `None` if it accepts them.
     pub(crate) fn read_only_reason(&self) -> Option<String> {
-        let by_directory = self.directory.borrow().read_only_reason();
-        by_directory.or_else(|| self.sites.fence_read_from_archive().map(|fence| fence.rejection_message()))
+        let by_directory = self.cluster_directory.borrow().read_only_reason();
+        by_directory.or_else(|| {
+            self.site_failover_state.fence_read_from_archive().map(|fence| fence.rejection_message())
+        })
     }
 
     /// Whether the fence is in effect on every shard. If it is, this node's log time is later than every write.
     pub(crate) async fn all_shards_reject_writes(&self, deadline: Instant) -> bool {
         let directory = self.directory();
-        let checks = directory
-            .shards
-            .iter()
-            .map(|shard| self.all_replicas_reject_writes(GroupId(shard.group), &shard.holders, deadline));
+        let checks = directory.shards.iter().map(|shard| {
+            self.all_replicas_reject_writes(GroupId(shard.group), &shard.replica_nodes, deadline)
+        });
         join_all(checks).await.into_iter().all(|rejects| rejects)
     }
 
     /// Returns whether a shard's leader and every other reachable replica reject an empty write.
     async fn all_replicas_reject_writes(&self, group: GroupId, holders: &[u64], deadline: Instant) -> bool {
-        let probe = PeerRequest::CrossShard(Bytes::new(), crate::peer_request::Priority::Normal);
+        let probe = PeerRequest::SubmitCrossShardBatch(Bytes::new(), crate::peer_request::Priority::Normal);
         let probes = holders.iter().map(|node| self.send_to_node(NodeId(*node), group, &probe));
         let Ok(responses) = tokio::time::timeout_at(deadline, join_all(probes)).await else { return false };
         let mut fenced = Vec::new();
@@ -56,7 +61,7 @@ impl ShardRouter {
         }
         // A pulse is a command that only advances time. It is ordered after all writes in flight, and its response
         // carries the leader's log time.
-        let pulse = PeerRequest::Submit(PackedCommand { kind: PULSE, body: Bytes::new() });
+        let pulse = PeerRequest::SubmitCommand(PackedCommand { kind: PULSE, body: Bytes::new() });
         self.request_from_leader(group, &pulse, deadline)
             .await
             .is_ok_and(|response| fenced.contains(&response.leader))
@@ -65,17 +70,19 @@ impl ShardRouter {
     /// Rejects requests that would change the ledger while writes are disabled. Clock pulses are still
     /// accepted.
     pub(super) fn check_writable(&self, request: &PeerRequest) -> Result<(), ServeError> {
-        let is_write = if let PeerRequest::Submit(command) = request {
+        let is_write = if let PeerRequest::SubmitCommand(command) = request {
             command.kind != PULSE
         } else {
-            matches!(request, PeerRequest::CrossShard(..) | PeerRequest::Batch(_))
+            matches!(request, PeerRequest::SubmitCrossShardBatch(..) | PeerRequest::PaymentFileCommand(_))
         };
         if !is_write {
             return Ok(());
         }
         match self.read_only_reason() {
             // During a failover, clients should retry, because this site is about to serve them.
-            Some(reason) if self.directory.borrow().is_taking_over() => Err(ServeError::Unavailable(reason)),
+            Some(reason) if self.cluster_directory.borrow().is_taking_over() => {
+                Err(ServeError::Unavailable(reason))
+            }
             Some(reason) => Err(ServeError::Forbidden(reason)),
             None => Ok(()),
         }

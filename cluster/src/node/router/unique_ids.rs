@@ -67,8 +67,8 @@ impl ShardRouter {
     ) -> Result<bool, ServeError> {
         match IdAvailability::decode(&self.request_from_leader(other, query, deadline).await?.bytes) {
             Some(IdAvailability::Free) => Ok(true),
-            Some(IdAvailability::Announced) if local_group.0 < other.0 => Ok(false),
-            Some(IdAvailability::Announced | IdAvailability::Taken) => Err(ServeError::Busy),
+            Some(IdAvailability::PendingCreation) if local_group.0 < other.0 => Ok(false),
+            Some(IdAvailability::PendingCreation | IdAvailability::Taken) => Err(ServeError::Busy),
             None => Err(ServeError::Unavailable("malformed response from a shard".to_owned())),
         }
     }
@@ -87,7 +87,7 @@ fn build_id_queries(ids: &[IdWithOwner]) -> Vec<PeerRequest> {
     let query = |(id_kind, ids)| match id_kind {
         IdKind::Loan => ShardQuery::LoanIdState(ids),
         IdKind::Receivable => ShardQuery::ReceivableIdState(ids),
-        IdKind::Decision => ShardQuery::DecisionIdState(ids),
+        IdKind::CreditDecision => ShardQuery::DecisionIdState(ids),
     };
     by_kind.into_iter().map(query).map(PeerRequest::Read).collect()
 }

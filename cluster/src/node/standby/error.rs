@@ -38,36 +38,36 @@ pub(super) enum StandbyError {
     )]
     MissingEntry { group: u32, entry: u64 },
     #[error(transparent)]
-    Split(SplitReplicationBlocker),
+    CannotFollowSplit(SplitReplicationBlocker),
     #[error(
         "waiting for the other site to create shard {group}: complete its split, or run fen cluster \
          cancel-split there"
     )]
     AwaitingSplit { group: u32 },
     #[error("the copy for a split is not complete yet: {0}")]
-    CopyIncomplete(Box<Self>),
+    SplitCopyIncomplete(Box<Self>),
     #[error("shard {group}: {source}")]
     Shard { group: u32, source: ServeError },
     #[error("malformed response from a shard")]
     MalformedResponse,
     #[error("shard {group}: at entry {position} of the replicated log, expected {expected}")]
-    UnexpectedPosition { group: u32, position: u64, expected: u64 },
+    UnexpectedLogPosition { group: u32, position: u64, expected: u64 },
     #[error("directory: {0}")]
-    Directory(ServeError),
+    ClusterDirectory(ServeError),
     #[error("site {site} has already taken over: this site remains a standby")]
     AlreadyTakenOver { site: String },
     #[error(
         "shard {group} has replicated more of the other site's log than the other shards: the archive \
          must stay available a little longer"
     )]
-    ShardAhead { group: u32 },
+    ShardAheadOfOthers { group: u32 },
 }
 
 /// A split of the primary that the standby cannot follow.
 #[derive(Clone, Copy, Debug, Error)]
 pub(super) enum SplitReplicationBlocker {
     #[error("the other site has added a shard before `fen cluster upgrade`: {REINITIALISE_STANDBY_HINT}")]
-    BeforeUpgrade,
+    ShardAddedBeforeUpgrade,
     #[error("the other site has completed a split that this site had abandoned: {REINITIALISE_STANDBY_HINT}")]
-    Abandoned,
+    AbandonedSplitCompleted,
 }

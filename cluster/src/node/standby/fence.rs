@@ -6,7 +6,7 @@
 //! `stopped` file. The directory's leader writes it after it has verified that every shard rejects writes. It holds
 //! a log time later than every write, so a standby that has reached that time has lost nothing.
 
-use super::state::{SiteState, cluster_dir};
+use super::state::{SiteFailoverState, cluster_dir};
 use crate::directory::{DirectoryChange, SiteChange, SiteFence};
 use crate::node::log_archive;
 use crate::node::router::ShardRouter;
@@ -71,7 +71,7 @@ pub(super) fn write_site_fence(
         return Ok(fence.clone());
     }
     match read::<SiteFence>(disk, &path) {
-        Ok(Some(existing)) if !existing.site.is_empty() => Ok(existing),
+        Ok(Some(existing)) if !existing.new_primary_site.is_empty() => Ok(existing),
         Ok(None) => created
             .map(|()| fence.clone())
             .map_err(|source| ArchiveError::Io { file: path.display().to_string(), source }),
@@ -94,7 +94,7 @@ pub(crate) struct SiteFencePoller {
     router: ShardRouter,
     executor: Executor,
     /// This site's own archive, if it has one.
-    archive: Option<Arc<dyn Disk>>,
+    log_archive_disk: Option<Arc<dyn Disk>>,
     cluster: u128,
 }
 
@@ -102,12 +102,12 @@ impl SiteFencePoller {
     pub(crate) fn new(
         router: ShardRouter,
         executor: Executor,
-        (cluster, archive): (u128, Option<Arc<dyn Disk>>),
+        (cluster, log_archive_disk): (u128, Option<Arc<dyn Disk>>),
     ) -> Self {
-        Self { router, executor, archive, cluster }
+        Self { router, executor, log_archive_disk, cluster }
     }
 
-    fn site_state(&self) -> &SiteState {
+    fn site_state(&self) -> &SiteFailoverState {
         self.router.sites()
     }
 
@@ -123,7 +123,7 @@ impl SiteFencePoller {
 
     async fn check_archive_for_fence(&self) {
         let Some(disk) =
-            self.archive.clone().filter(|_| self.site_state().fence_read_from_archive().is_none())
+            self.log_archive_disk.clone().filter(|_| self.site_state().fence_read_from_archive().is_none())
         else {
             return;
         };
@@ -149,7 +149,7 @@ impl SiteFencePoller {
             if let Some(fence) = self
                 .site_state()
                 .fence_read_from_archive()
-                .filter(|_| directory.is_initialised() && directory.fence.is_none())
+                .filter(|_| directory.is_initialised() && directory.site_fence.is_none())
             {
                 let change = DirectoryChange::Site(Box::new(SiteChange::Fence(fence)));
                 if let Err(error) =
@@ -158,7 +158,7 @@ impl SiteFencePoller {
                     tracing::warn!(fault = %error, "failed to record the fence in the cluster directory");
                 }
             }
-            if directory.fence.is_some() {
+            if directory.site_fence.is_some() {
                 let since = *fenced_since.get_or_insert_with(Instant::now);
                 if self.site_state().last_change_log_time() == 0 && since.elapsed() > FENCE_SETTLE_DELAY {
                     self.record_stop_time().await;
@@ -176,7 +176,7 @@ impl SiteFencePoller {
             }
             self.site_state().is_fence_confirmed.store(true, Ordering::Relaxed);
         }
-        let Some(disk) = self.archive.clone() else { return };
+        let Some(disk) = self.log_archive_disk.clone() else { return };
         let leads = self.router.directory_group().is_some_and(|group| group.status().is_leader);
         let (cluster, writer) = (self.cluster, self.router.node().0);
         let now = self.router.clocks().log_time().latest();
@@ -189,7 +189,7 @@ impl SiteFencePoller {
             Ok(existing)
         });
         if let Ok(Ok(Some(stop_time))) = recorded.await {
-            self.site_state().stopped_at.store(stop_time, Ordering::Relaxed);
+            self.site_state().last_write_log_time.store(stop_time, Ordering::Relaxed);
         }
     }
 }

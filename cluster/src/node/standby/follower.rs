@@ -17,8 +17,8 @@ use super::position::StandbyProgressReport;
 use super::progress;
 use super::promotion::{PrimaryStateEvidence, PromotionDecision};
 use super::source_log::ArchivedLogReader;
-use super::splits::SplitConstraints;
-use super::state::SiteState;
+use super::splits::StandbySplitConstraints;
+use super::state::SiteFailoverState;
 use crate::directory::{
     Directory, DirectoryChange, IDLE_ENTRY_TAG, PrimarySiteEntry, SiteChange, SiteFence, SplitCopyOrigin,
     Standby,
@@ -63,60 +63,64 @@ type PrimarySiteLogs = BTreeMap<u32, ArchivedLogReader>;
 pub(crate) struct StandbyReplicator {
     router: ShardRouter,
     executor: Executor,
-    /// See [`crate::NodeEnvironment::followed_archive`].
-    archive: Option<Arc<dyn Disk>>,
+    /// See [`crate::NodeEnvironment::primary_site_archive`].
+    primary_site_archive: Option<Arc<dyn Disk>>,
     /// The readers of the primary's logs. If the map is empty, their positions are reloaded.
-    logs: PrimarySiteLogs,
+    primary_log_readers: PrimarySiteLogs,
     /// The time at which new entries last arrived.
-    advanced_at: Instant,
+    last_progress_at: Instant,
     /// When this node wrote the fence, or failed to.
-    fenced_at: Option<Instant>,
+    fence_attempted_at: Option<Instant>,
     /// Why the fence could not be written.
     fence_error: String,
     /// The latest log time seen in the archive, and when it last advanced.
-    newest: (u64, Instant),
+    newest_archived_log_time: (u64, Instant),
     /// Why the archive cannot be applied to its end, according to the last read.
-    blocker: Option<String>,
+    replication_blocked_reason: Option<String>,
     /// Why the promotion in progress cannot complete.
-    promotion_blocked: Option<String>,
+    promotion_blocked_reason: Option<String>,
     /// When progress was last reported to the primary.
-    reported_at: Instant,
+    progress_reported_at: Instant,
     /// The shard copy that the standby must make next to follow a split of the primary, according to the last read.
-    next_copy: Option<SplitCopyOrigin>,
+    next_shard_copy: Option<SplitCopyOrigin>,
     /// The new shard of the split whose outcome the standby is waiting for, and the log time before which all logs are
     /// complete.
     awaited_split: Option<(u32, u64)>,
     /// The new shard of a split that the primary will never finish.
-    abandoned_split: Option<u32>,
+    abandoned_split_shard: Option<u32>,
 }
 
 /// The entries of all groups up to one point in time.
 struct ReplicationRound {
-    until: u64,
-    parts: BTreeMap<u32, Vec<CommittedEntry>>,
+    until_log_time: u64,
+    entries_by_group: BTreeMap<u32, Vec<CommittedEntry>>,
 }
 
 impl StandbyReplicator {
-    pub(crate) fn new(router: ShardRouter, executor: Executor, archive: Option<Arc<dyn Disk>>) -> Self {
+    pub(crate) fn new(
+        router: ShardRouter,
+        executor: Executor,
+        primary_site_archive: Option<Arc<dyn Disk>>,
+    ) -> Self {
         Self {
             router,
             executor,
-            archive,
-            logs: PrimarySiteLogs::new(),
-            advanced_at: Instant::now(),
-            fenced_at: None,
+            primary_site_archive,
+            primary_log_readers: PrimarySiteLogs::new(),
+            last_progress_at: Instant::now(),
+            fence_attempted_at: None,
             fence_error: String::new(),
-            newest: (0, Instant::now()),
-            blocker: None,
-            promotion_blocked: None,
-            reported_at: Instant::now(),
-            next_copy: None,
+            newest_archived_log_time: (0, Instant::now()),
+            replication_blocked_reason: None,
+            promotion_blocked_reason: None,
+            progress_reported_at: Instant::now(),
+            next_shard_copy: None,
             awaited_split: None,
-            abandoned_split: None,
+            abandoned_split_shard: None,
         }
     }
 
-    fn site_state(&self) -> &SiteState {
+    fn site_state(&self) -> &SiteFailoverState {
         self.router.sites()
     }
 
@@ -132,20 +136,23 @@ impl StandbyReplicator {
                 self.report_progress(standby, &error).await;
                 error
             } else {
-                self.logs.clear();
-                (self.fenced_at, self.blocker, self.promotion_blocked) = (None, None, None);
+                self.primary_log_readers.clear();
+                (self.fence_attempted_at, self.replication_blocked_reason, self.promotion_blocked_reason) =
+                    (None, None, None);
                 String::new()
             };
             if !error.is_empty() {
-                self.logs.clear();
+                self.primary_log_readers.clear();
                 if error != self.site_state().replication_error() {
                     tracing::error!(fault = %error, "replication from the other site failed");
                 }
             }
             let delay = if error.is_empty() { REPLICATION_ROUND_INTERVAL } else { RETRY_DELAY };
             self.site_state().set_replication_error(error);
-            let is_accepted = directory.standby.as_ref().is_some_and(|standby| standby.accepts_data_loss);
-            let data_loss = self.blocker.as_ref().or(self.promotion_blocked.as_ref());
+            let is_accepted =
+                directory.standby.as_ref().is_some_and(|standby| standby.promotion_may_lose_data);
+            let data_loss =
+                self.replication_blocked_reason.as_ref().or(self.promotion_blocked_reason.as_ref());
             self.site_state().set_data_loss(data_loss.filter(|_| !is_accepted).cloned().unwrap_or_default());
             if directory.standby.is_some() {
                 tokio::time::sleep(delay).await;
@@ -157,24 +164,27 @@ impl StandbyReplicator {
 
     /// The followed cluster's archive and id.
     fn open_source_archive(&mut self, standby: &Standby) -> Result<(Arc<dyn Disk>, u128), StandbyError> {
-        let cluster = u128::from_str_radix(&standby.cluster, 16).map_err(StandbyError::InvalidClusterId)?;
-        if let Some(disk) = &self.archive {
+        let cluster =
+            u128::from_str_radix(&standby.primary_cluster_id, 16).map_err(StandbyError::InvalidClusterId)?;
+        if let Some(disk) = &self.primary_site_archive {
             return Ok((disk.clone(), cluster));
         }
-        let opened = fen_objects::open_archive(&standby.archive);
-        let opened =
-            opened.map_err(|source| StandbyError::OpenArchive { archive: standby.archive.clone(), source });
-        self.blocker = opened.as_ref().err().map(ToString::to_string);
-        Ok((self.archive.insert(opened?).clone(), cluster))
+        let opened = fen_objects::open_archive(&standby.primary_archive_path);
+        let opened = opened.map_err(|source| StandbyError::OpenArchive {
+            archive: standby.primary_archive_path.clone(),
+            source,
+        });
+        self.replication_blocked_reason = opened.as_ref().err().map(ToString::to_string);
+        Ok((self.primary_site_archive.insert(opened?).clone(), cluster))
     }
 
     /// Runs one round.
     async fn run_round(&mut self, standby: &Standby, directory: &Arc<Directory>) -> Result<(), StandbyError> {
         let (disk, cluster) = self.open_source_archive(standby)?;
         if let Some(split) = directory.active_split().filter(|split| !split.is_fully_replicated) {
-            return self.finish_copy(split.shard.group).await;
+            return self.finish_copy(split.new_shard.group).await;
         }
-        let (is_promoted, term) = (standby.promoted_at.is_some(), directory.term + 1);
+        let (is_promoted, term) = (standby.promotion_started_at.is_some(), directory.site_failover_count + 1);
         // A previous leader has already started the final step of the failover.
         if is_promoted
             && self.fetch_shard_positions(directory).await?.values().any(|(position, _)| *position == 0)
@@ -183,37 +193,39 @@ impl StandbyReplicator {
             let stopped_at = self.read_primary_stop_time(&disk, cluster).await;
             return self.take_over(standby, directory, stopped_at).await;
         }
-        if !self.logs.keys().eq(standby.places.keys()) {
+        if !self.primary_log_readers.keys().eq(standby.primary_log_indexes.keys()) {
             let log = |(group, position): (&u32, &u64)| {
                 (
                     *group,
                     ArchivedLogReader::starting_after(
                         LogOwner { cluster, group: *group },
                         *position,
-                        standby.reached,
+                        standby.replicated_log_time,
                     ),
                 )
             };
-            self.logs = standby.places.iter().map(log).collect();
+            self.primary_log_readers = standby.primary_log_indexes.iter().map(log).collect();
         }
         let read = self.read_round(&disk, standby, directory).await;
-        if let Some(copy) = self.next_copy.take()
-            && self.logs.get(&copy.parent).is_some_and(|parent| {
-                parent.last_consumed_index() > copy.at || standby.places.get(&copy.parent) == Some(&copy.at)
+        if let Some(copy) = self.next_shard_copy.take()
+            && self.primary_log_readers.get(&copy.parent_shard).is_some_and(|parent| {
+                parent.last_consumed_index() > copy.copied_parent_log_index
+                    || standby.primary_log_indexes.get(&copy.parent_shard)
+                        == Some(&copy.copied_parent_log_index)
             })
         {
-            self.logs.clear();
-            let parts = read.ok().flatten().map(|round| round.parts).unwrap_or_default();
-            return self.start_copy(copy, parts.get(&copy.parent).map_or(&[][..], Vec::as_slice)).await;
+            self.primary_log_readers.clear();
+            let parts = read.ok().flatten().map(|round| round.entries_by_group).unwrap_or_default();
+            return self.start_copy(copy, parts.get(&copy.parent_shard).map_or(&[][..], Vec::as_slice)).await;
         }
         // Fencing the primary is irreversible, so it is postponed while the takeover is known to lose data, unless
         // the operators have accepted the loss.
-        if is_promoted && (self.blocker.is_none() || standby.accepts_data_loss) {
+        if is_promoted && (self.replication_blocked_reason.is_none() || standby.promotion_may_lose_data) {
             self.fence_other_site(&disk, cluster, standby, term).await?;
         }
         let entered = if let Ok(Some(round)) = &read {
             self.apply_round(round, standby).await?;
-            self.advanced_at = Instant::now();
+            self.last_progress_at = Instant::now();
             true
         } else {
             false
@@ -239,34 +251,34 @@ impl StandbyReplicator {
             .ok()
             .flatten();
         let evidence = PrimaryStateEvidence {
-            reached: standby.reached,
-            newest: self.newest.0,
-            stopped_at,
-            blocker: self.blocker.as_deref(),
+            replicated_log_time: standby.replicated_log_time,
+            newest_archived_log_time: self.newest_archived_log_time.0,
+            primary_stopped_log_time: stopped_at,
+            replication_blocked_reason: self.replication_blocked_reason.as_deref(),
             archive_interval: interval,
-            since_fence: self.fenced_at.map_or(Duration::ZERO, |at| at.elapsed()),
-            since_activity: self.newest.1.elapsed(),
-            since_progress: self.advanced_at.elapsed(),
+            time_since_fence: self.fence_attempted_at.map_or(Duration::ZERO, |at| at.elapsed()),
+            time_since_primary_activity: self.newest_archived_log_time.1.elapsed(),
+            time_since_standby_progress: self.last_progress_at.elapsed(),
         };
-        let decision = evidence.decide_promotion(standby.accepts_data_loss);
-        let is_primary_gone = evidence.should_stop_waiting_for_entries(standby.accepts_data_loss);
-        self.promotion_blocked = None;
+        let decision = evidence.decide_promotion(standby.promotion_may_lose_data);
+        let is_primary_gone = evidence.should_stop_waiting_for_entries(standby.promotion_may_lose_data);
+        self.promotion_blocked_reason = None;
         if let Some((group, complete_until)) = self.awaited_split
             && (is_primary_gone || stopped_at.is_some_and(|stopped_at| stopped_at < complete_until))
         {
             tracing::warn!(shard = group, "the other site has stopped during a split: abandoning it");
-            self.abandoned_split = Some(group);
+            self.abandoned_split_shard = Some(group);
             return Ok(());
         }
         match decision {
-            _ if standby.promoted_at.is_none() => {}
+            _ if standby.promotion_started_at.is_none() => {}
             // After new entries `standby` is out of date; the next round decides again.
             PromotionDecision::TakeOver if !entered && self.awaited_split.is_none() => {
                 let (disk, _) = self.open_source_archive(standby)?;
-                self.fence_other_site(&disk, cluster, standby, directory.term + 1).await?;
+                self.fence_other_site(&disk, cluster, standby, directory.site_failover_count + 1).await?;
                 return self.take_over(standby, directory, stopped_at).await;
             }
-            PromotionDecision::Blocked(reason) => self.promotion_blocked = Some(reason),
+            PromotionDecision::BlockedByDataLoss(reason) => self.promotion_blocked_reason = Some(reason),
             PromotionDecision::TakeOver | PromotionDecision::Wait => {}
         }
         Ok(())
@@ -281,16 +293,16 @@ impl StandbyReplicator {
     /// Reports progress to the primary through its archive.
     async fn report_progress(&mut self, standby: &Standby, error: &str) {
         let Ok((disk, cluster)) = self.open_source_archive(standby) else { return };
-        if self.reported_at.elapsed() < REPORT_INTERVAL {
+        if self.progress_reported_at.elapsed() < REPORT_INTERVAL {
             return;
         }
-        self.reported_at = Instant::now();
+        self.progress_reported_at = Instant::now();
         let progress = StandbyProgressReport {
-            site: standby.site.clone(),
+            standby_site_name: standby.site_name.clone(),
             written_at: self.router.clocks().system_time(),
-            reached: standby.reached,
-            error: error.to_owned(),
-            data_loss: self.blocker.clone().unwrap_or_default(),
+            replicated_log_time: standby.replicated_log_time,
+            last_error: error.to_owned(),
+            data_loss_reason: self.replication_blocked_reason.clone().unwrap_or_default(),
         };
         let writer = self.router.node().0;
         // A read-only archive can still be followed; `fen cluster fence` then needs the standby's address.
@@ -314,16 +326,16 @@ impl StandbyReplicator {
         disk: &Arc<dyn Disk>,
         cluster: u128,
         standby: &Standby,
-        term: u64,
+        site_failover_count: u64,
     ) -> Result<(), StandbyError> {
-        if self.fenced_at.is_some() {
+        if self.fence_attempted_at.is_some() {
             return Ok(());
         }
-        let new_fence = SiteFence { site: standby.site.clone(), term };
+        let new_fence = SiteFence { new_primary_site: standby.site_name.clone(), site_failover_count };
         let (disk, fence, writer) = (disk.clone(), new_fence.clone(), self.router.node().0);
         match self.run_blocking(move || fence::write_site_fence(&*disk, cluster, &fence, writer)).await {
-            Ok(existing) if existing.site != new_fence.site => {
-                return Err(StandbyError::AlreadyTakenOver { site: existing.site });
+            Ok(existing) if existing.new_primary_site != new_fence.new_primary_site => {
+                return Err(StandbyError::AlreadyTakenOver { site: existing.new_primary_site });
             }
             Ok(_fence) => self.fence_error.clear(),
             Err(error) => {
@@ -331,7 +343,7 @@ impl StandbyReplicator {
                 self.fence_error = error.to_string();
             }
         }
-        self.fenced_at = Some(Instant::now());
+        self.fence_attempted_at = Some(Instant::now());
         Ok(())
     }
 
@@ -352,7 +364,7 @@ impl StandbyReplicator {
     /// Has a shard's leader append entries. Returns the shard's new position in the replicated log, and the end
     /// position of its change feed.
     async fn append(&self, group: u32, entries: PrimarySiteEntries) -> Result<(u64, String), StandbyError> {
-        let request = PeerRequest::Follow(entries.encode());
+        let request = PeerRequest::ApplyPrimarySiteEntries(entries.encode());
         let response =
             self.router.request_from_leader(GroupId(group), &request, Instant::now() + ROUND_TIMEOUT).await;
         let response = response.map_err(|source| StandbyError::Shard { group, source })?;
@@ -368,48 +380,54 @@ impl StandbyReplicator {
         standby: &Standby,
         directory: &Arc<Directory>,
     ) -> Result<Option<ReplicationRound>, StandbyError> {
-        let (mut logs, disk, directory) = (std::mem::take(&mut self.logs), disk.clone(), directory.clone());
-        let (reached, abandoned) = (standby.reached, self.abandoned_split);
-        (self.next_copy, self.awaited_split) = (None, None);
+        let (mut logs, disk, directory) =
+            (std::mem::take(&mut self.primary_log_readers), disk.clone(), directory.clone());
+        let (reached, abandoned) = (standby.replicated_log_time, self.abandoned_split_shard);
+        (self.next_shard_copy, self.awaited_split) = (None, None);
         let read = move || {
             for log in logs.values_mut() {
                 log.read_new_entries(&*disk)?;
             }
-            let splits = SplitConstraints::from_logs(&directory, &logs, abandoned);
+            let splits = StandbySplitConstraints::from_logs(&directory, &logs, abandoned);
             let complete = |(group, log): (&u32, &ArchivedLogReader)| {
-                log.complete_until().max(splits.idle_until.get(group).map_or(0, |time| time + 1))
+                log.complete_until().max(splits.new_shards_idle_until.get(group).map_or(0, |time| time + 1))
             };
             let complete_until = logs.iter().map(complete).min().unwrap_or(0);
             let until =
                 complete_until.saturating_sub(1).min(reached.saturating_add(LOG_TIME_PER_ROUND_NS_MAX));
-            let until = until.min(splits.limit.unwrap_or(u64::MAX));
-            let parts = if until > reached {
+            let until = until.min(splits.log_time_max.unwrap_or(u64::MAX));
+            let entries_by_group = if until > reached {
                 logs.iter_mut().map(|(group, log)| (*group, log.take_entries_until(until))).collect()
             } else {
                 BTreeMap::new()
             };
             // List the directories only if no entries arrived.
-            let has_any = !parts.is_empty() || logs.values().any(|log| log.has_archived_files(&*disk));
-            Ok((logs, (until, complete_until), parts, splits, has_any))
+            let has_any =
+                !entries_by_group.is_empty() || logs.values().any(|log| log.has_archived_files(&*disk));
+            Ok((logs, (until, complete_until), entries_by_group, splits, has_any))
         };
         let read = self.run_blocking(read).await;
-        self.blocker = read.as_ref().err().map(|error| format!("the archive cannot be read: {error}"));
-        let (logs, (until, complete_until), parts, splits, has_any) = read?;
-        (self.logs, self.next_copy) = (logs, splits.copy);
+        self.replication_blocked_reason =
+            read.as_ref().err().map(|error| format!("the archive cannot be read: {error}"));
+        let (logs, (until, complete_until), entries_by_group, splits, has_any) = read?;
+        (self.primary_log_readers, self.next_shard_copy) = (logs, splits.pending_shard_copy);
         self.awaited_split = splits.pending_child_shard.map(|group| (group, complete_until));
-        let newest = self.logs.values().map(ArchivedLogReader::newest_log_time).max().unwrap_or(0);
-        if newest > self.newest.0 {
-            self.newest = (newest, Instant::now());
+        let newest =
+            self.primary_log_readers.values().map(ArchivedLogReader::newest_log_time).max().unwrap_or(0);
+        if newest > self.newest_archived_log_time.0 {
+            self.newest_archived_log_time = (newest, Instant::now());
         }
         if !has_any {
             // Otherwise an unmounted directory would look like an idle site.
-            let error = StandbyError::EmptyArchive { archive: standby.archive.clone() };
-            self.blocker = Some(error.to_string());
+            let error = StandbyError::EmptyArchive { archive: standby.primary_archive_path.clone() };
+            self.replication_blocked_reason = Some(error.to_string());
             return Err(error);
         }
-        let split = splits.blocker.map(|reason| (reason, splits.limit.is_some_and(|limit| until >= limit)));
-        self.check_replication_blockers(split, parts.is_empty())?;
-        Ok((!parts.is_empty()).then_some(ReplicationRound { until, parts }))
+        let split =
+            splits.blocker.map(|reason| (reason, splits.log_time_max.is_some_and(|limit| until >= limit)));
+        self.check_replication_blockers(split, entries_by_group.is_empty())?;
+        Ok((!entries_by_group.is_empty())
+            .then_some(ReplicationRound { until_log_time: until, entries_by_group }))
     }
 
     /// Records why the archive cannot be applied to its end, and returns an error if that has stopped the standby.
@@ -419,10 +437,10 @@ impl StandbyReplicator {
         split: Option<(SplitReplicationBlocker, bool)>,
         is_stopped: bool,
     ) -> Result<(), StandbyError> {
-        let blocked = self.logs.iter().find_map(|(group, log)| {
+        let blocked = self.primary_log_readers.iter().find_map(|(group, log)| {
             Some(StandbyError::LogBlocked { group: *group, reason: log.blocked_reason()?.to_owned() })
         });
-        let gap = self.logs.iter().find_map(|(group, log)| {
+        let gap = self.primary_log_readers.iter().find_map(|(group, log)| {
             Some(format!(
                 "entry {} of {} is missing in the archive, and later ones are there",
                 log.gap_before_later_file()?,
@@ -430,14 +448,18 @@ impl StandbyReplicator {
             ))
         });
         let split_reason = split.map(|(reason, _)| reason.to_string());
-        self.blocker = split_reason.or_else(|| blocked.as_ref().map(ToString::to_string)).or(gap);
-        let reached_split =
-            split.and_then(|(reason, is_reached)| is_reached.then_some(StandbyError::Split(reason)));
+        self.replication_blocked_reason =
+            split_reason.or_else(|| blocked.as_ref().map(ToString::to_string)).or(gap);
+        let reached_split = split
+            .and_then(|(reason, is_reached)| is_reached.then_some(StandbyError::CannotFollowSplit(reason)));
         if let Some(error) = reached_split.or(blocked).filter(|_| is_stopped) {
             return Err(error);
         }
-        let is_stalled = is_stopped && self.advanced_at.elapsed() > MISSING_ARCHIVE_FILE_TIMEOUT;
-        let missing = self.logs.iter().find_map(|(group, log)| Some((*group, log.missing_entry_index()?)));
+        let is_stalled = is_stopped && self.last_progress_at.elapsed() > MISSING_ARCHIVE_FILE_TIMEOUT;
+        let missing = self
+            .primary_log_readers
+            .iter()
+            .find_map(|(group, log)| Some((*group, log.missing_entry_index()?)));
         if let Some((group, entry)) = missing.filter(|_| is_stalled) {
             return Err(StandbyError::MissingEntry { group, entry });
         }
@@ -449,10 +471,11 @@ impl StandbyReplicator {
 
     /// Applies a round: each shard's part first, then the cluster directory's.
     async fn apply_round(&self, round: &ReplicationRound, standby: &Standby) -> Result<(), StandbyError> {
-        let shards = standby.places.keys().copied().filter(|group| *group != 0);
+        let shards = standby.primary_log_indexes.keys().copied().filter(|group| *group != 0);
         let appends = shards.map(async |group| {
-            let part = round.parts.get(&group).map_or(&[][..], Vec::as_slice);
-            let expected = self.logs.get(&group).map_or(0, ArchivedLogReader::last_consumed_index);
+            let part = round.entries_by_group.get(&group).map_or(&[][..], Vec::as_slice);
+            let expected =
+                self.primary_log_readers.get(&group).map_or(0, ArchivedLogReader::last_consumed_index);
             let mut position = 0;
             for chunk in split_into_chunks(part) {
                 (position, _) = self.append(group, chunk).await?;
@@ -460,11 +483,11 @@ impl StandbyReplicator {
             if position == expected {
                 return Ok((group, position));
             }
-            Err(StandbyError::UnexpectedPosition { group, position, expected })
+            Err(StandbyError::UnexpectedLogPosition { group, position, expected })
         });
         let shard_positions = try_join_all(appends).await?.into_iter().collect();
-        let part = round.parts.get(&0).map_or(&[][..], Vec::as_slice);
-        self.apply_directory_entries(part, (round.until, shard_positions), standby).await
+        let part = round.entries_by_group.get(&0).map_or(&[][..], Vec::as_slice);
+        self.apply_directory_entries(part, (round.until_log_time, shard_positions), standby).await
     }
 
     /// Updates the cluster directory. This comes last, so its replicated time implies that all shards have
@@ -475,7 +498,7 @@ impl StandbyReplicator {
         (until, shard_positions): (u64, BTreeMap<u32, u64>),
         standby: &Standby,
     ) -> Result<(), StandbyError> {
-        let (mut after, mut rest) = (standby.places.get(&0).copied().unwrap_or(0), part);
+        let (mut after, mut rest) = (standby.primary_log_indexes.get(&0).copied().unwrap_or(0), part);
         loop {
             let mut bytes = 0;
             let fits = |entry: &&CommittedEntry| {
@@ -487,19 +510,22 @@ impl StandbyReplicator {
             let changes = batch.iter().filter_map(CommittedEntry::entry_batch);
             let changes = changes.filter(|entry_batch| entry_batch.body.first() != Some(&IDLE_ENTRY_TAG));
             let entry = |entry_batch: EntryBatch| PrimarySiteEntry {
-                stamp: entry_batch.timestamp,
-                body: HEXLOWER.encode(&entry_batch.body),
+                timestamp: entry_batch.timestamp,
+                body_hex: HEXLOWER.encode(&entry_batch.body),
             };
             let entries = changes.map(entry).collect();
             let through = batch.last().map_or(after, |entry| entry.position.index);
             let is_last = remaining.is_empty();
-            let (reached, mut shard_positions) =
-                if is_last { (until, shard_positions.clone()) } else { (standby.reached, BTreeMap::new()) };
+            let (reached, mut shard_positions) = if is_last {
+                (until, shard_positions.clone())
+            } else {
+                (standby.replicated_log_time, BTreeMap::new())
+            };
             shard_positions.insert(0, through);
-            self.submit_site_change(SiteChange::Followed {
-                after,
-                places: shard_positions,
-                reached,
+            self.submit_site_change(SiteChange::PrimaryEntriesReplicated {
+                after_log_index: after,
+                primary_log_indexes: shard_positions,
+                replicated_log_time: reached,
                 entries,
             })
             .await?;
@@ -513,7 +539,7 @@ impl StandbyReplicator {
     async fn submit_site_change(&self, change: SiteChange) -> Result<(), StandbyError> {
         let change = DirectoryChange::Site(Box::new(change));
         let changed = self.router.submit_directory_change(&change, Instant::now() + ROUND_TIMEOUT).await;
-        changed.map_err(StandbyError::Directory)
+        changed.map_err(StandbyError::ClusterDirectory)
     }
 
     /// Makes all shards start serving, then records the failover in the cluster directory.
@@ -525,11 +551,11 @@ impl StandbyReplicator {
     ) -> Result<(), StandbyError> {
         let shard_positions = self.fetch_shard_positions(directory).await?;
         for (group, (position, _)) in &shard_positions {
-            if *position != 0 && standby.places.get(group) != Some(position) {
-                return Err(StandbyError::ShardAhead { group: *group });
+            if *position != 0 && standby.primary_log_indexes.get(group) != Some(position) {
+                return Err(StandbyError::ShardAheadOfOthers { group: *group });
             }
         }
-        let end = || PrimarySiteEntries { entries: Vec::new(), is_end: true };
+        let end = || PrimarySiteEntries { entries: Vec::new(), is_end_of_log: true };
         try_join_all(directory.all_shard_entries().map(|shard| self.append(shard.group, end()))).await?;
         // Omit a shard that a split is still creating, because the primary's change feed may not include it.
         let open = shard_positions.iter().filter(|(group, _)| directory.slot_count(GroupId(**group)) > 0);
@@ -540,8 +566,13 @@ impl StandbyReplicator {
             None if self.fence_error.is_empty() => "it has not confirmed the fence".to_owned(),
             None => format!("the fence could not be written to its log archive: {}", self.fence_error),
         };
-        self.submit_site_change(SiteChange::TakenOver { feed, fence_fault: fence_error, stopped_at }).await?;
-        tracing::warn!(site = standby.site, "failover complete: this site has taken over");
+        self.submit_site_change(SiteChange::TakenOver {
+            change_feed_resume_cursor: feed,
+            unconfirmed_fence_reason: fence_error,
+            primary_stopped_log_time: stopped_at,
+        })
+        .await?;
+        tracing::warn!(site = standby.site_name, "failover complete: this site has taken over");
         Ok(())
     }
 }

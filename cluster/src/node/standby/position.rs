@@ -8,14 +8,18 @@ const PROGRESS_REPORT_TTL_NS: u64 = 60_000_000_000;
 /// One standby's report. Times are in nanoseconds since 1970.
 #[derive(Clone, Serialize, Deserialize, Debug)]
 pub(super) struct StandbyProgressReport {
-    pub(super) site: String,
+    #[serde(rename = "site")]
+    pub(super) standby_site_name: String,
     pub(super) written_at: u64,
     /// The log time up to which the standby has applied everything.
-    pub(super) reached: u64,
+    #[serde(rename = "reached")]
+    pub(super) replicated_log_time: u64,
     /// Why its last round failed; empty if it succeeded.
-    pub(super) error: String,
+    #[serde(rename = "error")]
+    pub(super) last_error: String,
     /// Why it cannot apply the archive to its end; empty if it can.
-    pub(super) data_loss: String,
+    #[serde(rename = "data_loss")]
+    pub(super) data_loss_reason: String,
 }
 
 impl StandbyProgressReport {

@@ -29,7 +29,8 @@ pub(super) fn write(
     if log_archive::list_directory(disk, &cluster_dir(cluster))?.is_empty() {
         return Ok(());
     }
-    let directory = cluster_dir(cluster).join(STANDBYS_DIR).join(HEXLOWER.encode(progress.site.as_bytes()));
+    let directory =
+        cluster_dir(cluster).join(STANDBYS_DIR).join(HEXLOWER.encode(progress.standby_site_name.as_bytes()));
     disk.create_dir(&directory)
         .map_err(|source| ArchiveError::Io { file: directory.display().to_string(), source })?;
     fence::write(disk, &directory.join(PROGRESS_FILE_NAME), progress, writer)

@@ -22,21 +22,21 @@ const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(15);
 #[derive(Clone, Copy, Default)]
 pub(super) struct PrimaryStateEvidence<'a> {
     /// The log time up to which the standby has applied everything.
-    pub(super) reached: u64,
+    pub(super) replicated_log_time: u64,
     /// The latest log time that the archive shows for any group.
-    pub(super) newest: u64,
+    pub(super) newest_archived_log_time: u64,
     /// The log time at which the primary stopped, if it has confirmed the fence.
-    pub(super) stopped_at: Option<u64>,
+    pub(super) primary_stopped_log_time: Option<u64>,
     /// Why the archive cannot be applied to its end.
-    pub(super) blocker: Option<&'a str>,
+    pub(super) replication_blocked_reason: Option<&'a str>,
     /// The primary's `every_seconds`.
     pub(super) archive_interval: Option<Duration>,
     /// The time since the fence was written; zero if it was not.
-    pub(super) since_fence: Duration,
-    /// The time since `newest` advanced.
-    pub(super) since_activity: Duration,
-    /// The time since `reached` advanced.
-    pub(super) since_progress: Duration,
+    pub(super) time_since_fence: Duration,
+    /// The time since `newest_archived_log_time` advanced.
+    pub(super) time_since_primary_activity: Duration,
+    /// The time since `replicated_log_time` advanced.
+    pub(super) time_since_standby_progress: Duration,
 }
 
 /// The next step of a promotion.
@@ -45,29 +45,29 @@ pub(super) enum PromotionDecision {
     TakeOver,
     Wait,
     /// Taking over would lose data, for this reason.
-    Blocked(String),
+    BlockedByDataLoss(String),
 }
 
 impl PrimaryStateEvidence<'_> {
     pub(super) fn decide_promotion(&self, accepts_data_loss: bool) -> PromotionDecision {
         match self.decide_lossless_promotion() {
             // Files that are in transit get time to arrive, and the primary gets time to confirm.
-            PromotionDecision::Blocked(_)
-                if accepts_data_loss && self.since_fence > self.primary_down_timeout() =>
+            PromotionDecision::BlockedByDataLoss(_)
+                if accepts_data_loss && self.time_since_fence > self.primary_down_timeout() =>
             {
                 PromotionDecision::TakeOver
             }
-            PromotionDecision::Blocked(_) if accepts_data_loss => PromotionDecision::Wait,
+            PromotionDecision::BlockedByDataLoss(_) if accepts_data_loss => PromotionDecision::Wait,
             decision @ (PromotionDecision::TakeOver
             | PromotionDecision::Wait
-            | PromotionDecision::Blocked(_)) => decision,
+            | PromotionDecision::BlockedByDataLoss(_)) => decision,
         }
     }
 
     /// Returns whether the standby should stop waiting for more entries to arrive in the archive.
     pub(super) fn should_stop_waiting_for_entries(&self, accepts_data_loss: bool) -> bool {
-        self.since_fence > self.primary_down_timeout()
-            && (accepts_data_loss || self.since_activity > self.primary_down_timeout())
+        self.time_since_fence > self.primary_down_timeout()
+            && (accepts_data_loss || self.time_since_primary_activity > self.primary_down_timeout())
     }
 
     /// After this long without a write to its archive, the primary is presumed down.
@@ -76,37 +76,39 @@ impl PrimaryStateEvidence<'_> {
     }
 
     fn decide_lossless_promotion(&self) -> PromotionDecision {
-        if self.stopped_at.is_some_and(|stopped_at| self.reached >= stopped_at) {
+        if self.primary_stopped_log_time.is_some_and(|stopped_at| self.replicated_log_time >= stopped_at) {
             return PromotionDecision::TakeOver;
         }
-        if let Some(blocker) = self.blocker {
-            return PromotionDecision::Blocked(blocker.to_owned());
+        if let Some(blocker) = self.replication_blocked_reason {
+            return PromotionDecision::BlockedByDataLoss(blocker.to_owned());
         }
         let (silence, timeout) =
             (self.primary_down_timeout(), self.primary_down_timeout().saturating_add(CONFIRMATION_TIMEOUT));
-        let lag_behind = |time: u64| Duration::from_nanos(time.saturating_sub(self.reached));
-        if let Some(stopped_at) = self.stopped_at {
-            if self.since_fence.min(self.since_progress) <= timeout {
+        let lag_behind = |time: u64| Duration::from_nanos(time.saturating_sub(self.replicated_log_time));
+        if let Some(stopped_at) = self.primary_stopped_log_time {
+            if self.time_since_fence.min(self.time_since_standby_progress) <= timeout {
                 return PromotionDecision::Wait;
             }
             let seconds = lag_behind(stopped_at).as_secs() + 1;
-            return PromotionDecision::Blocked(format!(
+            return PromotionDecision::BlockedByDataLoss(format!(
                 "the last {seconds} s of the primary's log have not arrived in the archive"
             ));
         }
         // The primary kept writing long after the fence. This blocks the promotion even if the writes stop later;
         // otherwise a link failure would complete the promotion unattended.
-        if self.since_fence.saturating_sub(self.since_activity) > timeout {
+        if self.time_since_fence.saturating_sub(self.time_since_primary_activity) > timeout {
             let reason = "the primary is still running and has not confirmed the fence, so both sites would accept payments";
-            return PromotionDecision::Blocked(reason.to_owned());
+            return PromotionDecision::BlockedByDataLoss(reason.to_owned());
         }
-        if self.since_fence.min(self.since_activity).min(self.since_progress) <= silence {
+        if self.time_since_fence.min(self.time_since_primary_activity).min(self.time_since_standby_progress)
+            <= silence
+        {
             return PromotionDecision::Wait;
         }
-        let lag = lag_behind(self.newest);
+        let lag = lag_behind(self.newest_archived_log_time);
         if lag > timeout {
             let seconds = lag.as_secs();
-            return PromotionDecision::Blocked(format!(
+            return PromotionDecision::BlockedByDataLoss(format!(
                 "one group's archived log ends {seconds} s before the others"
             ));
         }
@@ -124,12 +126,12 @@ mod tests {
     fn silent_primary_evidence(seconds: u64) -> PrimaryStateEvidence<'static> {
         let elapsed = Duration::from_secs(seconds);
         PrimaryStateEvidence {
-            reached: 100 * SECOND_NS,
-            newest: 101 * SECOND_NS,
+            replicated_log_time: 100 * SECOND_NS,
+            newest_archived_log_time: 101 * SECOND_NS,
             archive_interval: Some(Duration::from_secs(1)),
-            since_fence: elapsed,
-            since_activity: elapsed,
-            since_progress: elapsed,
+            time_since_fence: elapsed,
+            time_since_primary_activity: elapsed,
+            time_since_standby_progress: elapsed,
             ..PrimaryStateEvidence::default()
         }
     }
@@ -137,8 +139,11 @@ mod tests {
     #[test]
     fn promotion_is_immediate_once_the_primary_stop_is_applied() {
         assert_eq!(
-            PrimaryStateEvidence { stopped_at: Some(100 * SECOND_NS), ..silent_primary_evidence(0) }
-                .decide_promotion(false),
+            PrimaryStateEvidence {
+                primary_stopped_log_time: Some(100 * SECOND_NS),
+                ..silent_primary_evidence(0)
+            }
+            .decide_promotion(false),
             PromotionDecision::TakeOver
         );
     }
@@ -158,13 +163,13 @@ mod tests {
     fn promotion_with_known_data_loss_needs_explicit_acceptance() {
         let long = silent_primary_evidence(3_600);
         for evidence in [
-            PrimaryStateEvidence { blocker: Some("a gap"), ..long },
-            PrimaryStateEvidence { stopped_at: Some(102 * SECOND_NS), ..long },
-            PrimaryStateEvidence { since_activity: Duration::ZERO, ..long },
-            PrimaryStateEvidence { since_activity: Duration::from_mins(10), ..long },
-            PrimaryStateEvidence { newest: 200 * SECOND_NS, ..long },
+            PrimaryStateEvidence { replication_blocked_reason: Some("a gap"), ..long },
+            PrimaryStateEvidence { primary_stopped_log_time: Some(102 * SECOND_NS), ..long },
+            PrimaryStateEvidence { time_since_primary_activity: Duration::ZERO, ..long },
+            PrimaryStateEvidence { time_since_primary_activity: Duration::from_mins(10), ..long },
+            PrimaryStateEvidence { newest_archived_log_time: 200 * SECOND_NS, ..long },
         ] {
-            assert!(matches!(evidence.decide_promotion(false), PromotionDecision::Blocked(_)));
+            assert!(matches!(evidence.decide_promotion(false), PromotionDecision::BlockedByDataLoss(_)));
             assert_eq!(evidence.decide_promotion(true), PromotionDecision::TakeOver);
         }
     }

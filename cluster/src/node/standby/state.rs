@@ -8,22 +8,22 @@ use std::sync::{Mutex, PoisonError};
 
 /// A node's two-site state that is not in the cluster directory.
 #[derive(Default)]
-pub(crate) struct SiteState {
+pub(crate) struct SiteFailoverState {
     /// The fence read from the archive. It takes effect before the cluster directory records it.
     fence_read_from_archive: Mutex<Option<SiteFence>>,
     /// The error that prevents replication from the other site, if this node is responsible for it.
-    pub(super) error: Mutex<String>,
+    pub(super) replication_error: Mutex<String>,
     /// The log time of this site's last change, once it is fenced.
-    pub(super) stopped_at: AtomicU64,
+    pub(super) last_write_log_time: AtomicU64,
     /// Whether this node has verified that every shard rejects writes.
     pub(super) is_fence_confirmed: AtomicBool,
     /// Why a promotion would have to accept data loss; empty if there is no known reason.
-    pub(super) data_loss: Mutex<String>,
+    pub(super) data_loss_reason: Mutex<String>,
     /// The latest reports of this site's standbys.
-    standbys: Mutex<Vec<StandbyProgressReport>>,
+    standby_reports: Mutex<Vec<StandbyProgressReport>>,
 }
 
-impl SiteState {
+impl SiteFailoverState {
     /// Returns the fence found in the archive, if any.
     pub(crate) fn fence_read_from_archive(&self) -> Option<SiteFence> {
         self.fence_read_from_archive.lock().unwrap_or_else(PoisonError::into_inner).clone()
@@ -35,27 +35,27 @@ impl SiteState {
 
     /// Returns the current replication error.
     pub(crate) fn replication_error(&self) -> String {
-        self.error.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.replication_error.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     pub(super) fn set_replication_error(&self, error: String) {
-        *self.error.lock().unwrap_or_else(PoisonError::into_inner) = error;
+        *self.replication_error.lock().unwrap_or_else(PoisonError::into_inner) = error;
     }
 
     pub(super) fn data_loss_reason(&self) -> String {
-        self.data_loss.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.data_loss_reason.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     pub(super) fn set_data_loss(&self, reason: String) {
-        *self.data_loss.lock().unwrap_or_else(PoisonError::into_inner) = reason;
+        *self.data_loss_reason.lock().unwrap_or_else(PoisonError::into_inner) = reason;
     }
 
     pub(super) fn standby_reports(&self) -> Vec<StandbyProgressReport> {
-        self.standbys.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.standby_reports.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     pub(super) fn set_standby_reports(&self, standbys: Vec<StandbyProgressReport>) {
-        *self.standbys.lock().unwrap_or_else(PoisonError::into_inner) = standbys;
+        *self.standby_reports.lock().unwrap_or_else(PoisonError::into_inner) = standbys;
     }
 
     pub(super) fn is_fence_confirmed(&self) -> bool {
@@ -64,7 +64,7 @@ impl SiteState {
 
     /// Returns the log time of this site's last change, once it is fenced. See [`fence`].
     pub(crate) fn last_change_log_time(&self) -> u64 {
-        self.stopped_at.load(Ordering::Relaxed)
+        self.last_write_log_time.load(Ordering::Relaxed)
     }
 }
 

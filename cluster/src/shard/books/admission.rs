@@ -28,7 +28,7 @@ impl ShardLedger {
     /// Returns whether this shard serves every customer that a command concerns.
     pub(super) fn serves_all_customers(&self, number: u16, body: &[u8]) -> io::Result<bool> {
         let Some(slot_ownership) = &self.slot_ownership else { return Ok(true) };
-        if slot_ownership.shard != self.number {
+        if slot_ownership.shard != self.shard_number {
             return Ok(false);
         }
         let guard = SlotAdmissionCheck { ledger: self, slot_ownership };
@@ -70,14 +70,14 @@ impl SlotAdmissionCheck<'_> {
                 .all(|end| self.owns_reservation_chain(end.pending_id)),
             book::LOANS => match LoanCommand::decode(body) {
                 Ok(LoanCommand::PutProduct(_) | LoanCommand::DayEnd { .. }) => {
-                    self.slot_ownership.leaving.is_none()
+                    self.slot_ownership.departing_customers.is_none()
                 }
                 Ok(LoanCommand::Orders(orders)) => orders.iter().all(|order| self.admits_loan(order)),
                 // An undecodable command has no effect on any shard.
                 Err(_) => true,
             },
             book::AGREEMENTS => match AgreementCommand::decode(body) {
-                Ok(AgreementCommand::PutProduct(_)) => self.slot_ownership.leaving.is_none(),
+                Ok(AgreementCommand::PutProduct(_)) => self.slot_ownership.departing_customers.is_none(),
                 Ok(AgreementCommand::Orders(orders)) => {
                     orders.iter().all(|order| self.admits_agreement(order))
                 }
@@ -92,7 +92,7 @@ impl SlotAdmissionCheck<'_> {
             }
             kind::END_LEG_ON_TARGET => {
                 let (_, ends) = steps::decode_step::<LegEnd>(body)?;
-                ends.iter().all(|end| self.owns_pending_transfer(step_id(end.id, Step::Leg)))
+                ends.iter().all(|end| self.owns_pending_transfer(step_id(end.transfer_id, Step::Leg)))
             }
             // Time advances for all customers, and the other cross-shard steps check the state that they
             // find.
@@ -103,13 +103,17 @@ impl SlotAdmissionCheck<'_> {
     fn admits_agreement(&self, order: &AgreementOrder) -> bool {
         let AgreementAction::Receivable(claim) = &order.act else {
             // The new shard's copy must not miss a change to a guarantor's account or to a cover policy.
-            let is_splitting = order.act.as_microfinance().is_some() && self.slot_ownership.leaving.is_some();
+            let is_splitting =
+                order.act.as_microfinance().is_some() && self.slot_ownership.departing_customers.is_some();
             return !is_splitting && self.slot_ownership.accepts_writes(order.account_id);
         };
         // Look up the receivable's debtor, because a command need not specify it.
-        let debtor = self.ledger.shard.book().receivables().debtor_of(claim.receivable_id);
+        let debtor = self.ledger.storage.book().receivables().debtor_of(claim.receivable_id);
         let is_leaving = |account: &AccountId| {
-            self.slot_ownership.leaving.as_ref().is_some_and(|leaving| leaving.slots.holds(*account))
+            self.slot_ownership
+                .departing_customers
+                .as_ref()
+                .is_some_and(|leaving| leaving.slots.holds(*account))
         };
         // A sale pays within this ledger where possible, so it must not touch accounts whose authoritative
         // copy is on another shard.
@@ -121,7 +125,7 @@ impl SlotAdmissionCheck<'_> {
     /// bank's own accounts.
     fn admits_account_opening(&self, account: AccountId) -> bool {
         self.slot_ownership.accepts_writes(account)
-            && (home(account) != Home::Everywhere || self.slot_ownership.leaving.is_none())
+            && (home(account) != Home::Everywhere || self.slot_ownership.departing_customers.is_none())
     }
 
     fn admits_transfer(&self, event: &Transfer) -> bool {
@@ -139,7 +143,7 @@ impl SlotAdmissionCheck<'_> {
     /// Returns whether this shard is responsible for posting or voiding a pending transfer, or `true` if none is
     /// open under this id. A reservation that a split has replaced is found under its derived id.
     fn owns_pending_transfer(&self, id: TransferId) -> bool {
-        let pendings = self.ledger.shard.book().pendings();
+        let pendings = self.ledger.storage.book().pendings();
         let open = pendings.get(id).or_else(|| pendings.get(step_id(id, Step::Hold)));
         // No slot owns a cross-shard reservation on one of the bank's accounts, which only a shard recovery creates.
         let is_on_bank_account = || {
@@ -150,13 +154,13 @@ impl SlotAdmissionCheck<'_> {
     }
 
     fn owns_reservation_chain(&self, id: TransferId) -> bool {
-        let pendings = self.ledger.shard.book().pendings();
+        let pendings = self.ledger.storage.book().pendings();
         let Some(pending) = pendings.get(id) else { return true };
         pendings.in_linked_chain(pending.chain).all(|linked| pendings.owns(linked))
     }
 
     fn admits_loan(&self, order: &LoanOrder) -> bool {
-        let book = self.ledger.shard.book();
+        let book = self.ledger.storage.book();
         let (loans, accounts) = (book.loans(), book.accounts());
         let loan = if order.loan_id == 0 {
             let event = order.act.event().and_then(|event| loans.applied_operation(event, accounts));
@@ -165,8 +169,11 @@ impl SlotAdmissionCheck<'_> {
             order.loan_id
         };
         let account_id = order.act.account().unwrap_or(AccountId::ZERO);
-        let is_leaving =
-            self.slot_ownership.leaving.as_ref().is_some_and(|leaving| leaving.slots.holds(account_id));
+        let is_leaving = self
+            .slot_ownership
+            .departing_customers
+            .as_ref()
+            .is_some_and(|leaving| leaving.slots.holds(account_id));
         // An account that has permanently moved to another shard is not found here, and the command gets that
         // status.
         !is_leaving

@@ -18,7 +18,7 @@ const _: () =
 impl ShardLedger {
     /// Returns whether an amount is too large to pass through a clearing account.
     pub(super) fn exceeds_clearing_limit(&self, amount: Amount) -> bool {
-        amount > CROSS_SHARD_AMOUNT_MAX && self.shard.book().behaviour().limits_cross_shard_amounts()
+        amount > CROSS_SHARD_AMOUNT_MAX && self.storage.book().behaviour().limits_cross_shard_amounts()
     }
 
     /// Returns whether a transfer is too large and new. For an id in use, the book compares the two transfers.

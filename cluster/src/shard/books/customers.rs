@@ -1,7 +1,7 @@
 //! Applies commands to a shard's customer records, and restricts the records to the slots that it serves.
 
 use super::{ShardLedger, WRONG_SHARD_RESPONSE, invalid_entry_error};
-use crate::shard::customer_records::{CustomerRecords, RecordsCommand, VERSION_CONFLICT_RESPONSE};
+use crate::shard::customer_records::{CustomerRecords, CustomerRecordsCommand, VERSION_CONFLICT_RESPONSE};
 use bytes::Bytes;
 use fen_book::home::{Slot, Slots};
 use std::io;
@@ -13,12 +13,12 @@ pub(crate) struct CustomerRecordsView {
     /// Whether the shard's behaviour version allows commands on the records.
     pub(crate) accepts_commands: bool,
     /// The slots that the shard serves, if it was ever part of a split.
-    served: Option<Box<Slots>>,
+    served_slots: Option<Box<Slots>>,
 }
 
 impl CustomerRecordsView {
     pub(crate) fn serves_slot(&self, slot: Slot) -> bool {
-        self.served.as_ref().is_none_or(|served| served.has(slot))
+        self.served_slots.as_ref().is_none_or(|served| served.has(slot))
     }
 }
 
@@ -30,21 +30,21 @@ impl ShardLedger {
     }
 
     pub(crate) fn customer_records_view(&self) -> CustomerRecordsView {
-        let served = self.slot_ownership.as_ref().map(|ownership| {
-            Box::new(if ownership.shard == self.number { ownership.served } else { Slots::NONE })
+        let served_slots = self.slot_ownership.as_ref().map(|ownership| {
+            Box::new(if ownership.shard == self.shard_number { ownership.served_slots } else { Slots::NONE })
         });
-        let accepts_commands = self.shard.book().behaviour().logs_customer_records();
-        CustomerRecordsView { records: self.customer_records.clone(), accepts_commands, served }
+        let accepts_commands = self.storage.book().behaviour().logs_customer_records();
+        CustomerRecordsView { records: self.customer_records.clone(), accepts_commands, served_slots }
     }
 
     pub(super) fn apply_customer_command(&mut self, body: &[u8]) -> io::Result<Bytes> {
-        let command =
-            RecordsCommand::decode(body).ok_or_else(|| invalid_entry_error("malformed customer command"))?;
+        let command = CustomerRecordsCommand::decode(body)
+            .ok_or_else(|| invalid_entry_error("malformed customer command"))?;
         let owns_all = self.slot_ownership.as_ref().is_none_or(|ownership| {
-            ownership.shard == self.number
+            ownership.shard == self.shard_number
                 && command.writes.iter().all(|write| ownership.accepts_writes_in_slot(write.id.slot()))
         });
-        if !owns_all || !self.shard.book().behaviour().logs_customer_records() {
+        if !owns_all || !self.storage.book().behaviour().logs_customer_records() {
             return Ok(Bytes::from_static(WRONG_SHARD_RESPONSE));
         }
         Ok(if self.customer_records.apply(command) {
@@ -57,10 +57,10 @@ impl ShardLedger {
     /// Drops the records of the other shard once a split can no longer be aborted.
     pub(super) fn drop_unserved_customer_records(&mut self) {
         if let Some(ownership) = &self.slot_ownership
-            && ownership.shard == self.number
-            && ownership.leaving.is_none()
+            && ownership.shard == self.shard_number
+            && ownership.departing_customers.is_none()
         {
-            self.customer_records.retain_slots(|slot| ownership.served.has(slot));
+            self.customer_records.retain_slots(|slot| ownership.served_slots.has(slot));
         }
     }
 }

@@ -17,28 +17,34 @@ use zerocopy::IntoBytes;
 
 /// The data that a read from a cut returns.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum CutContent {
+pub(crate) enum ConsistentReadContent {
     /// The requested accounts.
-    Accounts,
+    RequestedAccounts,
     /// The sums by ledger and code.
-    Lines,
+    GeneralLedgerLines,
     /// The sums by ledger.
-    Totals,
+    LedgerTotals,
 }
 
 impl ShardLedger {
     /// Returns the current state as a part of a cut, or `None` if the shard does not serve the expected slots.
-    pub(crate) fn state_at_cut(&self, request: &CutRequest, content: CutContent) -> Option<ShardStateAtCut> {
+    pub(crate) fn state_at_cut(
+        &self,
+        request: &CutRequest,
+        content: ConsistentReadContent,
+    ) -> Option<ShardStateAtCut> {
         if let Some(ownership) = &self.slot_ownership {
-            let slot_count: u32 = ownership.served.as_bytes().iter().map(|byte| byte.count_ones()).sum();
-            if ownership.shard != self.number || slot_count != request.slot_count {
+            let slot_count: u32 =
+                ownership.served_slots.as_bytes().iter().map(|byte| byte.count_ones()).sum();
+            if ownership.shard != self.shard_number || slot_count != request.slot_count {
                 return None;
             }
         }
         let requested: BTreeSet<AccountId> =
             request.accounts.iter().map(|id| AccountId::new(u128_from_wire(Some(*id)))).collect();
         let is_read = |open: &CrossShardTransfer| {
-            content != CutContent::Accounts || requested.contains(&open.transfer.debit_account_id)
+            content != ConsistentReadContent::RequestedAccounts
+                || requested.contains(&open.transfer.debit_account_id)
         };
         let in_flight = self.cross_shard_transfers().due_after(0).map(|(_, open)| open).filter(is_read);
         let in_flight: Vec<InFlightTransfer> = in_flight.map(|open| self.with_payer_amounts(&open)).collect();
@@ -53,18 +59,20 @@ impl ShardLedger {
             !is_listed
         };
         let mut part = ShardStateAtCut {
-            clock: self.shard.book().clock().get(),
+            clock: self.storage.book().clock().get(),
             in_flight,
             ..ShardStateAtCut::default()
         };
         match content {
-            CutContent::Lines => {
+            ConsistentReadContent::GeneralLedgerLines => {
                 let balance: TrialBalance = self.served_accounts().filter(is_summed).collect();
                 part.lines = balance.into_lines().iter().map(reports::line_message).collect();
             }
-            CutContent::Totals => part.totals = sum_by_ledger(self.served_accounts().filter(is_summed)),
-            CutContent::Accounts => {
-                let found = requested.iter().filter_map(|id| self.shard.book().account(*id));
+            ConsistentReadContent::LedgerTotals => {
+                part.totals = sum_by_ledger(self.served_accounts().filter(is_summed));
+            }
+            ConsistentReadContent::RequestedAccounts => {
+                let found = requested.iter().filter_map(|id| self.storage.book().account(*id));
                 listed.extend(found.map(|account| self.account_view(account)));
             }
         }
@@ -75,14 +83,15 @@ impl ShardLedger {
     /// Returns a transfer with the amounts that it currently adds to the payer's debits.
     fn with_payer_amounts(&self, open: &CrossShardTransfer) -> InFlightTransfer {
         let transfer = &open.transfer;
-        let hold = self.shard.book().pendings().get(transfer.id);
+        let hold = self.storage.book().pendings().get(transfer.id);
         InFlightTransfer {
             id: u128_to_wire(transfer.id.get()),
             payer: u128_to_wire(transfer.debit_account_id.get()),
             payee: u128_to_wire(transfer.credit_account_id.get()),
             has_one_record: open.has_one_record(),
             pending: hold.and_then(|hold| u128_to_wire(hold.transfer.amount.get())),
-            posted: u128_to_wire(open.posted.get()).filter(|_| open.stage() == CrossShardStage::Posting),
+            posted: u128_to_wire(open.posted_amount_or_initiator.get())
+                .filter(|_| open.stage() == CrossShardStage::Posting),
         }
     }
 

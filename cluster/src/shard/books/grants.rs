@@ -115,23 +115,23 @@ pub fn parse_rejection(response: &[u8]) -> Option<String> {
 impl ShardLedger {
     /// Returns the grants recorded in this shard's log.
     pub(crate) fn grants(&self) -> &ShardGrants {
-        &self.grants
+        &self.access_grants
     }
 
     /// Sets the grants loaded from a checkpoint.
     #[must_use]
-    pub(crate) fn with_grants(self, grants: ShardGrants) -> Self {
-        Self { grants, ..self }
+    pub(crate) fn with_grants(self, access_grants: ShardGrants) -> Self {
+        Self { access_grants, ..self }
     }
 
     /// Sets the caller of the subsequent commands.
     pub(super) fn apply_set_caller_command(&mut self, body: &[u8]) -> io::Result<()> {
-        self.caller = CallerEntry::decode(body).map_err(invalid_entry_error)?;
-        let name = &self.caller.name;
-        self.shard.set_caller(name);
+        self.current_caller = CallerEntry::decode(body).map_err(invalid_entry_error)?;
+        let name = &self.current_caller.name;
+        self.storage.set_caller(name);
         // Usually this is the previous caller, with an empty one between log entries.
-        if !name.is_empty() && *name != self.parsed_caller.0 {
-            self.parsed_caller = (name.clone(), RequesterAndApprover::parse(name));
+        if !name.is_empty() && *name != self.cached_parsed_caller.0 {
+            self.cached_parsed_caller = (name.clone(), RequesterAndApprover::parse(name));
         }
         Ok(())
     }
@@ -139,8 +139,8 @@ impl ShardLedger {
     /// Applies a grants update from the log and records it in history.
     pub(super) fn apply_grants(&mut self, proposed_time: u64, body: &[u8]) -> io::Result<Bytes> {
         let update: GrantsUpdate = serde_json::from_slice(body).map_err(invalid_entry_error)?;
-        if self.grants.apply(self.number, update) {
-            self.shard.record_grants(std::str::from_utf8(body).map_err(invalid_entry_error)?);
+        if self.access_grants.apply(self.shard_number, update) {
+            self.storage.record_grants(std::str::from_utf8(body).map_err(invalid_entry_error)?);
             // Counts this as a command, so that ledgers at the same command count are identical.
             self.timestamp_and_apply(proposed_time, &Command::Pulse)?;
         }
@@ -152,7 +152,7 @@ impl ShardLedger {
     pub(super) fn apply_daily_total(&mut self, proposed_time: u64, body: &[u8]) -> io::Result<Bytes> {
         let order: DailyLimitCommand = serde_json::from_slice(body).map_err(invalid_entry_error)?;
         let day = self.day_for_daily_totals(proposed_time);
-        let reply = self.grants.apply_daily_limit_command(day, order);
+        let reply = self.access_grants.apply_daily_limit_command(day, order);
         // Counts this as a command, so that ledgers at the same command count are identical.
         self.timestamp_and_apply(proposed_time, &Command::Pulse)?;
         Ok(Bytes::from(serde_json::to_vec(&reply).map_err(invalid_entry_error)?))
@@ -176,8 +176,9 @@ impl ShardLedger {
     /// Returns the response to a command that its callers are not authorised for, or `None` if they are.
     pub(super) fn access_denial_response(&self, number: u16, body: &[u8]) -> io::Result<Option<Bytes>> {
         let anonymous = RequesterAndApprover::default();
-        let callers = if self.caller.name.is_empty() { &anonymous } else { &self.parsed_caller.1 };
-        self.access_denial_response_for((callers, self.caller.grants_version), number, body)
+        let callers =
+            if self.current_caller.name.is_empty() { &anonymous } else { &self.cached_parsed_caller.1 };
+        self.access_denial_response_for((callers, self.current_caller.grants_version), number, body)
     }
 
     /// Like [`ShardLedger::access_denial_response`], for the given callers and the grants version that admitted them.
@@ -187,7 +188,7 @@ impl ShardLedger {
         number: u16,
         body: &[u8],
     ) -> io::Result<Option<Bytes>> {
-        if !self.grants.is_enforced() || self.behaviour() < AUTHORIZATION_BEHAVIOUR_MIN {
+        if !self.access_grants.is_enforced() || self.behaviour() < AUTHORIZATION_BEHAVIOUR_MIN {
             return Ok(None);
         }
         #[cfg(feature = "mutations")]
@@ -196,9 +197,9 @@ impl ShardLedger {
         }
         let retry = || Some(Bytes::from_static(WRONG_SHARD_RESPONSE));
         Ok(match self.authorize_command(callers, number, body)? {
-            Some(_) if !self.grants.has_complete_grants_for_shard(self.number) => retry(),
+            Some(_) if !self.access_grants.has_complete_grants_for_shard(self.shard_number) => retry(),
             None | Some(Ok(())) => None,
-            Some(Err(_)) if grants_version > self.grants.version() => retry(),
+            Some(Err(_)) if grants_version > self.access_grants.version() => retry(),
             Some(Err(AccessDenial::NeedsApproval { .. })) if self.is_duplicate(number, body)? => None,
             Some(Err(rejection)) => Some(encode_forbidden_response(&rejection)),
         })
@@ -227,9 +228,12 @@ impl ShardLedger {
                     self.authorize_with_check(callers, |authoriser| authoriser.check_loan_events(&orders)),
                 ),
                 // The cluster also closes days on its own, once an operator has requested it.
-                Ok(LoanCommand::DayEnd { .. }) if !self.caller.name.is_empty() => {
+                Ok(LoanCommand::DayEnd { .. }) if !self.current_caller.name.is_empty() => {
                     Some(self.authorize_with_check(callers, |authoriser| {
-                        authoriser.holders.check_role(authoriser.principal, Operation::CloseDay).map(|_| ())
+                        authoriser
+                            .permissions
+                            .check_role(authoriser.principal, Operation::CloseDay)
+                            .map(|_| ())
                     }))
                 }
                 // Products come from the cluster directory. An undecodable command has no effect.
@@ -272,16 +276,22 @@ impl ShardLedger {
         callers: &RequesterAndApprover,
         check: impl Fn(CommandAuthoriser<'_>) -> Result<(), AccessDenial>,
     ) -> Result<(), AccessDenial> {
-        let behaviour = Behaviour::new(self.behaviour());
-        self.grants.authorize(callers, |holders, principal, eyes| {
-            check(CommandAuthoriser { holders, principal, approval: eyes, facts: self, behaviour })
+        let behaviour_version = Behaviour::new(self.behaviour());
+        self.access_grants.authorize(callers, |permissions, principal, eyes| {
+            check(CommandAuthoriser {
+                permissions,
+                principal,
+                approval_role: eyes,
+                authorisation_facts: self,
+                behaviour_version,
+            })
         })
     }
 
     /// Returns the day to which daily totals apply: the business date or, before there is one, the date of
     /// the log time as advanced by the leader's clock.
     pub(crate) fn day_for_daily_totals(&self, proposed: u64) -> i32 {
-        let book = self.shard.book();
+        let book = self.storage.book();
         let time = || book.clock().get().max(proposed);
         let by_clock = || i32::try_from(time() / NANOSECONDS_PER_DAY).unwrap_or(i32::MAX);
         book.loans().business_date().map_or_else(by_clock, BusinessDate::get)
@@ -291,32 +301,34 @@ impl ShardLedger {
     /// limits that it would set.
     pub(super) fn command_limit_usage(&self, number: u16, body: &[u8]) -> CommandLimitUsage {
         let mut usage_of = CommandLimitUsage::default();
-        if self.caller.name.is_empty()
-            || !self.grants.is_enforced()
-            || !self.shard.book().behaviour().authorises_all_money_movements()
+        if self.current_caller.name.is_empty()
+            || !self.access_grants.is_enforced()
+            || !self.storage.book().behaviour().authorises_all_money_movements()
         {
             return usage_of;
         }
-        let has_daily_limit = self.grants.accountable_person(&self.parsed_caller.1).is_some();
+        let has_daily_limit = self.access_grants.accountable_person(&self.cached_parsed_caller.1).is_some();
         match number {
             book::LOANS if has_daily_limit => {
                 if let Ok(LoanCommand::Orders(orders)) = LoanCommand::decode(body) {
-                    usage_of.moved = index_amounts_by_event(amounts_moved_by_loan_events(&orders, self));
+                    usage_of.moved_amounts_by_event =
+                        index_amounts_by_event(amounts_moved_by_loan_events(&orders, self));
                 }
             }
             book::AGREEMENTS => match AgreementCommand::decode(body) {
                 Ok(AgreementCommand::Orders(orders)) => {
-                    usage_of.moved = if has_daily_limit {
+                    usage_of.moved_amounts_by_event = if has_daily_limit {
                         index_amounts_by_event(amounts_moved_by_agreements(&orders, self))
                     } else {
                         Vec::new()
                     };
-                    usage_of.limits =
+                    usage_of.customer_limit_changes =
                         orders.iter().filter_map(|order| self.customer_limits_set_by(order)).collect();
                 }
                 Ok(AgreementCommand::Lend(loans)) if has_daily_limit => {
                     let orders: Vec<LoanOrder> = loans.into_iter().map(|loan| loan.order).collect();
-                    usage_of.moved = index_amounts_by_event(amounts_moved_by_loan_events(&orders, self));
+                    usage_of.moved_amounts_by_event =
+                        index_amounts_by_event(amounts_moved_by_loan_events(&orders, self));
                 }
                 Ok(AgreementCommand::Lend(_) | AgreementCommand::PutProduct(_)) | Err(_) => {}
             },
@@ -326,9 +338,12 @@ impl ShardLedger {
             | book::OPEN_ACCOUNTS
                 if has_daily_limit =>
             {
-                usage_of.moved = index_amounts_by_event(amounts_moved_by_records(number, body, self));
+                usage_of.moved_amounts_by_event =
+                    index_amounts_by_event(amounts_moved_by_records(number, body, self));
             }
-            book::END_CHAINS if has_daily_limit => usage_of.moved = amounts_moved_by_chain_ends(body, self),
+            book::END_CHAINS if has_daily_limit => {
+                usage_of.moved_amounts_by_event = amounts_moved_by_chain_ends(body, self);
+            }
             _moves_nothing => {}
         }
         usage_of
@@ -340,45 +355,48 @@ impl ShardLedger {
     fn customer_limits_set_by(&self, order: &AgreementOrder) -> Option<(u128, bool)> {
         let AgreementAction::SetCustomer(_) = &order.act else { return None };
         let (principal, customer) =
-            (self.parsed_caller.1.requester.as_ref()?, owning_customer_id(order.account_id));
+            (self.cached_parsed_caller.1.requester.as_ref()?, owning_customer_id(order.account_id));
         let can_lend = self
-            .grants
+            .access_grants
             .permission_table()
             .get(principal)
             .is_some_and(|permissions| permissions.has_permission(Permission::Lend));
         let had_none = self.customer_record_of_account(order.account_id).is_none();
-        Some((customer, !can_lend && (had_none || self.grants.has_teller_set_limits(customer))))
+        Some((customer, !can_lend && (had_none || self.access_grants.has_teller_set_limits(customer))))
     }
 
     /// Records the events that took effect. Duplicates were already counted the first time.
     pub(super) fn record_usage(&mut self, usage_of: CommandLimitUsage, number: u16, response: &[u8]) {
-        for (customer, by_teller) in usage_of.limits {
-            if self.grants.has_teller_set_limits(customer) != by_teller {
-                self.grants.record_limit_setter(customer, by_teller);
+        for (customer, by_teller) in usage_of.customer_limit_changes {
+            if self.access_grants.has_teller_set_limits(customer) != by_teller {
+                self.access_grants.record_limit_setter(customer, by_teller);
             }
         }
-        if usage_of.moved.is_empty() {
+        if usage_of.moved_amounts_by_event.is_empty() {
             return;
         }
-        let Some(person) = self.grants.accountable_person(&self.parsed_caller.1).cloned() else { return };
+        let Some(person) = self.access_grants.accountable_person(&self.cached_parsed_caller.1).cloned()
+        else {
+            return;
+        };
         let (day, done) =
-            (self.day_for_daily_totals(self.proposed_time), which_events_were_applied(number, response));
-        for (index, (ledger, kind, amount)) in usage_of.moved {
+            (self.day_for_daily_totals(self.leader_timestamp), which_events_were_applied(number, response));
+        for (index, (ledger, kind, amount)) in usage_of.moved_amounts_by_event {
             if done.get(index) == Some(&true) {
-                self.grants.unapproved_daily_totals_mut().add(&person, day, (ledger, kind), amount);
+                self.access_grants.unapproved_daily_totals_mut().add(&person, day, (ledger, kind), amount);
             }
         }
     }
 
     fn customer_record_of_account(&self, account: AccountId) -> Option<CustomerRecord> {
-        let (_, customer) = self.shard.book().restrictions_and_customer(account)?;
+        let (_, customer) = self.storage.book().restrictions_and_customer(account)?;
         customer.map(|customer| customer.record)
     }
 
     /// Returns whether every event of a command was applied before. A retry then gets the original response,
     /// regardless of the current daily totals.
     fn is_duplicate(&self, number: u16, body: &[u8]) -> io::Result<bool> {
-        if !self.shard.book().behaviour().authorises_all_money_movements() {
+        if !self.storage.book().behaviour().authorises_all_money_movements() {
             return Ok(false);
         }
         match number {
@@ -394,7 +412,7 @@ impl ShardLedger {
             }
             book::LOANS => Ok(match LoanCommand::decode(body) {
                 Ok(LoanCommand::Orders(orders)) => {
-                    orders.iter().all(|order| self.shard.book().loans().contains_event(order.id))
+                    orders.iter().all(|order| self.storage.book().loans().contains_event(order.id))
                 }
                 Ok(LoanCommand::DayEnd { .. } | LoanCommand::PutProduct(_)) | Err(_) => false,
             }),
@@ -410,7 +428,10 @@ fn which_events_were_applied(number: u16, response: &[u8]) -> Vec<bool> {
         kind::RESERVE_ON_SOURCE => {
             let results = steps::decode_step_results(response).unwrap_or_default();
             let is_new = |progress| {
-                !matches!(progress, steps::EventDisposition::AlreadyInFlight | steps::EventDisposition::Known)
+                !matches!(
+                    progress,
+                    steps::EventDisposition::AlreadyInFlight | steps::EventDisposition::AlreadyDecided
+                )
             };
             results.into_iter().map(|(result, progress)| result.status == 0 && is_new(progress)).collect()
         }
@@ -441,9 +462,9 @@ fn which_events_were_applied(number: u16, response: &[u8]) -> Vec<bool> {
 #[derive(Default)]
 pub(super) struct CommandLimitUsage {
     /// Each amount with the index of its event.
-    moved: Vec<(usize, MovedAmount)>,
+    moved_amounts_by_event: Vec<(usize, MovedAmount)>,
     /// The customers whose limits the command sets, and whether those limits then count as teller-set.
-    limits: Vec<(u128, bool)>,
+    customer_limit_changes: Vec<(u128, bool)>,
 }
 
 /// Indexes a list that has one amount per event.
@@ -461,7 +482,7 @@ impl AuthorisationFacts for ShardLedger {
         if specified_product != 0 {
             return (self.ledger_of_product(specified_product), specified_product);
         }
-        let (loans, accounts) = (self.shard.book().loans(), self.shard.book().accounts());
+        let (loans, accounts) = (self.storage.book().loans(), self.storage.book().accounts());
         let event = || order.act.event().and_then(|event| loans.applied_operation(event, accounts));
         let loan_id =
             if order.loan_id == 0 { event().map_or(0, |(event, _)| event.loan_id) } else { order.loan_id };
@@ -470,21 +491,21 @@ impl AuthorisationFacts for ShardLedger {
     }
 
     fn ledger_of_product(&self, product_id: ProductId) -> u32 {
-        self.shard.book().loans().product(product_id).map_or(0, |product| product.ledger.get())
+        self.storage.book().loans().product(product_id).map_or(0, |product| product.ledger.get())
     }
 
     fn product_of_loan(&self, loan_id: LoanId) -> ProductId {
-        let (loans, accounts) = (self.shard.book().loans(), self.shard.book().accounts());
+        let (loans, accounts) = (self.storage.book().loans(), self.storage.book().accounts());
         // Collections also apply to takings loans, which are not in the loan register.
-        let of_case = || self.shard.book().collections().case(loan_id).map(|case| case.product_id);
+        let of_case = || self.storage.book().collections().case(loan_id).map(|case| case.product_id);
         let product_id =
             loans.loan(loan_id, accounts).map(|loan| loans.product_of(&loan).id).or_else(of_case);
         product_id.filter(|id| loans.product(*id).is_some()).unwrap_or(0)
     }
 
     fn amount_moved_by(&self, order: &LoanOrder) -> Amount {
-        let (loans, accounts) = (self.shard.book().loans(), self.shard.book().accounts());
-        let counts_changes = self.shard.book().behaviour().counts_loan_changes_towards_limits();
+        let (loans, accounts) = (self.storage.book().loans(), self.storage.book().accounts());
+        let counts_changes = self.storage.book().behaviour().counts_loan_changes_towards_limits();
         let view_of = |loan| counts_changes.then(|| loans.view(loan, accounts)).flatten();
         if matches!(order.act, LoanAction::Reschedule(_)) {
             let owed = view_of(order.loan_id).map(|view| view.owed_today.total().or_zero().to_amount());
@@ -509,18 +530,18 @@ impl AuthorisationFacts for ShardLedger {
     }
 
     fn ledger_of(&self, account: AccountId) -> LedgerCode {
-        let accounts = self.shard.book().accounts();
+        let accounts = self.storage.book().accounts();
         accounts.slot_of(account).map_or_else(LedgerCode::default, |slot| accounts.get(slot).ledger)
     }
 
     fn reservation(&self, pending: TransferId) -> (LedgerCode, Amount) {
-        let pendings = self.shard.book().pendings();
+        let pendings = self.storage.book().pendings();
         let open = pendings.get(pending).or_else(|| pendings.get(step_id(pending, Step::Hold)));
         open.map_or_else(Default::default, reserved_amount)
     }
 
     fn linked_reservation_totals(&self, pending: TransferId) -> Vec<(LedgerCode, Amount)> {
-        let pendings = self.shard.book().pendings();
+        let pendings = self.storage.book().pendings();
         let Some(open) = pendings.get(pending) else { return vec![self.reservation(pending)] };
         let mut sums: BTreeMap<LedgerCode, Amount> = BTreeMap::new();
         for (ledger, amount) in pendings.in_linked_chain(open.chain).map(reserved_amount) {
@@ -544,17 +565,17 @@ impl AuthorisationFacts for ShardLedger {
     fn relaxes_restrictions(&self, account: AccountId, record: &CustomerRecord) -> bool {
         self.customer_record_of_account(account)
             .is_some_and(|existing| relaxes_customer_restrictions(&existing, record))
-            && !self.grants.has_teller_set_limits(owning_customer_id(account))
+            && !self.access_grants.has_teller_set_limits(owning_customer_id(account))
     }
 
     fn relaxes_rule(&self, account: AccountId, rule: &SpendingRule) -> bool {
-        let today = self.day_for_daily_totals(self.proposed_time);
-        let current = self.shard.book().restrictions_and_customer(account);
+        let today = self.day_for_daily_totals(self.leader_timestamp);
+        let current = self.storage.book().restrictions_and_customer(account);
         current.is_some_and(|(current, _)| rule_changes::relaxes_spending_rule(&current, rule, today))
     }
 
     fn funds_free_of_holds(&self, account: AccountId) -> Option<u128> {
-        let book = self.shard.book();
+        let book = self.storage.book();
         let (restrictions, _) =
             book.restrictions_and_customer(account).filter(|(agreed, _)| !agreed.holds.is_empty())?;
         let held = restrictions.holds.values().map(|hold| hold.amount.get()).fold(0, u128::saturating_add);
@@ -565,7 +586,7 @@ impl AuthorisationFacts for ShardLedger {
 
     fn debit_of_payout_reversal(&self, order: &LoanOrder) -> Option<(AccountId, Amount)> {
         let LoanAction::Reverse { event_id } = order.act else { return None };
-        let (loans, accounts) = (self.shard.book().loans(), self.shard.book().accounts());
+        let (loans, accounts) = (self.storage.book().loans(), self.storage.book().accounts());
         let (event, _) = loans.applied_operation(event_id, accounts)?;
         if !matches!(
             event.act,
@@ -579,9 +600,9 @@ impl AuthorisationFacts for ShardLedger {
     }
 
     fn daily_limit_usage(&self, principal: &Principal, ledger: u32, kind: DailyTotalKind) -> u128 {
-        let day = self.day_for_daily_totals(self.proposed_time);
-        self.grants.unapproved_daily_totals().total_for(
-            self.grants.resolve_person_alias(principal),
+        let day = self.day_for_daily_totals(self.leader_timestamp);
+        self.access_grants.unapproved_daily_totals().total_for(
+            self.access_grants.resolve_person_alias(principal),
             day,
             ledger,
             kind,

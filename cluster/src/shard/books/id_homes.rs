@@ -21,16 +21,16 @@ const OBJECTS_PER_PAGE: usize = 2_048;
 
 impl ShardLedger {
     pub(crate) fn id_records(&self) -> &ForwardingRecords {
-        &self.id_records
+        &self.id_forwarding_records
     }
 
     pub(crate) fn id_records_mut(&mut self) -> &mut ForwardingRecords {
-        &mut self.id_records
+        &mut self.id_forwarding_records
     }
 
     #[must_use]
-    pub(crate) fn with_forwarding_records(self, id_records: ForwardingRecords) -> Self {
-        Self { id_records, ..self }
+    pub(crate) fn with_forwarding_records(self, id_forwarding_records: ForwardingRecords) -> Self {
+        Self { id_forwarding_records, ..self }
     }
 
     /// Returns whether this shard may change the record of an id, given that the cluster directory names it as
@@ -41,40 +41,41 @@ impl ShardLedger {
 
     /// Returns whether this shard, as the id's home, can create the object without claiming the id first.
     pub(crate) fn can_create_without_id_claim(&self, object: &IdWithOwner) -> bool {
-        self.may_write_forwarding_record(object.id) && !self.id_records.conflicts_with(object)
+        self.may_write_forwarding_record(object.id) && !self.id_forwarding_records.conflicts_with(object)
     }
 
     /// Returns the number of slots that this shard serves, or zero if it was never split.
     pub(crate) fn served_slot_count(&self) -> u32 {
-        let served = self.slot_ownership().map_or(&[][..], |ownership| ownership.served.as_bytes());
+        let served = self.slot_ownership().map_or(&[][..], |ownership| ownership.served_slots.as_bytes());
         served.iter().map(|byte| byte.count_ones()).sum()
     }
 
     /// Returns the object if this shard serves it.
     fn object_if_served(&self, kind: IdKind, id: u128) -> Option<IdWithOwner> {
-        let book = self.shard.book();
+        let book = self.storage.book();
         let account = kind.account_of_object(book, id).filter(|account| book.accounts().serves(*account))?;
         let owner = OwningCustomer::from_account(account);
         // A split copies the bank's own objects, but only the first shard serves them.
-        (owner != OwningCustomer::BANK || self.number == 1).then_some(IdWithOwner { kind, id, owner })
+        (owner != OwningCustomer::BANK || self.shard_number == 1).then_some(IdWithOwner { kind, id, owner })
     }
 
     /// Returns whether this shard has an id's object, a forwarding record for it, or neither.
     pub(crate) fn id_presence(&self, asked: IdWithOwner) -> IdEntry<IdPresence> {
         if let Some(object) = self.object_if_served(asked.kind, asked.id) {
-            return IdEntry::new(object, IdPresence::Here);
+            return IdEntry::new(object, IdPresence::HasObject);
         }
-        let record = self.id_records.get(asked.kind, asked.id);
-        record
-            .map_or(IdEntry::new(asked, IdPresence::Absent), |record| record.with_code(IdPresence::Forwarded))
+        let record = self.id_forwarding_records.get(asked.kind, asked.id);
+        record.map_or(IdEntry::new(asked, IdPresence::Absent), |record| {
+            record.with_code(IdPresence::HasForwardingRecord)
+        })
     }
 
     /// Wraps entries as the response to a query.
     pub(crate) fn build_id_query_response(&self, entries: Vec<IdEntry<IdPresence>>) -> IdQueryResponse {
         IdQueryResponse {
-            stage: self.id_records.stage(),
+            backfill_stage: self.id_forwarding_records.stage(),
             has_more: false,
-            slots: self.served_slot_count(),
+            served_slot_count: self.served_slot_count(),
             entries,
         }
     }
@@ -83,15 +84,16 @@ impl ShardLedger {
     pub(crate) fn list_served_object_ids(&self, page: usize) -> IdQueryResponse {
         let start = page.saturating_mul(OBJECTS_PER_PAGE);
         let end = start.saturating_add(OBJECTS_PER_PAGE);
-        let entries = self.served_object_ids(start, end).map(|object| IdEntry::new(object, IdPresence::Here));
-        let has_more = IdKind::ALL.iter().any(|kind| kind.id_at(self.shard.book(), end).is_some());
+        let entries =
+            self.served_object_ids(start, end).map(|object| IdEntry::new(object, IdPresence::HasObject));
+        let has_more = IdKind::ALL.iter().any(|kind| kind.id_at(self.storage.book(), end).is_some());
         IdQueryResponse { has_more, ..self.build_id_query_response(entries.collect()) }
     }
 
     /// Iterates over the served objects of all kinds in a range of positions.
     fn served_object_ids(&self, start: usize, end: usize) -> impl Iterator<Item = IdWithOwner> {
         IdKind::ALL.iter().copied().flat_map(move |kind| {
-            let ids = (start..end).map_while(move |position| kind.id_at(self.shard.book(), position));
+            let ids = (start..end).map_while(move |position| kind.id_at(self.storage.book(), position));
             ids.filter_map(move |id| self.object_if_served(kind, id))
         })
     }
@@ -99,21 +101,21 @@ impl ShardLedger {
     pub(super) fn apply_forwarding_record_command(&mut self, number: u16, body: &[u8]) -> io::Result<Bytes> {
         if number == ADVANCE_BACKFILL_STAGE {
             let stage = body.first().copied().and_then(BackfillStage::from_number);
-            self.id_records
+            self.id_forwarding_records
                 .advance_backfill_stage(stage.ok_or_else(|| invalid_entry_error("unknown stage"))?);
             return Ok(Bytes::new());
         }
         let changes = id_entries::decode::<ForwardingRecordChange>(body);
         let changes = changes.ok_or_else(|| invalid_entry_error("malformed forwarding record"))?;
-        if !changes.iter().all(|change| self.may_write_forwarding_record(change.object.id)) {
+        if !changes.iter().all(|change| self.may_write_forwarding_record(change.id_with_owner.id)) {
             return Ok(Bytes::from_static(WRONG_SHARD_RESPONSE));
         }
         let mut results = Vec::with_capacity(changes.len());
         for change in &changes {
-            if self.object_if_served(change.object.kind, change.object.id).is_none() {
-                self.id_records.apply(change);
+            if self.object_if_served(change.id_with_owner.kind, change.id_with_owner.id).is_none() {
+                self.id_forwarding_records.apply(change);
             }
-            results.push(self.id_presence(change.object));
+            results.push(self.id_presence(change.id_with_owner));
         }
         Ok(id_entries::encode(&results))
     }
@@ -121,15 +123,15 @@ impl ShardLedger {
     /// Returns whether a command may create its objects now. It may not if another slot has claimed one of the
     /// ids since the leader checked, or if an id's home slot is moving to another shard.
     pub(super) fn admits_new_ids(&self, number: u16, body: &[u8]) -> bool {
-        let book = self.shard.book();
-        let leaving = self.slot_ownership().and_then(|ownership| ownership.leaving.as_ref());
+        let book = self.storage.book();
+        let leaving = self.slot_ownership().and_then(|ownership| ownership.departing_customers.as_ref());
         let leaving = leaving.filter(|_| book.behaviour().forwards_ids_from_home_slots());
-        if self.id_records.is_empty() && leaving.is_none() {
+        if self.id_forwarding_records.is_empty() && leaving.is_none() {
             return true;
         }
         new_ids::ids_created_by_command(number, body).iter().all(|object| {
             let is_moving = leaving.is_some_and(|leaving| leaving.slots.has(home_slot_of_id(object.id)));
-            !(is_moving || self.id_records.conflicts_with(object))
+            !(is_moving || self.id_forwarding_records.conflicts_with(object))
                 || object.kind.is_known_to_book(book, object.id)
         })
     }
@@ -137,13 +139,16 @@ impl ShardLedger {
     /// Updates the records after a split command: adds them for the objects that the split separates from their
     /// home slots, and drops those of slots that another shard now serves.
     pub(super) fn split_id_records(&mut self, number: u16) {
-        let Some(ownership) = self.slot_ownership().filter(|ownership| ownership.shard == self.number) else {
+        let Some(ownership) = self.slot_ownership().filter(|ownership| ownership.shard == self.shard_number)
+        else {
             return;
         };
-        let served = ownership.served;
+        let served = ownership.served_slots;
         let is_release = number == split_command::kind::SPLIT_RELEASE_SLOTS_KIND
-            && self.shard.book().behaviour().forwards_ids_from_home_slots();
-        if let Some(moving) = ownership.leaving.as_ref().filter(|_| is_release).map(|leaving| leaving.slots) {
+            && self.storage.book().behaviour().forwards_ids_from_home_slots();
+        if let Some(moving) =
+            ownership.departing_customers.as_ref().filter(|_| is_release).map(|leaving| leaving.slots)
+        {
             let is_separated = |object: &IdWithOwner| {
                 let home = home_slot_of_id(object.id);
                 served.has(home)
@@ -152,9 +157,10 @@ impl ShardLedger {
             let separated: Vec<IdWithOwner> =
                 self.served_object_ids(0, usize::MAX).filter(is_separated).collect();
             for object in separated {
-                self.id_records.apply(&IdEntry::new(object, ForwardingRecordChange::Register));
+                self.id_forwarding_records
+                    .apply(&IdEntry::new(object, ForwardingRecordChange::RegisterExistingObject));
             }
         }
-        self.id_records.retain_served_slots(&served);
+        self.id_forwarding_records.retain_served_slots(&served);
     }
 }

@@ -43,18 +43,23 @@ impl ShardLedger {
 
     pub(super) fn apply_quota_command(&mut self, body: &[u8]) -> io::Result<Bytes> {
         let command: QuotaCommand = serde_json::from_slice(body).map_err(invalid_entry_error)?;
-        if !self.shard.book().behaviour().limits_products_across_shards() {
+        if !self.storage.book().behaviour().limits_products_across_shards() {
             return Ok(Bytes::from_static(WRONG_SHARD_RESPONSE));
         }
-        let usage = self.shard.book().product_usage(command.product);
-        let (is_accepted, ballot) = self.lending_quotas.apply(&command, usage);
-        let response = QuotaResponse { is_accepted, ballot, usage, slots: self.served_slot_count() };
+        let usage = self.storage.book().product_usage(command.product);
+        let (is_accepted, highest_round_number) = self.lending_quotas.apply(&command, usage);
+        let response = QuotaResponse {
+            is_accepted,
+            highest_round_number,
+            usage,
+            served_slot_count: self.served_slot_count(),
+        };
         Ok(serde_json::to_vec(&response).map_err(invalid_entry_error)?.into())
     }
 
     /// Returns, for each product with limits, an upper bound on the usage that a command adds.
     fn quota_demands(&self, number: u16, body: &[u8]) -> Vec<QuotaDemand> {
-        let book = self.shard.book();
+        let book = self.storage.book();
         if !matches!(number, kind::LOANS | kind::AGREEMENTS)
             || !book.behaviour().limits_products_across_shards()
             || !book.has_product_limits()
@@ -70,8 +75,10 @@ impl ShardLedger {
             }
             let exposure =
                 i128::try_from(opening.amount.get().saturating_mul(QUOTA_DEMAND_FACTOR)).unwrap_or(i128::MAX);
-            let amount =
-                &mut demands.entry(product).or_insert(QuotaDemand { product, limits, amount: [0; 2] }).amount;
+            let amount = &mut demands
+                .entry(product)
+                .or_insert(QuotaDemand { product, limits, added_usage_max: [0; 2] })
+                .added_usage_max;
             *amount = [amount[0].saturating_add(exposure), amount[1] + 1];
         }
         demands.into_values().collect()
@@ -80,7 +87,7 @@ impl ShardLedger {
     /// Restricts the book to this shard's quotas for one command, and returns the products concerned. If a quota
     /// may not suffice, returns the command's response instead.
     pub(super) fn enforce_quotas(&mut self, number: u16, body: &[u8]) -> Result<Vec<ProductId>, Bytes> {
-        let (demands, book) = (self.quota_demands(number, body), self.shard.book());
+        let (demands, book) = (self.quota_demands(number, body), self.storage.book());
         let is_unmet = |demand: &&QuotaDemand| {
             !self.lending_quotas.covers_demand(demand, book.product_usage(demand.product))
         };
@@ -92,7 +99,7 @@ impl ShardLedger {
         }
         let products: Vec<ProductId> = demands.iter().map(|demand| demand.product).collect();
         for product in &products {
-            self.shard
+            self.storage
                 .set_remote_product_usage(*product, self.lending_quotas.begin_command_under_quota(*product));
         }
         Ok(products)
@@ -101,7 +108,7 @@ impl ShardLedger {
     /// Removes the restrictions that [`Self::enforce_quotas`] set. They are never part of a checkpoint.
     pub(super) fn clear_quota_restrictions(&mut self, products: &[ProductId]) {
         for product in products {
-            self.shard.set_remote_product_usage(*product, [0; 2]);
+            self.storage.set_remote_product_usage(*product, [0; 2]);
         }
     }
 }

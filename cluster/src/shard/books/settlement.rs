@@ -20,11 +20,12 @@ impl ShardLedger {
         );
         for range in ranges {
             self.cross_shard_transfers.remove_payments(*range, |row| {
-                let is_served = serves_payer(self.slot_ownership.as_ref(), self.number, || row.payer_slot());
+                let is_served =
+                    serves_payer(self.slot_ownership.as_ref(), self.shard_number, || row.payer_slot());
                 if is_served {
                     decisions.add(
-                        decisions.events.len(),
-                        row.initiator,
+                        decisions.transfers.len(),
+                        row.initiator_name_index,
                         clearing::acceptance_in_full(row.id),
                     );
                 }
@@ -32,7 +33,7 @@ impl ShardLedger {
             });
         }
         let created = PackedResult { timestamp: Timestamp::ZERO, status: Status::Created.number() };
-        let mut results = vec![(created, EventDisposition::Final); decisions.events.len()];
+        let mut results = vec![(created, EventDisposition::Final); decisions.transfers.len()];
         self.settle_single_record_payments(proposal, &decisions, &mut results)
     }
 
@@ -46,14 +47,15 @@ impl ShardLedger {
         let mut decisions = SingleRecordDecisions::with_capacity(target_decisions.len());
         let mut results = Vec::with_capacity(target_decisions.len());
         for decision in target_decisions {
-            let open = self.cross_shard_transfers().get(decision.id);
+            let open = self.cross_shard_transfers().get(decision.transfer_id);
             let open = open.filter(|open| {
-                open.stage() == CrossShardStage::Out && self.owns_payer(open.transfer.debit_account_id)
+                open.stage() == CrossShardStage::AwaitingTargetDecision
+                    && self.owns_payer(open.transfer.debit_account_id)
             });
             let Some(open) = open else {
                 results.push((
-                    PackedResult { timestamp: self.shard.book().clock(), status: 0 },
-                    EventDisposition::Known,
+                    PackedResult { timestamp: self.storage.book().clock(), status: 0 },
+                    EventDisposition::AlreadyDecided,
                 ));
                 continue;
             };
@@ -68,11 +70,17 @@ impl ShardLedger {
                     open.initiator_index(),
                     clearing::reservation_outcome(&open.transfer, amount),
                 );
-                self.cross_shard_transfers
-                    .remove_payments(AcceptedRange { first: open.transfer.timestamp, count: 1 }, |_| true);
+                self.cross_shard_transfers.remove_payments(
+                    AcceptedRange { first_timestamp: open.transfer.timestamp, payment_count: 1 },
+                    |_| true,
+                );
             } else {
                 self.apply_decision_to_reservation(decision, status, open.is_reservation(), &mut settles)?;
-                self.settled.push((TransferMilestone::Decision, decision.id, result));
+                self.settled_transfers.push((
+                    TransferMilestone::TargetShardDecided,
+                    decision.transfer_id,
+                    result,
+                ));
             }
             results.push((result, EventDisposition::Final));
         }
@@ -93,10 +101,11 @@ impl ShardLedger {
         is_reservation: bool,
         settles: &mut Vec<Transfer>,
     ) -> io::Result<()> {
-        let is_pending = self.shard.book().pendings().get(decision.id).is_some();
+        let is_pending = self.storage.book().pendings().get(decision.transfer_id).is_some();
         if status == Status::Created && is_reservation {
-            let stage = if is_pending { CrossShardStage::Reserved } else { CrossShardStage::Voiding };
-            self.cross_shard_transfers.advance_stage(decision.id, stage, Amount::ZERO);
+            let stage =
+                if is_pending { CrossShardStage::ReservedOnBothShards } else { CrossShardStage::Voiding };
+            self.cross_shard_transfers.advance_stage(decision.transfer_id, stage, Amount::ZERO);
             return Ok(());
         }
         if is_pending {
@@ -104,7 +113,7 @@ impl ShardLedger {
         } else if status == Status::Created {
             return Err(invalid_entry_error("an in-flight transfer without a timeout must remain reserved"));
         }
-        self.cross_shard_transfers.remove(decision.id);
+        self.cross_shard_transfers.remove(decision.transfer_id);
         Ok(())
     }
 
@@ -136,15 +145,16 @@ impl ShardLedger {
         results: &mut [(PackedResult, EventDisposition)],
     ) -> io::Result<()> {
         let mut first = 0;
-        self.settled.reserve(decisions.events.len());
-        for same_caller in decisions.callers.chunk_by(|left, right| left == right) {
+        self.settled_transfers.reserve(decisions.transfers.len());
+        for same_caller in decisions.caller_numbers.chunk_by(|left, right| left == right) {
             let last = first + same_caller.len();
             let name = self.cross_shard_transfers.initiators().name(same_caller[0]).to_owned();
-            self.shard.set_caller(&name);
-            self.shard.allow_cross_shard_steps();
-            let events = &decisions.events[first..last];
+            self.storage.set_caller(&name);
+            self.storage.allow_cross_shard_steps();
+            let events = &decisions.transfers[first..last];
             let outcomes = self.post_transfers(proposal, events)?;
-            for ((event, index), outcome) in events.iter().zip(&decisions.indexes[first..last]).zip(outcomes)
+            for ((event, index), outcome) in
+                events.iter().zip(&decisions.result_indexes[first..last]).zip(outcomes)
             {
                 if outcome.status != Status::Created {
                     return Err(invalid_entry_error(format!(
@@ -154,12 +164,12 @@ impl ShardLedger {
                 }
                 let (result, _) = &mut results[*index];
                 result.timestamp = outcome.timestamp;
-                self.settled.push((TransferMilestone::Decision, event.id, *result));
+                self.settled_transfers.push((TransferMilestone::TargetShardDecided, event.id, *result));
             }
             first = last;
         }
         if first > 0 {
-            self.shard.set_caller(&self.caller.name);
+            self.storage.set_caller(&self.current_caller.name);
         }
         Ok(())
     }
@@ -170,8 +180,8 @@ impl ShardLedger {
             let stage = self.cross_shard_transfers().get(*id).map(|open| open.stage());
             if matches!(stage, Some(CrossShardStage::Posting | CrossShardStage::Voiding)) {
                 self.cross_shard_transfers.remove(*id);
-                let result = PackedResult { timestamp: self.shard.book().clock(), status: 0 };
-                self.settled.push((TransferMilestone::End, *id, result));
+                let result = PackedResult { timestamp: self.storage.book().clock(), status: 0 };
+                self.settled_transfers.push((TransferMilestone::PostedOrVoided, *id, result));
             }
         }
         Bytes::new()
@@ -181,32 +191,32 @@ impl ShardLedger {
 /// The targets' decisions on single-record payments: the events for the book, their callers, and the indexes
 /// of their results.
 struct SingleRecordDecisions {
-    events: Vec<Transfer>,
-    callers: Vec<u32>,
-    indexes: Vec<usize>,
+    transfers: Vec<Transfer>,
+    caller_numbers: Vec<u32>,
+    result_indexes: Vec<usize>,
 }
 
 impl SingleRecordDecisions {
     fn with_capacity(count: usize) -> Self {
         Self {
-            events: Vec::with_capacity(count),
-            callers: Vec::with_capacity(count),
-            indexes: Vec::with_capacity(count),
+            transfers: Vec::with_capacity(count),
+            caller_numbers: Vec::with_capacity(count),
+            result_indexes: Vec::with_capacity(count),
         }
     }
 
     fn add(&mut self, index: usize, caller: u32, event: Transfer) {
-        self.events.push(event);
-        self.callers.push(caller);
-        self.indexes.push(index);
+        self.transfers.push(event);
+        self.caller_numbers.push(caller);
+        self.result_indexes.push(index);
     }
 }
 
 fn build_settlement_transfer(decision: &LegDecision, status: Status) -> Transfer {
     let posts = status == Status::Created;
     Transfer {
-        id: step_id(decision.id, Step::Settle),
-        pending_id: decision.id,
+        id: step_id(decision.transfer_id, Step::Settle),
+        pending_id: decision.transfer_id,
         amount: if posts { decision.amount } else { Amount::ZERO },
         flags: if posts {
             TransferFlags::POST_PENDING_TRANSFER

@@ -20,20 +20,20 @@ use std::io;
 /// The action that one event of the `out` command (`RESERVE_ON_SOURCE`) requires. The corresponding record for the
 /// book is returned alongside it.
 #[derive(Clone, Copy)]
-enum SourceStep {
+enum SourceShardAction {
     /// An event that does not cross shards.
-    Plain,
+    SameShardTransfer,
     /// Pays a customer of the given shard. The amount is reserved without a record until that shard decides.
-    Send(u32),
+    PayToOtherShard(u32),
     /// Reserves an amount on both sides for a customer of the given shard.
-    Reserve(u32),
+    ReserveOnBothShards(u32),
     /// Posts or voids a cross-shard reservation.
-    End,
+    PostOrVoidReservation,
     /// The event posts or voids this transfer, which is still in flight or is created by the same batch, so it must
     /// wait.
-    Wait(TransferId),
+    WaitForInFlightTransfer(TransferId),
     /// The payer's spending rule needs the code of the payee's account.
-    NeedsCode,
+    NeedsPayeeAccountCode,
     /// The event is rejected for a reason that the book cannot see.
     Reject(Status),
 }
@@ -65,8 +65,12 @@ impl ShardLedger {
         let mut has_outgoing = false;
         for index in 0..events.len() {
             let (step, record) = self.plan_source_step(events, index, &created_in_batch, trust)?;
-            if let (SourceStep::Send(_) | SourceStep::Reserve(_), Some(hold)) = (step, &record) {
-                has_outgoing |= matches!(step, SourceStep::Send(_));
+            if let (
+                SourceShardAction::PayToOtherShard(_) | SourceShardAction::ReserveOnBothShards(_),
+                Some(hold),
+            ) = (step, &record)
+            {
+                has_outgoing |= matches!(step, SourceShardAction::PayToOtherShard(_));
                 clearing.add(hold.credit_account_id, hold.ledger);
                 if has_resolutions {
                     created_in_batch.insert(hold.id);
@@ -90,16 +94,16 @@ impl ShardLedger {
         };
         self.open_missing_clearing_accounts(proposal, &clearing)?;
         if !payees.is_empty() {
-            self.shard.set_remote_payees(payees);
+            self.storage.set_remote_payees(payees);
         }
         if has_outgoing {
-            self.shard.allow_cross_shard_steps();
+            self.storage.allow_cross_shard_steps();
         }
-        if self.shard.book().behaviour().rejects_cross_shard_posts_of_closed_payers()
-            && steps.iter().any(|step| matches!(step, SourceStep::End))
+        if self.storage.book().behaviour().rejects_cross_shard_posts_of_closed_payers()
+            && steps.iter().any(|step| matches!(step, SourceShardAction::PostOrVoidReservation))
         {
-            self.shard.mark_next_posts_as_from_client();
-            self.shard.set_posts_to_closed_payees(closed_payees);
+            self.storage.mark_next_posts_as_from_client();
+            self.storage.set_posts_to_closed_payees(closed_payees);
         }
         let outcomes = self.post_with_receivable_payments(proposal, &records, due)?;
         self.record_outgoing_results(events, &steps, records.iter().zip(outcomes))
@@ -113,7 +117,7 @@ impl ShardLedger {
     ) -> (Cow<'a, [Transfer]>, BTreeSet<TransferId>) {
         let (mut unmarked, mut posts) = (Cow::Borrowed(events), BTreeSet::new());
         if trust == CrossShardFlags::Trusted
-            && self.shard.book().behaviour().rejects_cross_shard_posts_to_closed_payees()
+            && self.storage.book().behaviour().rejects_cross_shard_posts_to_closed_payees()
         {
             for (index, event) in events.iter().enumerate() {
                 if event.timestamp == steps::PAYEE_CLOSED_MARKER
@@ -131,35 +135,41 @@ impl ShardLedger {
     fn record_outgoing_results<'a>(
         &mut self,
         events: &[Transfer],
-        steps: &[SourceStep],
+        steps: &[SourceShardAction],
         mut outcomes: impl Iterator<Item = (&'a Transfer, Outcome<Status>)>,
     ) -> io::Result<Bytes> {
         let mut response = BytesMut::with_capacity(events.len() * records::RESULT_BYTES);
-        let caller = self.cross_shard_transfers.initiators_mut().intern(&self.caller.name);
+        let caller = self.cross_shard_transfers.initiators_mut().intern(&self.current_caller.name);
         for (step, event) in steps.iter().zip(events) {
             let waiting_outcome =
-                Outcome { timestamp: self.shard.book().clock(), status: Status::PendingTransferNotFound };
+                Outcome { timestamp: self.storage.book().clock(), status: Status::PendingTransferNotFound };
             let mut next =
                 || outcomes.next().ok_or_else(|| invalid_entry_error("every event must have an outcome"));
             let (outcome, state) = match step {
-                SourceStep::Wait(pending) if self.is_awaiting_decision(*pending) => {
+                SourceShardAction::WaitForInFlightTransfer(pending)
+                    if self.is_awaiting_decision(*pending) =>
+                {
                     (waiting_outcome, EventDisposition::RetryAfterDecision)
                 }
                 // Already decided, or just rejected, so no notification will follow.
-                SourceStep::Wait(_) => (waiting_outcome, EventDisposition::RetryNow),
-                SourceStep::NeedsCode => (
+                SourceShardAction::WaitForInFlightTransfer(_) => {
+                    (waiting_outcome, EventDisposition::RetryNow)
+                }
+                SourceShardAction::NeedsPayeeAccountCode => (
                     Outcome { status: Status::PayeeNotAllowed, ..waiting_outcome },
-                    EventDisposition::NeedsCode,
+                    EventDisposition::NeedsPayeeAccountCode,
                 ),
-                SourceStep::Reject(status) => {
+                SourceShardAction::Reject(status) => {
                     (Outcome { status: *status, ..waiting_outcome }, EventDisposition::Final)
                 }
-                SourceStep::Plain => (next()?.1, EventDisposition::Final),
-                SourceStep::Send(target) => {
+                SourceShardAction::SameShardTransfer => (next()?.1, EventDisposition::Final),
+                SourceShardAction::PayToOtherShard(target) => {
                     self.handle_payment_outcome(event, (*target, caller), next()?.1)?
                 }
-                SourceStep::Reserve(target) => self.handle_reservation_outcome(event, *target, next()?.1)?,
-                SourceStep::End => {
+                SourceShardAction::ReserveOnBothShards(target) => {
+                    self.handle_reservation_outcome(event, *target, next()?.1)?
+                }
+                SourceShardAction::PostOrVoidReservation => {
                     let (end, outcome) = next()?;
                     self.handle_post_or_void_outcome(end, outcome)?
                 }
@@ -177,7 +187,7 @@ impl ShardLedger {
         index: usize,
         created_in_batch: &BTreeSet<TransferId>,
         trust: CrossShardFlags,
-    ) -> io::Result<(SourceStep, Option<Transfer>)> {
+    ) -> io::Result<(SourceShardAction, Option<Transfer>)> {
         let event = &without_journal_flags(&events[index]);
         if trust == CrossShardFlags::Trusted
             && let Some((requested, target)) = steps::unmark_cross_shard(event)
@@ -191,19 +201,19 @@ impl ShardLedger {
         };
         let event = &stripped;
         if !event.flags.intersects(POST_OR_VOID_FLAGS) || event.flags.has_unknown() {
-            return Ok((SourceStep::Plain, Some(*event)));
+            return Ok((SourceShardAction::SameShardTransfer, Some(*event)));
         }
         if self.is_payee_leg(event.pending_id) {
             // A client that references a leg gets the same result as for any unknown id.
             let pending_id = self.unused_pending_id(event.pending_id);
-            return Ok((SourceStep::Plain, Some(Transfer { pending_id, ..*event })));
+            return Ok((SourceShardAction::SameShardTransfer, Some(Transfer { pending_id, ..*event })));
         }
         let event = &Transfer { pending_id: self.reservation_id_after_split(event.pending_id)?, ..*event };
         let standalone_step =
             if self.is_awaiting_decision(event.pending_id) || created_in_batch.contains(&event.pending_id) {
-                Some(SourceStep::Wait(event.pending_id))
+                Some(SourceShardAction::WaitForInFlightTransfer(event.pending_id))
             } else {
-                self.closed_account_status(event).map(SourceStep::Reject)
+                self.closed_account_status(event).map(SourceShardAction::Reject)
             };
         if let Some(step) = standalone_step {
             let linked = |event: &Transfer| event.flags.contains(TransferFlags::LINKED);
@@ -212,20 +222,27 @@ impl ShardLedger {
                 // A linked chain must fail as a whole if this event fails. Only the book can fail a chain, so make
                 // the reservation appear missing to it.
                 let pending_id = self.unused_pending_id(event.pending_id);
-                return Ok((SourceStep::Plain, Some(Transfer { pending_id, ..*event })));
+                return Ok((SourceShardAction::SameShardTransfer, Some(Transfer { pending_id, ..*event })));
             }
             return Ok((step, None));
         }
         let clearing = self.remote_payee_clearing_account(event)?;
         let end = Transfer { credit_account_id: clearing.unwrap_or(event.credit_account_id), ..*event };
         let is_open = self.cross_shard_transfers().get(event.pending_id).is_some();
-        Ok((if is_open { SourceStep::End } else { SourceStep::Plain }, Some(end)))
+        Ok((
+            if is_open {
+                SourceShardAction::PostOrVoidReservation
+            } else {
+                SourceShardAction::SameShardTransfer
+            },
+            Some(end),
+        ))
     }
 
     /// Returns the rejection status for the post of a cross-shard reservation that has closed an account. Such a
     /// reservation can only be voided.
     fn closed_account_status(&self, end: &Transfer) -> Option<Status> {
-        if !self.shard.book().behaviour().posts_one_record_per_side()
+        if !self.storage.book().behaviour().posts_one_record_per_side()
             || !end.flags.contains(TransferFlags::POST_PENDING_TRANSFER)
         {
             return None;
@@ -233,7 +250,7 @@ impl ShardLedger {
         let open = self
             .cross_shard_transfers()
             .get(end.pending_id)
-            .filter(|open| open.stage() == CrossShardStage::Reserved)?;
+            .filter(|open| open.stage() == CrossShardStage::ReservedOnBothShards)?;
         let closes = |flag| open.transfer.flags.contains(flag);
         if closes(TransferFlags::CLOSING_DEBIT) {
             return Some(Status::DebitAccountAlreadyClosed);
@@ -247,39 +264,45 @@ impl ShardLedger {
         event: &Transfer,
         requested: &Transfer,
         target: u32,
-    ) -> io::Result<(SourceStep, Option<Transfer>)> {
-        let has_one_record = self.shard.book().behaviour().posts_one_record_per_side()
+    ) -> io::Result<(SourceShardAction, Option<Transfer>)> {
+        let has_one_record = self.storage.book().behaviour().posts_one_record_per_side()
             && !requested.flags.contains(TransferFlags::PENDING);
         // The id dates from when payer and payee were on one shard, so the book returns the result.
         if !has_one_record && self.slot_ownership.is_some() && self.exists_as_local_transfer(requested.id)? {
-            return Ok((SourceStep::Plain, Some(steps::without_ledger_initiated_flag(requested))));
+            return Ok((
+                SourceShardAction::SameShardTransfer,
+                Some(steps::without_ledger_initiated_flag(requested)),
+            ));
         }
         if steps::payee_code_of(event).is_none() && self.needs_payee_code(requested) {
-            return Ok((SourceStep::NeedsCode, None));
+            return Ok((SourceShardAction::NeedsPayeeAccountCode, None));
         }
-        let clearing = clearing_account(self.number, target, requested.ledger);
+        let clearing = clearing_account(self.shard_number, target, requested.ledger);
         Ok(match clearing.filter(|_| is_well_formed(requested)) {
             Some(_) if self.is_new_transfer_over_limit(requested)? => {
-                (SourceStep::Reject(Status::OverflowsCreditsPosted), None)
+                (SourceShardAction::Reject(Status::OverflowsCreditsPosted), None)
             }
             Some(clearing) if has_one_record => (
-                SourceStep::Send(target),
+                SourceShardAction::PayToOtherShard(target),
                 Some(clearing::outgoing_reservation(
                     &steps::without_ledger_initiated_flag(requested),
                     clearing,
                 )),
             ),
-            Some(clearing) => {
-                (SourceStep::Reserve(target), Some(build_source_reservation(requested, clearing)))
-            }
+            Some(clearing) => (
+                SourceShardAction::ReserveOnBothShards(target),
+                Some(build_source_reservation(requested, clearing)),
+            ),
             // The book reports the validation error before it looks up the payee.
-            None => (SourceStep::Plain, Some(steps::without_ledger_initiated_flag(requested))),
+            None => {
+                (SourceShardAction::SameShardTransfer, Some(steps::without_ledger_initiated_flag(requested)))
+            }
         })
     }
 
     /// Returns the spending rule of a paying account, if it has one.
     fn spending_rule_of(&self, payer: AccountId) -> Option<&SpendingRule> {
-        let book = self.shard.book();
+        let book = self.storage.book();
         if !book.purposes().has_any() {
             return None;
         }
@@ -300,7 +323,9 @@ impl ShardLedger {
 
     /// Returns whether a transfer is waiting for its target shard's decision.
     fn is_awaiting_decision(&self, id: TransferId) -> bool {
-        self.cross_shard_transfers().get(id).is_some_and(|open| open.stage() == CrossShardStage::Out)
+        self.cross_shard_transfers()
+            .get(id)
+            .is_some_and(|open| open.stage() == CrossShardStage::AwaitingTargetDecision)
     }
 
     /// Returns whether a transfer exists and did not cross shards.
@@ -310,7 +335,7 @@ impl ShardLedger {
 
     /// Returns the id of the reservation that replaced this one when a split separated payer and payee.
     fn reservation_id_after_split(&self, pending: TransferId) -> io::Result<TransferId> {
-        if self.slot_ownership.is_none() || self.shard.book().pendings().get(pending).is_some() {
+        if self.slot_ownership.is_none() || self.storage.book().pendings().get(pending).is_some() {
             return Ok(pending);
         }
         let hold = step_id(pending, Step::Hold);
@@ -322,7 +347,7 @@ impl ShardLedger {
     fn remote_payee_clearing_account(&self, end: &Transfer) -> io::Result<Option<AccountId>> {
         let payee = end.credit_account_id;
         let is_local =
-            || self.slot_ownership.is_none() && self.shard.book().accounts().slot_of(payee).is_some();
+            || self.slot_ownership.is_none() && self.storage.book().accounts().slot_of(payee).is_some();
         if payee.is_zero() || is_local() {
             return Ok(None);
         }
@@ -351,7 +376,7 @@ impl ShardLedger {
         if outcome.status == Status::Created {
             let balancing = TransferFlags::BALANCING_DEBIT;
             let reservation = Some(requested.id).filter(|_| requested.flags.contains(balancing));
-            let reservation = reservation.and_then(|id| self.shard.book().pendings().get(id));
+            let reservation = reservation.and_then(|id| self.storage.book().pendings().get(id));
             let amount = reservation.map_or(requested.amount, |pending| pending.transfer.amount);
             let requested = Transfer { amount, timestamp: outcome.timestamp, ..requested };
             let payment = CrossShardTransfer::new_single_record(requested, target, caller);
@@ -379,7 +404,7 @@ impl ShardLedger {
                 Transfer { flags: existing.flags.without(TransferFlags::TO_OTHER_SHARD), ..existing };
             let status =
                 fen_book::first_difference(&steps::without_ledger_initiated_flag(requested), &existing);
-            let state = if status.is_none() && open.stage() == CrossShardStage::Out {
+            let state = if status.is_none() && open.stage() == CrossShardStage::AwaitingTargetDecision {
                 EventDisposition::AlreadyInFlight
             } else {
                 EventDisposition::Final
@@ -394,9 +419,10 @@ impl ShardLedger {
                 &build_source_reservation(requested, record.credit_account_id),
                 &record,
             ) {
-                None => {
-                    (Outcome { timestamp: record.timestamp, status: Status::Exists }, EventDisposition::Known)
-                }
+                None => (
+                    Outcome { timestamp: record.timestamp, status: Status::Exists },
+                    EventDisposition::AlreadyDecided,
+                ),
                 Some(status) => (Outcome { status, ..outcome }, EventDisposition::Final),
             }
         }))
@@ -428,10 +454,12 @@ impl ShardLedger {
             return Ok((outcome, EventDisposition::Final));
         }
         Ok(match self.cross_shard_transfers().get(requested.id) {
-            None => (outcome, EventDisposition::Known),
+            None => (outcome, EventDisposition::AlreadyDecided),
             Some(open) => match fen_book::first_difference(requested, &open.transfer) {
                 Some(status) => (Outcome { status, ..outcome }, EventDisposition::Final),
-                None if open.stage() == CrossShardStage::Out => (outcome, EventDisposition::AlreadyInFlight),
+                None if open.stage() == CrossShardStage::AwaitingTargetDecision => {
+                    (outcome, EventDisposition::AlreadyInFlight)
+                }
                 None => (outcome, EventDisposition::Final),
             },
         })

@@ -50,18 +50,18 @@ pub mod kind {
 #[repr(C)]
 pub struct SplitCommand {
     /// The other shard.
-    pub other: u32,
-    reserved: [u32; 3],
+    pub other_shard: u32,
+    padding: [u32; 3],
     /// The slots that stay with the parent.
-    pub staying: Slots,
+    pub slots_kept_by_parent: Slots,
     /// The slots that move to the child.
-    pub moving: Slots,
+    pub slots_moved_to_new_shard: Slots,
 }
 
 impl SplitCommand {
-    /// Creates a command for a split between this shard and `other`.
-    pub fn new(other: u32, staying: Slots, moving: Slots) -> Self {
-        Self { other, reserved: [0; 3], staying, moving }
+    /// Creates a command for a split between this shard and `other_shard`.
+    pub fn new(other_shard: u32, slots_kept_by_parent: Slots, slots_moved_to_new_shard: Slots) -> Self {
+        Self { other_shard, padding: [0; 3], slots_kept_by_parent, slots_moved_to_new_shard }
     }
 }
 
@@ -71,7 +71,7 @@ impl ShardLedger {
     /// Turns this ledger into the initial copy for another shard.
     #[must_use]
     pub fn into_copy_for_shard(mut self, number: u32) -> Self {
-        self.number = number;
+        self.shard_number = number;
         self.apply_slot_ownership();
         self
     }
@@ -82,11 +82,14 @@ impl ShardLedger {
         match number {
             kind::SPLIT_RELEASE_SLOTS_KIND => self.release_slots(proposal, &command),
             kind::SPLIT_TAKE_OVER_KIND => self.adopt_incoming_slots(proposal),
-            kind::SPLIT_STOP_SERVING_KIND => self.stop_serving_moved_customers(proposal, command.other),
+            kind::SPLIT_STOP_SERVING_KIND => self.stop_serving_moved_customers(proposal, command.other_shard),
             _resume => {
                 if let Some(slot_ownership) = &mut self.slot_ownership {
-                    slot_ownership.leaving.take_if(|leaving| leaving.to == command.other);
-                    slot_ownership.highest_split_peer = slot_ownership.highest_split_peer.max(command.other);
+                    slot_ownership
+                        .departing_customers
+                        .take_if(|leaving| leaving.destination_shard == command.other_shard);
+                    slot_ownership.highest_split_partner_shard =
+                        slot_ownership.highest_split_partner_shard.max(command.other_shard);
                 }
                 self.apply_slot_ownership();
                 Ok(())
@@ -99,27 +102,37 @@ impl ShardLedger {
         let Some(slot_ownership) = &self.slot_ownership else { return };
         // No reservation expires in the child's copy until the child has taken over. Until then, the parent decides
         // how reservations end.
-        let deciding = if slot_ownership.shard == self.number {
+        let deciding = if slot_ownership.shard == self.shard_number {
             slot_ownership.slots_owning_reservations()
         } else {
             Slots::NONE
         };
-        self.shard.serve(&slot_ownership.served, &deciding);
+        self.storage.serve(&slot_ownership.served_slots, &deciding);
     }
 
     fn release_slots(&mut self, proposal: u64, command: &SplitCommand) -> io::Result<()> {
-        let slot_ownership = self
-            .slot_ownership
-            .clone()
-            .unwrap_or_else(|| SlotOwnership::unsplit(self.number, &command.staying, &command.moving));
-        let is_already_released = command.other <= slot_ownership.highest_split_peer
-            || command.moving.without(&slot_ownership.served) != Slots::NONE;
-        if slot_ownership.shard != self.number || slot_ownership.leaving.is_some() || is_already_released {
+        let slot_ownership = self.slot_ownership.clone().unwrap_or_else(|| {
+            SlotOwnership::unsplit(
+                self.shard_number,
+                &command.slots_kept_by_parent,
+                &command.slots_moved_to_new_shard,
+            )
+        });
+        let is_already_released = command.other_shard <= slot_ownership.highest_split_partner_shard
+            || command.slots_moved_to_new_shard.without(&slot_ownership.served_slots) != Slots::NONE;
+        if slot_ownership.shard != self.shard_number
+            || slot_ownership.departing_customers.is_some()
+            || is_already_released
+        {
             return Ok(());
         }
         self.convert_reservations_to_cross_shard(proposal, command)?;
-        let leaving = Some(DepartingCustomers { to: command.other, slots: command.moving, is_closed: false });
-        self.slot_ownership = Some(SlotOwnership { leaving, ..slot_ownership });
+        let departing_customers = Some(DepartingCustomers {
+            destination_shard: command.other_shard,
+            slots: command.slots_moved_to_new_shard,
+            has_stopped_serving: false,
+        });
+        self.slot_ownership = Some(SlotOwnership { departing_customers, ..slot_ownership });
         self.apply_slot_ownership();
         Ok(())
     }
@@ -131,11 +144,13 @@ impl ShardLedger {
         proposal: u64,
         command: &SplitCommand,
     ) -> io::Result<()> {
-        let (pendings, accounts) = (self.shard.book().pendings(), self.shard.book().accounts());
+        let (pendings, accounts) = (self.storage.book().pendings(), self.storage.book().accounts());
         let is_between = |transfer: &Transfer| {
             let sides = [transfer.debit_account_id, transfer.credit_account_id];
             let is_customer = |id: &AccountId| matches!(home(*id), Home::Slot(_)) && accounts.serves(*id);
-            sides.iter().all(is_customer) && command.moving.holds(sides[0]) != command.moving.holds(sides[1])
+            sides.iter().all(is_customer)
+                && command.slots_moved_to_new_shard.holds(sides[0])
+                    != command.slots_moved_to_new_shard.holds(sides[1])
         };
         let open = pendings.by_age().into_iter().filter(|pending| pendings.owns(pending));
         let between: Vec<(Transfer, Option<Timestamp>)> = open
@@ -144,7 +159,7 @@ impl ShardLedger {
             .collect();
         let counted_times = |(transfer, _): &(Transfer, Option<Timestamp>)| {
             let pending = pendings.get(transfer.id)?;
-            Some((step_id(transfer.id, Step::Hold), self.shard.book().counted_at(pending)))
+            Some((step_id(transfer.id, Step::Hold), self.storage.book().counted_at(pending)))
         };
         let counted_times: BTreeMap<TransferId, Timestamp> =
             between.iter().filter_map(counted_times).collect();
@@ -155,7 +170,7 @@ impl ShardLedger {
             ..Transfer::default()
         };
         let mut releases: Vec<Transfer> = between.iter().map(release).collect();
-        if self.shard.book().behaviour().avoids_step_id_collisions() {
+        if self.storage.book().behaviour().avoids_step_id_collisions() {
             for release in &mut releases {
                 release.id = self.find_unused_step_id(release.id, Step::Release)?;
             }
@@ -168,9 +183,12 @@ impl ShardLedger {
             if released != Status::Created || self.exceeds_clearing_limit(transfer.amount) {
                 continue;
             }
-            let moves = command.moving.holds(transfer.debit_account_id);
-            let (source, target) =
-                if moves { (command.other, self.number) } else { (self.number, command.other) };
+            let moves = command.slots_moved_to_new_shard.holds(transfer.debit_account_id);
+            let (source, target) = if moves {
+                (command.other_shard, self.shard_number)
+            } else {
+                (self.shard_number, command.other_shard)
+            };
             let account = clearing_account(source, target, transfer.ledger)
                 .ok_or_else(|| invalid_entry_error("no clearing account for this pair of shards"))?;
             clearing.add(account, transfer.ledger);
@@ -223,7 +241,7 @@ impl ShardLedger {
         events: &[Transfer],
         counted_times: &BTreeMap<TransferId, Timestamp>,
     ) -> io::Result<Vec<Status>> {
-        if !self.shard.book().behaviour().preserves_spending_across_splits() {
+        if !self.storage.book().behaviour().preserves_spending_across_splits() {
             return self.post_in_chunks(proposal, events);
         }
         let mut statuses = Vec::with_capacity(events.len());
@@ -232,7 +250,7 @@ impl ShardLedger {
                 let counted_at = counted_times.get(&event.id).copied().unwrap_or_default();
                 (event.id, PaymentStep::CarriesOver(counted_at))
             };
-            self.shard.set_cross_shard_payment_steps(chunk.iter().map(step).collect());
+            self.storage.set_cross_shard_payment_steps(chunk.iter().map(step).collect());
             statuses.extend(self.post_in_chunks(proposal, chunk)?);
         }
         Ok(statuses)
@@ -250,62 +268,76 @@ impl ShardLedger {
     /// Returns the time until a reservation expires, rounded up to whole seconds. Zero means that it never
     /// expires.
     fn remaining_timeout(&self, expires_at: Option<Timestamp>) -> TimeoutSeconds {
-        let clock = self.shard.book().clock().get();
+        let clock = self.storage.book().clock().get();
         let remaining_ns = expires_at.map_or(0, |at| at.get().saturating_sub(clock).max(1));
         TimeoutSeconds::new(u32::try_from(remaining_ns.div_ceil(NANOSECONDS_PER_SECOND)).unwrap_or(u32::MAX))
     }
 
     fn adopt_incoming_slots(&mut self, proposal: u64) -> io::Result<()> {
         let Some(slot_ownership) =
-            self.slot_ownership.clone().filter(|slot_ownership| slot_ownership.shard != self.number)
+            self.slot_ownership.clone().filter(|slot_ownership| slot_ownership.shard != self.shard_number)
         else {
             return Ok(());
         };
-        let incoming = slot_ownership.leaving.filter(|leaving| leaving.to == self.number);
-        let served =
+        let incoming = slot_ownership
+            .departing_customers
+            .filter(|departing_customers| departing_customers.destination_shard == self.shard_number);
+        let served_slots =
             incoming.ok_or_else(|| invalid_entry_error("the copy was not made for this shard"))?.slots;
         self.drain_copied_bank_balances(proposal, slot_ownership.shard)?;
-        self.shard.split_loans(&served, Side::Child);
+        self.storage.split_loans(&served_slots, Side::Child);
         let source = slot_ownership.shard;
         let contested = self.cross_shard_transfers().contested_ids();
-        let dropped = self.cross_shard_transfers.update_or_remove(self.shard.book(), |cross_shard| {
-            served
+        let dropped = self.cross_shard_transfers.update_or_remove(self.storage.book(), |cross_shard| {
+            served_slots
                 .holds(cross_shard.transfer.debit_account_id)
                 .then(|| cross_shard.with_source_shard(cross_shard.source_shard(source)))
         });
-        self.shard.discard_moved_payments(&dropped);
+        self.storage.discard_moved_payments(&dropped);
         self.mark_moved_payment_ids_used(proposal, &contested)?;
-        let since = self.allocate_split_timestamp(proposal)?;
-        let book = self.shard.book();
-        let shard_split = ShardHistoryStart {
-            records: book.tail().next_number().get(),
-            accounts: book.accounts().len() as u64,
-            last_stamp: book.tail().last_transfer_timestamp().get(),
-            since,
+        let start_timestamp = self.allocate_split_timestamp(proposal)?;
+        let book = self.storage.book();
+        let own_history_start = ShardHistoryStart {
+            first_own_record_number: book.tail().next_number().get(),
+            accounts_before_split: book.accounts().len() as u64,
+            last_inherited_timestamp: book.tail().last_transfer_timestamp().get(),
+            start_timestamp,
         };
-        let balances_reported_by_other_shards = self.balances_reported_by_other_shards(&served, |account| {
-            (account.debits_posted, account.credits_posted)
+        let balances_reported_by_other_shards = self
+            .balances_reported_by_other_shards(&served_slots, |account| {
+                (account.debits_posted, account.credits_posted)
+            });
+        let reporting_epochs = vec![ReportingEpoch {
+            start_timestamp,
+            served_slots,
+            excluded_balances: balances_reported_by_other_shards,
+        }];
+        let highest_split_partner_shard = 0;
+        let (shard, departing_customers, own_history_start) =
+            (self.shard_number, None, Some(own_history_start));
+        self.slot_ownership = Some(SlotOwnership {
+            shard,
+            served_slots,
+            departing_customers,
+            own_history_start,
+            reporting_epochs,
+            highest_split_partner_shard,
         });
-        let epochs = vec![ReportingEpoch { since, served, apart: balances_reported_by_other_shards }];
-        let highest_split_peer = 0;
-        let (shard, leaving, shard_split) = (self.number, None, Some(shard_split));
-        self.slot_ownership =
-            Some(SlotOwnership { shard, served, leaving, shard_split, epochs, highest_split_peer });
         self.apply_slot_ownership();
         Ok(())
     }
 
     /// Returns an unused timestamp that separates the events before the split from those after it.
     fn allocate_split_timestamp(&mut self, proposal: u64) -> io::Result<u64> {
-        let next = self.shard.book().clock().get() + 1;
+        let next = self.storage.book().clock().get() + 1;
         self.timestamp_and_apply(proposal.max(next), &Command::Pulse)?;
-        Ok(self.shard.book().clock().get())
+        Ok(self.storage.book().clock().get())
     }
 
     /// Drains the available balance of the bank's own balance-constrained accounts in the copy. Each shard
     /// enforces the constraint on its own part, and the funds stay with the parent.
     fn drain_copied_bank_balances(&mut self, proposal: u64, parent: u32) -> io::Result<()> {
-        let accounts = self.shard.book().accounts();
+        let accounts = self.storage.book().accounts();
         let mut events = Vec::new();
         let mut clearing = ClearingAccounts::default();
         for (slot, account) in bank_accounts(accounts) {
@@ -316,7 +348,7 @@ impl ShardLedger {
                 Amount::new(funds.get().saturating_add(limit.get()))
                     .saturating_sub(Amount::new(pending.get().saturating_add(posted.get())))
             };
-            let Some(other) = clearing_account(parent, self.number, account.ledger) else { continue };
+            let Some(other) = clearing_account(parent, self.shard_number, account.ledger) else { continue };
             let (sides, amount) = if is_constrained(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS) {
                 let available =
                     available(account.credits_posted, account.debits_pending, account.debits_posted);
@@ -330,7 +362,7 @@ impl ShardLedger {
             };
             if !amount.is_zero() {
                 clearing.add(other, account.ledger);
-                let id = TransferId::new(account.id.get() ^ u128::from(self.number) << 64);
+                let id = TransferId::new(account.id.get() ^ u128::from(self.shard_number) << 64);
                 events.push(Transfer {
                     id: self.find_unused_step_id(step_id(id, Step::Release), Step::Release)?,
                     debit_account_id: sides.0,
@@ -355,33 +387,46 @@ impl ShardLedger {
 
     fn stop_serving_moved_customers(&mut self, proposal: u64, to: u32) -> io::Result<()> {
         let Some(slot_ownership) =
-            self.slot_ownership.clone().filter(|slot_ownership| slot_ownership.shard == self.number)
+            self.slot_ownership.clone().filter(|slot_ownership| slot_ownership.shard == self.shard_number)
         else {
             return Ok(());
         };
-        let leaving = slot_ownership.leaving.clone().filter(|leaving| leaving.to == to && !leaving.is_closed);
+        let leaving = slot_ownership
+            .departing_customers
+            .clone()
+            .filter(|leaving| leaving.destination_shard == to && !leaving.has_stopped_serving);
         let Some(leaving) = leaving else { return Ok(()) };
-        let since = self.allocate_split_timestamp(proposal)?;
-        let served = slot_ownership.served.without(&leaving.slots);
-        self.shard.split_loans(&leaving.slots, Side::Parent);
+        let start_timestamp = self.allocate_split_timestamp(proposal)?;
+        let served_slots = slot_ownership.served_slots.without(&leaving.slots);
+        self.storage.split_loans(&leaving.slots, Side::Parent);
         let has_moved =
             |cross_shard: &CrossShardTransfer| leaving.slots.holds(cross_shard.transfer.debit_account_id);
         let contested = self.cross_shard_transfers().contested_ids();
-        let moved = self.cross_shard_transfers.update_or_remove(self.shard.book(), |cross_shard| {
+        let moved = self.cross_shard_transfers.update_or_remove(self.storage.book(), |cross_shard| {
             (!has_moved(cross_shard)).then_some(*cross_shard)
         });
-        self.shard.discard_moved_payments(&moved);
+        self.storage.discard_moved_payments(&moved);
         self.mark_moved_payment_ids_used(proposal, &contested)?;
-        let before = slot_ownership.epochs.last().map_or(&[][..], |epoch| &epoch.apart);
+        let before = slot_ownership.reporting_epochs.last().map_or(&[][..], |epoch| &epoch.excluded_balances);
         let before: BTreeMap<u128, [u128; 4]> = before.iter().copied().collect();
-        let balances_reported_by_other_shards = self.balances_reported_by_other_shards(&served, |account| {
-            let [_, debits, _, credits] = before.get(&account.id.get()).copied().unwrap_or_default();
-            (Amount::new(debits), Amount::new(credits))
+        let balances_reported_by_other_shards =
+            self.balances_reported_by_other_shards(&served_slots, |account| {
+                let [_, debits, _, credits] = before.get(&account.id.get()).copied().unwrap_or_default();
+                (Amount::new(debits), Amount::new(credits))
+            });
+        let mut reporting_epochs = slot_ownership.reporting_epochs;
+        reporting_epochs.push(ReportingEpoch {
+            start_timestamp,
+            served_slots,
+            excluded_balances: balances_reported_by_other_shards,
         });
-        let mut epochs = slot_ownership.epochs;
-        epochs.push(ReportingEpoch { since, served, apart: balances_reported_by_other_shards });
-        let leaving = Some(DepartingCustomers { is_closed: true, ..leaving });
-        self.slot_ownership = Some(SlotOwnership { served, leaving, epochs, ..slot_ownership });
+        let leaving = Some(DepartingCustomers { has_stopped_serving: true, ..leaving });
+        self.slot_ownership = Some(SlotOwnership {
+            served_slots,
+            departing_customers: leaving,
+            reporting_epochs,
+            ..slot_ownership
+        });
         self.apply_slot_ownership();
         Ok(())
     }
@@ -393,7 +438,7 @@ impl ShardLedger {
         served: &Slots,
         posted: impl Fn(&Account) -> (Amount, Amount),
     ) -> Vec<BalancesOfOtherShards> {
-        let book = self.shard.book();
+        let book = self.storage.book();
         let mut local_pending: BTreeMap<AccountId, [u128; 2]> = BTreeMap::new();
         for pending in book.pendings().by_age() {
             let transfer = &pending.transfer;

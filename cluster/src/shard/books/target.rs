@@ -49,7 +49,7 @@ impl ShardLedger {
         let renamed_legs = legs.iter().zip(requested).filter(|(leg, transfer)| leg.id != transfer.id);
         self.mark_reversals(renamed_legs.map(|(leg, transfer)| (leg.id, transfer)));
         if has_arrivals {
-            self.shard.allow_cross_shard_steps();
+            self.storage.allow_cross_shard_steps();
         }
         let outcomes = self.post_with_receivable_payments(proposal, &legs, due)?;
         let mut response = BytesMut::with_capacity(requested.len() * size_of::<LegDecision>());
@@ -88,7 +88,7 @@ impl ShardLedger {
             }
         }
         if !aborted.is_empty() {
-            self.shard.set_cross_shard_payment_steps(aborted);
+            self.storage.set_cross_shard_payment_steps(aborted);
             self.timestamp_and_apply(proposal, &Command::Pulse)?;
         }
         let mut response = BytesMut::with_capacity(requested.len() * size_of::<LegDecision>());
@@ -151,7 +151,7 @@ impl ShardLedger {
     ) -> io::Result<()> {
         for id in contested {
             if self.cross_shard_transfers().get(*id).is_none() {
-                self.shard.set_cross_shard_payment_steps(BTreeMap::from([(*id, PaymentStep::GivenUp)]));
+                self.storage.set_cross_shard_payment_steps(BTreeMap::from([(*id, PaymentStep::GivenUp)]));
                 self.timestamp_and_apply(proposal, &Command::Pulse)?;
             }
         }
@@ -159,7 +159,7 @@ impl ShardLedger {
     }
 
     fn undecided_payment_holding(&self, id: TransferId) -> Option<CrossShardTransfer> {
-        let reserves_ids = self.shard.book().behaviour().reserves_ids_of_undecided_payments();
+        let reserves_ids = self.storage.book().behaviour().reserves_ids_of_undecided_payments();
         self.cross_shard_transfers().get(id).filter(|open| reserves_ids && open.has_one_record())
     }
 
@@ -178,9 +178,9 @@ impl ShardLedger {
     /// Target shard: posts or voids pending legs.
     pub(super) fn resolve_legs(&mut self, proposal: u64, ends: &[LegEnd]) -> io::Result<Bytes> {
         let end = |end: &LegEnd| Transfer {
-            id: step_id(end.id, Step::LegEnd),
-            pending_id: step_id(end.id, Step::Leg),
-            amount: end.amount,
+            id: step_id(end.transfer_id, Step::LegEnd),
+            pending_id: step_id(end.transfer_id, Step::Leg),
+            amount: end.amount_to_post,
             flags: if end.is_post() {
                 TransferFlags::POST_PENDING_TRANSFER
             } else {
@@ -189,7 +189,7 @@ impl ShardLedger {
             ..Transfer::default()
         };
         let ends: Vec<Transfer> = ends.iter().map(end).collect();
-        let outcomes = if self.shard.book().behaviour().avoids_step_id_collisions() {
+        let outcomes = if self.storage.book().behaviour().avoids_step_id_collisions() {
             self.post_or_void_with_derived_ids(proposal, Step::LegEnd, ends)?
         } else {
             self.post_transfers(proposal, &ends)?

@@ -104,7 +104,7 @@ fn copy_for_child_shard(books: &mut ShardLedger, number: u32) -> ShardLedger {
 struct TestBank {
     shards: Vec<ShardLedger>,
     now: u64,
-    submitted: BTreeMap<TransferId, Transfer>,
+    submitted_transfers: BTreeMap<TransferId, Transfer>,
 }
 
 impl TestBank {
@@ -112,7 +112,7 @@ impl TestBank {
         let (store, journal) = create_shard_storage(&(Arc::new(MemoryDisk::new()) as Arc<dyn Disk>), "first");
         let first =
             ShardLedger::new(1, Shard::restore(&store, journal).unwrap(), CrossShardTable::default(), None);
-        let mut bank = Self { shards: vec![first], now: SECOND_NS, submitted: BTreeMap::new() };
+        let mut bank = Self { shards: vec![first], now: SECOND_NS, submitted_transfers: BTreeMap::new() };
         let flags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
         let account =
             |id, flags| Account { id, ledger: CNY_LEDGER, code: Code::new(1), flags, ..Account::default() };
@@ -151,27 +151,27 @@ impl TestBank {
 
     /// Submits a transfer, post or void, and returns the final status that its client would receive.
     fn submit_transfer(&mut self, event: Transfer) -> Status {
-        let original = self.submitted.get(&event.pending_id).copied().unwrap_or(event);
+        let original = self.submitted_transfers.get(&event.pending_id).copied().unwrap_or(event);
         let shard = usize::from(self.shards.len() > 1 && moving_slots().has(owning_slot(&original).unwrap()));
         let payee = self.home_shard_index(original.credit_account_id);
         let is_customer =
             fen_book::home::home(original.credit_account_id) != fen_book::home::Home::Everywhere;
         let is_cross_shard = event.pending_id.is_zero() && is_customer && payee != shard;
         let sent = if is_cross_shard { steps::mark_cross_shard(&event, shard_number(payee)) } else { event };
-        self.submitted.entry(event.id).or_insert(event);
+        self.submitted_transfers.entry(event.id).or_insert(event);
         let response = self.apply(shard, kind::RESERVE_ON_SOURCE, sent.as_bytes());
         let (result, state) = steps::decode_step_results(&response).unwrap()[0];
         let status = Status::from_number(result.status).unwrap();
         let decided = self.run_cross_shard_steps();
         match state {
             EventDisposition::InFlight if is_cross_shard => decided.get(&event.id).copied().unwrap(),
-            EventDisposition::Known => Status::Exists,
+            EventDisposition::AlreadyDecided => Status::Exists,
             EventDisposition::Final
             | EventDisposition::InFlight
             | EventDisposition::AlreadyInFlight
             | EventDisposition::RetryAfterDecision
             | EventDisposition::RetryNow
-            | EventDisposition::NeedsCode => status,
+            | EventDisposition::NeedsPayeeAccountCode => status,
         }
     }
 
@@ -180,10 +180,10 @@ impl TestBank {
         let mut decided = BTreeMap::new();
         for source in (0..self.shards.len()).cycle().take(2 * self.shards.len()) {
             while let Some((_, open)) = self.shards[source].due_transfers_after(0, 1).first().copied() {
-                let pair = (open.source_shard(shard_number(source)), open.target);
+                let pair = (open.source_shard(shard_number(source)), open.target_shard);
                 let target = self.home_shard_index(open.transfer.credit_account_id);
                 let id = open.transfer.id;
-                if open.stage() == CrossShardStage::Out {
+                if open.stage() == CrossShardStage::AwaitingTargetDecision {
                     let decisions = self.apply(
                         target,
                         kind::APPLY_LEG_ON_TARGET,
@@ -195,7 +195,11 @@ impl TestBank {
                     continue;
                 }
                 let is_post = open.stage() == CrossShardStage::Posting;
-                let end = if is_post { LegEnd::post(id, open.posted) } else { LegEnd::void(id) };
+                let end = if is_post {
+                    LegEnd::post(id, open.posted_amount_or_initiator)
+                } else {
+                    LegEnd::void(id)
+                };
                 let response = self.apply(target, kind::END_LEG_ON_TARGET, &steps::encode_step(pair, &[end]));
                 assert_eq!(
                     records::unpack_results(&response).unwrap()[0].status,
@@ -215,7 +219,7 @@ impl TestBank {
             LoanCommand::PutProduct(Box::new(products[0].clone()))
         } else if let ExecCommand::DayEnd(through) = command {
             LoanCommand::DayEnd { through, loans_max: 0 }
-        } else if let ExecCommand::Loans(_, events) = command {
+        } else if let ExecCommand::LoanEvents(_, events) = command {
             LoanCommand::Orders(
                 events.into_iter().map(fen_json::loans::LoanEventRequest::into_command).collect(),
             )

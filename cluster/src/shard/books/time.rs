@@ -25,7 +25,7 @@ pub(super) const TIME_NOT_IN_DIGEST_BEHAVIOUR_MIN: u16 = 5;
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct ClockSlew {
     /// The last proposed time in nanoseconds since the Unix epoch, or 0 before the first proposal.
-    pub(crate) proposed: u64,
+    pub(crate) last_proposed_time_ns: u64,
 }
 
 impl ClockSlew {
@@ -33,17 +33,29 @@ impl ClockSlew {
     pub(super) fn next(&mut self, clock: u64, proposal: u64) -> u64 {
         // Elapsed time is unknown before the first proposal. A proposal that goes backwards comes from
         // another leader.
-        let elapsed = if self.proposed == 0 { 0 } else { proposal.saturating_sub(self.proposed) };
-        self.proposed = proposal;
+        let elapsed = if self.last_proposed_time_ns == 0 {
+            0
+        } else {
+            proposal.saturating_sub(self.last_proposed_time_ns)
+        };
+        self.last_proposed_time_ns = proposal;
         proposal.max(clock.saturating_add(elapsed / 2))
     }
 
     /// Returns the time on a leader's clock at which ledger time, currently `clock`, reaches `target`.
     pub(super) fn wall_time_at(self, clock: u64, target: u64) -> u64 {
-        let ahead = if self.proposed == 0 { 0 } else { clock.saturating_sub(self.proposed) };
+        let ahead = if self.last_proposed_time_ns == 0 {
+            0
+        } else {
+            clock.saturating_sub(self.last_proposed_time_ns)
+        };
         let remaining = target.saturating_sub(clock);
         // If the clocks converge before then, ledger time equals real time.
-        if remaining >= ahead { target } else { self.proposed.saturating_add(remaining.saturating_mul(2)) }
+        if remaining >= ahead {
+            target
+        } else {
+            self.last_proposed_time_ns.saturating_add(remaining.saturating_mul(2))
+        }
     }
 }
 

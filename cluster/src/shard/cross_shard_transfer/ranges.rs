@@ -18,9 +18,9 @@ pub(crate) const RANGES_ACCEPTED_RESPONSE: &[u8] = &[0];
 #[repr(C)]
 pub struct AcceptedRange {
     /// The timestamp of the first payment's reservation.
-    pub first: Timestamp,
+    pub first_timestamp: Timestamp,
     /// The number of payments.
-    pub count: u64,
+    pub payment_count: u64,
 }
 
 const _: () = assert!(size_of::<AcceptedRange>() == 16);
@@ -28,7 +28,7 @@ const _: () = assert!(size_of::<AcceptedRange>() == 16);
 impl AcceptedRange {
     /// Returns the timestamp after the last payment's.
     pub fn end(&self) -> Timestamp {
-        Timestamp::new(self.first.get().saturating_add(self.count))
+        Timestamp::new(self.first_timestamp.get().saturating_add(self.payment_count))
     }
 }
 
@@ -37,7 +37,7 @@ pub(crate) fn merge_into_ranges(mut timestamps: Vec<Timestamp>) -> Vec<AcceptedR
     timestamps.sort_unstable();
     timestamps.dedup();
     let runs = timestamps.chunk_by(|one, next| one.get() + 1 == next.get());
-    runs.map(|run| AcceptedRange { first: run[0], count: run.len() as u64 }).collect()
+    runs.map(|run| AcceptedRange { first_timestamp: run[0], payment_count: run.len() as u64 }).collect()
 }
 
 #[cfg(test)]
@@ -50,9 +50,9 @@ mod tests {
         #[test]
         fn ranges_contain_exactly_the_timestamps(times in prop::collection::vec(1_u64..60, 0..80)) {
             let ranges = merge_into_ranges(times.iter().copied().map(Timestamp::new).collect());
-            let contained: Vec<u64> = ranges.iter().flat_map(|range| range.first.get()..range.end().get()).collect();
+            let contained: Vec<u64> = ranges.iter().flat_map(|range| range.first_timestamp.get()..range.end().get()).collect();
             prop_assert_eq!(contained, Vec::from_iter(BTreeSet::from_iter(times)));
-            prop_assert!(ranges.windows(2).all(|pair| pair[0].end() < pair[1].first));
+            prop_assert!(ranges.windows(2).all(|pair| pair[0].end() < pair[1].first_timestamp));
         }
     }
 }

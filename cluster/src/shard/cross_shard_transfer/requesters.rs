@@ -10,14 +10,14 @@ pub const ANONYMOUS_REQUESTER_NUMBER: u32 = 0;
 #[derive(Default)]
 pub struct RequesterNames {
     names: Vec<String>,
-    numbers: BTreeMap<String, u32>,
+    numbers_by_name: BTreeMap<String, u32>,
 }
 
 impl RequesterNames {
     /// Restores the names from a checkpoint.
     pub fn restore(names: Vec<String>) -> Self {
-        let numbers = names.iter().cloned().zip(1..).collect();
-        Self { names, numbers }
+        let numbers_by_name = names.iter().cloned().zip(1..).collect();
+        Self { names, numbers_by_name }
     }
 
     /// Returns all names, ordered by number.
@@ -30,13 +30,13 @@ impl RequesterNames {
         if name.is_empty() {
             return ANONYMOUS_REQUESTER_NUMBER;
         }
-        if let Some(number) = self.numbers.get(name) {
+        if let Some(number) = self.numbers_by_name.get(name) {
             return *number;
         }
         self.names.push(name.to_owned());
         let number =
             u32::try_from(self.names.len()).expect("there are no more requesters than open payments");
-        self.numbers.insert(name.to_owned(), number);
+        self.numbers_by_name.insert(name.to_owned(), number);
         number
     }
 

@@ -165,13 +165,13 @@ pub enum EventDisposition {
     /// Reserved by an earlier call, and not decided yet.
     AlreadyInFlight = 2,
     /// Already known and decided earlier. The target's leg has the outcome.
-    Known = 3,
+    AlreadyDecided = 3,
     /// Not executed: it ends a transfer that is still in flight.
     RetryAfterDecision = 4,
     /// Not executed: the transfer that it ends is in the same batch and is no longer in flight.
     RetryNow = 5,
     /// Not executed: the payer's spending rule needs the payee's account code, which the transfer does not carry.
-    NeedsCode = 6,
+    NeedsPayeeAccountCode = 6,
 }
 
 /// Appends an event's result.
@@ -189,10 +189,10 @@ pub fn decode_step_results(bytes: &[u8]) -> Option<Vec<(PackedResult, EventDispo
         0 => Some(EventDisposition::Final),
         1 => Some(EventDisposition::InFlight),
         2 => Some(EventDisposition::AlreadyInFlight),
-        3 => Some(EventDisposition::Known),
+        3 => Some(EventDisposition::AlreadyDecided),
         4 => Some(EventDisposition::RetryAfterDecision),
         5 => Some(EventDisposition::RetryNow),
-        6 => Some(EventDisposition::NeedsCode),
+        6 => Some(EventDisposition::NeedsPayeeAccountCode),
         _unknown => None,
     });
     plain.into_iter().zip(dispositions).map(|(result, disposition)| Some((result, disposition?))).collect()
@@ -203,11 +203,11 @@ pub fn decode_step_results(bytes: &[u8]) -> Option<Vec<(PackedResult, EventDispo
 #[repr(C)]
 pub struct LegDecision {
     /// The transfer.
-    pub id: TransferId,
+    pub transfer_id: TransferId,
     /// The amount that the leg moved.
     pub amount: Amount,
     status: u16,
-    reserved: [u8; 14],
+    padding: [u8; 14],
 }
 
 const _: () = assert!(size_of::<LegDecision>() == 48);
@@ -215,8 +215,8 @@ const _: () = assert!(size_of::<LegDecision>() == 48);
 impl LegDecision {
     /// Creates the decision for a leg.
     #[inline]
-    pub fn new(id: TransferId, status: CreateTransferStatus, amount: Amount) -> Self {
-        Self { id, amount, status: status.number(), reserved: [0; 14] }
+    pub fn new(transfer_id: TransferId, status: CreateTransferStatus, amount: Amount) -> Self {
+        Self { transfer_id, amount, status: status.number(), padding: [0; 14] }
     }
 
     /// Returns the status, or `None` if this release does not know it.
@@ -231,29 +231,29 @@ impl LegDecision {
 #[repr(C)]
 pub struct LegEnd {
     /// The transfer.
-    pub id: TransferId,
+    pub transfer_id: TransferId,
     /// The amount to post.
-    pub amount: Amount,
-    posts: u8,
-    reserved: [u8; 15],
+    pub amount_to_post: Amount,
+    is_post_not_void: u8,
+    padding: [u8; 15],
 }
 
 const _: () = assert!(size_of::<LegEnd>() == 48);
 
 impl LegEnd {
     /// Posts this amount of a leg.
-    pub fn post(id: TransferId, amount: Amount) -> Self {
-        Self { id, amount, posts: 1, reserved: [0; 15] }
+    pub fn post(transfer_id: TransferId, amount_to_post: Amount) -> Self {
+        Self { transfer_id, amount_to_post, is_post_not_void: 1, padding: [0; 15] }
     }
 
     /// Voids a leg.
-    pub fn void(id: TransferId) -> Self {
-        Self { id, amount: Amount::ZERO, posts: 0, reserved: [0; 15] }
+    pub fn void(transfer_id: TransferId) -> Self {
+        Self { transfer_id, amount_to_post: Amount::ZERO, is_post_not_void: 0, padding: [0; 15] }
     }
 
     /// Returns whether this is a post rather than a void.
     pub fn is_post(&self) -> bool {
-        self.posts == 1
+        self.is_post_not_void == 1
     }
 }
 

@@ -5,7 +5,9 @@ use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::peer_request::Priority;
 use crate::shard::cross_shard_transfer::steps::{self, EventDisposition, kind};
-use crate::shard::cross_shard_transfer::tracker::{CrossShardTracker, OutcomeListener, TransferMilestone};
+use crate::shard::cross_shard_transfer::tracker::{
+    CrossShardTracker, TransferMilestone, TransferOutcomeWaiter,
+};
 use crate::shard::proposer::Proposer;
 use bytes::{Bytes, BytesMut};
 use fen_api::records::{PackedResult, RESULT_BYTES};
@@ -27,23 +29,23 @@ pub(crate) const BULK_LATENCY_EXPECTED: Duration = Duration::from_millis(1_200);
 fn visit_milestones(event: &Transfer, mut visit: impl FnMut(TransferId, TransferMilestone)) {
     let ends = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
     if steps::unmark_cross_shard(event).is_some() {
-        visit(event.id, TransferMilestone::Decision);
+        visit(event.id, TransferMilestone::TargetShardDecided);
     } else if event.flags.intersects(ends) {
-        visit(event.pending_id, TransferMilestone::Decision);
-        visit(event.pending_id, TransferMilestone::End);
+        visit(event.pending_id, TransferMilestone::TargetShardDecided);
+        visit(event.pending_id, TransferMilestone::PostedOrVoided);
         // A reservation made before its payer or payee moved to another shard has a different id.
-        visit(step_id(event.pending_id, Step::Hold), TransferMilestone::End);
+        visit(step_id(event.pending_id, Step::Hold), TransferMilestone::PostedOrVoided);
     }
 }
 
 /// The outcomes received for the submitted events: one result per milestone, of which the first delivery
 /// counts.
 struct AwaitedOutcomes {
-    listener: OutcomeListener,
+    listener: TransferOutcomeWaiter,
     /// The event and milestone for each position in the listener's list.
-    positions: Vec<(usize, TransferMilestone)>,
+    event_milestones: Vec<(usize, TransferMilestone)>,
     /// The decision and the end of each event.
-    received: Vec<[Option<PackedResult>; 2]>,
+    results_by_event: Vec<[Option<PackedResult>; 2]>,
 }
 
 impl AwaitedOutcomes {
@@ -53,43 +55,43 @@ impl AwaitedOutcomes {
         submitted: &[usize],
         priority: Priority,
     ) -> Self {
-        let (mut positions, mut all) =
+        let (mut event_milestones, mut all) =
             (Vec::with_capacity(submitted.len()), Vec::with_capacity(submitted.len()));
         for index in submitted {
             visit_milestones(&events[*index], |id, milestone| {
-                positions.push((*index, milestone));
+                event_milestones.push((*index, milestone));
                 all.push((id, milestone));
             });
         }
         Self {
             listener: tracker.register_listener(&all, priority),
-            positions,
-            received: vec![[None; 2]; events.len()],
+            event_milestones,
+            results_by_event: vec![[None; 2]; events.len()],
         }
     }
 
     /// Waits for an event to reach a milestone and returns the result.
     async fn wait_for(&mut self, event: usize, milestone: TransferMilestone) -> PackedResult {
         loop {
-            if let Some(result) = self.received[event][milestone as usize] {
+            if let Some(result) = self.results_by_event[event][milestone as usize] {
                 return result;
             }
             for (position, result) in self.listener.recv().await {
-                let (event, milestone) = self.positions[position];
-                self.received[event][milestone as usize].get_or_insert(result);
+                let (event, milestone) = self.event_milestones[position];
+                self.results_by_event[event][milestone as usize].get_or_insert(result);
             }
         }
     }
 }
 
-/// Executes a batch of `out` events on the source shard. Every result is final or [`EventDisposition::Known`].
+/// Executes a batch of `out` events on the source shard. Every result is final or [`EventDisposition::AlreadyDecided`].
 pub(crate) async fn submit_cross_shard(
     proposer: &Proposer,
     body: Bytes,
     priority: Priority,
 ) -> Result<Bytes, ServeError> {
     let events = steps::copy_unaligned_records::<Transfer>(&body).ok_or_else(|| {
-        ServeError::Rejected(format!("{} bytes are not a whole number of records", body.len()))
+        ServeError::InvalidRequest(format!("{} bytes are not a whole number of records", body.len()))
     })?;
     if !proposer.outcomes().can_admit_batch(&events) {
         return Err(ServeError::Busy);
@@ -161,7 +163,12 @@ async fn submit_and_await_final_results(
         for (index, (result, disposition)) in remaining.into_iter().zip(results) {
             let is_end = steps::unmark_cross_shard(&events[index]).is_none();
             let milestone = match (disposition, is_end) {
-                (EventDisposition::Final | EventDisposition::Known | EventDisposition::NeedsCode, _) => {
+                (
+                    EventDisposition::Final
+                    | EventDisposition::AlreadyDecided
+                    | EventDisposition::NeedsPayeeAccountCode,
+                    _,
+                ) => {
                     final_results[index] = Some((result, disposition));
                     continue;
                 }
@@ -170,12 +177,12 @@ async fn submit_and_await_final_results(
                     continue;
                 }
                 (EventDisposition::InFlight | EventDisposition::AlreadyInFlight, true) => {
-                    TransferMilestone::End
+                    TransferMilestone::PostedOrVoided
                 }
                 (EventDisposition::InFlight | EventDisposition::AlreadyInFlight, false)
-                | (EventDisposition::RetryAfterDecision, _) => TransferMilestone::Decision,
+                | (EventDisposition::RetryAfterDecision, _) => TransferMilestone::TargetShardDecided,
             };
-            let outcome = if let Some(outcome) = outcomes.received[index][milestone as usize] {
+            let outcome = if let Some(outcome) = outcomes.results_by_event[index][milestone as usize] {
                 outcome
             } else {
                 tokio::select! {

@@ -16,7 +16,7 @@ use fen_book::clearing::SHARD_NUMBER_MAX;
 use fen_book::slots::{SlotIndex, hash_of};
 use fen_book::{Amount, Book, CreateTransferStatus, Timestamp, Transfer, TransferFlags, TransferId};
 use fen_store::checkpoint::PAGE_BYTES;
-use payments::{PaymentRow, PaymentRows};
+use payments::{CrossShardPaymentRow, PaymentRows};
 use std::collections::{BTreeSet, VecDeque};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
@@ -38,9 +38,9 @@ const TRANSFERS_PER_PAGE: usize = (PAGE_BYTES - PAGE_HEADER_BYTES) / size_of::<C
 #[repr(u8)]
 pub enum CrossShardStage {
     /// Waiting for the target shard's decision.
-    Out = 1,
+    AwaitingTargetDecision = 1,
     /// Reserved on both sides, until the client ends it or it expires.
-    Reserved = 2,
+    ReservedOnBothShards = 2,
     /// Posted on the source; the target's leg must still be posted.
     Posting = 3,
     /// Released on the source; the target's leg must still be voided.
@@ -56,16 +56,16 @@ pub struct CrossShardTransfer {
     pub transfer: Transfer,
     /// The amount to post, in the posting stage. For an undecided single-record payment, the index of its
     /// [initiator](RequesterNames).
-    pub posted: Amount,
+    pub posted_amount_or_initiator: Amount,
     /// The expiry time of a reservation, or zero for none.
     pub expires_at: u64,
     /// The payee's shard at the time of the request, which determines the shard pair's clearing account.
-    pub target: u32,
+    pub target_shard: u32,
     stage: u8,
     /// Whether an incoming payment was rejected because this one holds its id. From behaviour version 6.
-    contested: u8,
+    has_id_conflict: u8,
     /// The payer's shard at the time of the request, if it differs from the shard that holds this entry.
-    source: [u8; 2],
+    source_shard: [u8; 2],
 }
 
 const _: () = assert!(size_of::<CrossShardTransfer>() == 160);
@@ -73,46 +73,54 @@ const _: () = assert!(size_of::<CrossShardTransfer>() == 160);
 impl CrossShardTransfer {
     /// Creates the entry for a transfer that was just reserved on its source shard.
     #[inline]
-    pub fn new_reserved(transfer: Transfer, target: u32) -> Self {
+    pub fn new_reserved(transfer: Transfer, target_shard: u32) -> Self {
         let expiry = if transfer.timeout.is_zero() {
             None
         } else {
             transfer.timestamp.checked_after(transfer.timeout)
         };
         let expires_at = expiry.map_or(0, fen_book::Timestamp::get);
-        let stage = CrossShardStage::Out as u8;
-        Self { transfer, posted: Amount::ZERO, expires_at, target, stage, contested: 0, source: [0; 2] }
+        let stage = CrossShardStage::AwaitingTargetDecision as u8;
+        Self {
+            transfer,
+            posted_amount_or_initiator: Amount::ZERO,
+            expires_at,
+            target_shard,
+            stage,
+            has_id_conflict: 0,
+            source_shard: [0; 2],
+        }
     }
 
     /// Sets the shard on which the transfer started.
     #[must_use]
     pub fn with_source_shard(self, source: u32) -> Self {
         let source = u16::try_from(source).expect("a shard number fits into twelve bits");
-        Self { source: source.to_le_bytes(), ..self }
+        Self { source_shard: source.to_le_bytes(), ..self }
     }
 
     /// Returns the payer's shard at the start of the transfer. `local_shard` is the shard that holds this
     /// entry.
     #[inline]
     pub fn source_shard(&self, local_shard: u32) -> u32 {
-        let source = u32::from(u16::from_le_bytes(self.source));
+        let source = u32::from(u16::from_le_bytes(self.source_shard));
         if source == 0 { local_shard } else { source }
     }
 
     /// Marks the transfer as reserved on both sides at `timestamp`.
     #[must_use]
     pub fn into_reserved(self, timestamp: Timestamp) -> Self {
-        let source = self.source;
-        let reserved = Self::new_reserved(Transfer { timestamp, ..self.transfer }, self.target);
-        Self { stage: CrossShardStage::Reserved as u8, source, ..reserved }
+        let source_shard = self.source_shard;
+        let reserved = Self::new_reserved(Transfer { timestamp, ..self.transfer }, self.target_shard);
+        Self { stage: CrossShardStage::ReservedOnBothShards as u8, source_shard, ..reserved }
     }
 
     /// Returns the current stage.
     #[inline]
     pub fn stage(&self) -> CrossShardStage {
         match self.stage {
-            1 => CrossShardStage::Out,
-            2 => CrossShardStage::Reserved,
+            1 => CrossShardStage::AwaitingTargetDecision,
+            2 => CrossShardStage::ReservedOnBothShards,
             3 => CrossShardStage::Posting,
             _voiding => CrossShardStage::Voiding,
         }
@@ -122,7 +130,10 @@ impl CrossShardTransfer {
     #[inline]
     pub fn new_single_record(transfer: Transfer, target: u32, initiator: u32) -> Self {
         let transfer = Transfer { flags: transfer.flags.with(TransferFlags::TO_OTHER_SHARD), ..transfer };
-        Self { posted: Amount::new(u128::from(initiator)), ..Self::new_reserved(transfer, target) }
+        Self {
+            posted_amount_or_initiator: Amount::new(u128::from(initiator)),
+            ..Self::new_reserved(transfer, target)
+        }
     }
 
     /// Returns whether this is a payment with one record on each side.
@@ -134,7 +145,7 @@ impl CrossShardTransfer {
     /// Returns the initiator's index of a single-record payment.
     #[inline]
     pub fn initiator_index(&self) -> u32 {
-        u32::try_from(self.posted.get()).unwrap_or_default()
+        u32::try_from(self.posted_amount_or_initiator.get()).unwrap_or_default()
     }
 
     /// Returns the timestamp by which a range can name this decision, or `None` if it needs its own record.
@@ -151,29 +162,29 @@ impl CrossShardTransfer {
 }
 
 struct CrossShardRow {
-    entry: CrossShardTransfer,
+    transfer: CrossShardTransfer,
     /// The sequence number in the queue of transfers awaiting a step, or zero if it is not queued. Not part
     /// of the replicated state.
-    sequence: u64,
+    step_queue_sequence: u64,
 }
 
 /// The open cross-shard transfers of a source shard.
 #[derive(Default)]
 pub struct CrossShardTable {
     rows: Vec<Option<CrossShardRow>>,
-    index: SlotIndex,
-    free: Vec<u32>,
+    row_index_by_id: SlotIndex,
+    free_rows: Vec<u32>,
     expiries: BTreeSet<(u64, TransferId)>,
-    payments: PaymentRows,
+    undecided_payments: PaymentRows,
     /// The queue of transfers awaiting a step, as ascending sequence numbers with their rows. Some entries
     /// are stale.
-    due: VecDeque<(u64, u32)>,
+    step_queue: VecDeque<(u64, u32)>,
     /// The number of queue entries that are not stale.
-    due_len: usize,
+    step_queue_live_count: usize,
     /// The same plus the undecided payments, for each target shard, indexed by shard number.
-    due_by_target: Vec<usize>,
-    last_sequence: u64,
-    initiators: RequesterNames,
+    backlog_by_target_shard: Vec<usize>,
+    last_step_queue_sequence: u64,
+    initiator_names: RequesterNames,
 }
 
 fn row_index(slot: u32) -> usize {
@@ -183,7 +194,7 @@ fn row_index(slot: u32) -> usize {
 impl CrossShardTable {
     /// Returns the number of open transfers.
     pub fn len(&self) -> usize {
-        self.index.len() + self.payments.len()
+        self.row_index_by_id.len() + self.undecided_payments.len()
     }
 
     /// Returns whether no transfer is open.
@@ -193,28 +204,28 @@ impl CrossShardTable {
 
     /// Returns how many times a transfer was queued for a step since the state machine started.
     pub fn last_sequence(&self) -> u64 {
-        self.last_sequence
+        self.last_step_queue_sequence
     }
 
     /// Returns the initiators of the open transfers.
     pub fn initiators(&self) -> &RequesterNames {
-        &self.initiators
+        &self.initiator_names
     }
 
     /// Restores the initiator names from a checkpoint.
     pub fn restore_initiators(&mut self, names: Vec<String>) {
-        self.initiators = RequesterNames::restore(names);
+        self.initiator_names = RequesterNames::restore(names);
     }
 
     /// Returns the initiators mutably.
     pub fn initiators_mut(&mut self) -> &mut RequesterNames {
-        &mut self.initiators
+        &mut self.initiator_names
     }
 
     #[inline]
     fn find_row_number(&self, id: TransferId) -> Option<u32> {
-        let is_match = |slot| self.row(slot).is_some_and(|row| row.entry.transfer.id == id);
-        self.index.find(hash_of(id.get()), is_match)
+        let is_match = |slot| self.row(slot).is_some_and(|row| row.transfer.transfer.id == id);
+        self.row_index_by_id.find(hash_of(id.get()), is_match)
     }
 
     #[inline]
@@ -224,13 +235,13 @@ impl CrossShardTable {
 
     /// Returns the number of transfers awaiting a step.
     pub fn due_len(&self) -> usize {
-        self.due_len + self.payments.len()
+        self.step_queue_live_count + self.undecided_payments.len()
     }
 
     /// Returns the target shards for which at least [`IN_FLIGHT_PER_TARGET_MAX`] transfers await a step.
     pub fn congested_targets(&self) -> impl Iterator<Item = u32> {
         (0..)
-            .zip(&self.due_by_target)
+            .zip(&self.backlog_by_target_shard)
             .filter(|(_, due)| **due >= IN_FLIGHT_PER_TARGET_MAX)
             .map(|(target, _)| target)
     }
@@ -238,28 +249,28 @@ impl CrossShardTable {
     /// Opens a cross-shard transfer.
     #[inline]
     pub fn insert(&mut self, entry: CrossShardTransfer) {
-        if self.due_by_target.len() <= row_index(entry.target) {
-            self.due_by_target.resize(row_index(entry.target) + 1, 0);
+        if self.backlog_by_target_shard.len() <= row_index(entry.target_shard) {
+            self.backlog_by_target_shard.resize(row_index(entry.target_shard) + 1, 0);
         }
         if entry.has_one_record() {
-            self.last_sequence += 1;
-            self.due_by_target[row_index(entry.target)] += 1;
-            self.payments.push(PaymentRow::new(&entry, self.last_sequence));
+            self.last_step_queue_sequence += 1;
+            self.backlog_by_target_shard[row_index(entry.target_shard)] += 1;
+            self.undecided_payments.push(CrossShardPaymentRow::new(&entry, self.last_step_queue_sequence));
         } else {
             self.insert_complete_row(entry);
         }
     }
 
-    fn insert_complete_row(&mut self, entry: CrossShardTransfer) {
-        let id = entry.transfer.id;
+    fn insert_complete_row(&mut self, transfer: CrossShardTransfer) {
+        let id = transfer.transfer.id;
         assert!(self.find_row_number(id).is_none(), "a cross-shard transfer is opened only once");
-        let slot = self.free.pop().unwrap_or_else(|| {
+        let slot = self.free_rows.pop().unwrap_or_else(|| {
             self.rows.push(None);
             u32::try_from(self.rows.len() - 1)
                 .expect("a shard has fewer than 2^32 open cross-shard transfers")
         });
-        self.rows[row_index(slot)] = Some(CrossShardRow { entry, sequence: 0 });
-        self.index.insert(hash_of(id.get()), slot);
+        self.rows[row_index(slot)] = Some(CrossShardRow { transfer, step_queue_sequence: 0 });
+        self.row_index_by_id.insert(hash_of(id.get()), slot);
         self.enqueue_by_stage(slot);
     }
 
@@ -268,11 +279,11 @@ impl CrossShardTable {
     pub(crate) fn remove_payments(
         &mut self,
         range: AcceptedRange,
-        mut decide: impl FnMut(&PaymentRow) -> bool,
+        mut decide: impl FnMut(&CrossShardPaymentRow) -> bool,
     ) {
-        self.payments.remove_within(range, |row| {
+        self.undecided_payments.remove_within(range, |row| {
             let is_decided = decide(row);
-            self.due_by_target[row_index(row.target)] -= usize::from(is_decided);
+            self.backlog_by_target_shard[row_index(row.target_shard)] -= usize::from(is_decided);
             is_decided
         });
     }
@@ -281,34 +292,35 @@ impl CrossShardTable {
     pub fn advance_stage(&mut self, id: TransferId, stage: CrossShardStage, posted: Amount) {
         let slot = self.find_row_number(id).expect("only an open cross-shard transfer is advanced");
         let row = self.rows[row_index(slot)].as_mut().expect("an indexed transfer has a row");
-        (row.entry.stage, row.entry.posted) = (stage as u8, posted);
+        (row.transfer.stage, row.transfer.posted_amount_or_initiator) = (stage as u8, posted);
         self.enqueue_by_stage(slot);
     }
 
     /// Records that an incoming payment was rejected because the undecided payment that was reserved at `timestamp`
     /// holds its id.
     pub fn mark_contested(&mut self, timestamp: Timestamp) {
-        if let Some(row) = self.payments.get_mut(timestamp) {
-            row.contested = 1;
+        if let Some(row) = self.undecided_payments.get_mut(timestamp) {
+            row.has_id_conflict = 1;
         }
     }
 
     /// Removes a transfer that has a complete row.
     pub fn remove(&mut self, id: TransferId) {
         let Some(slot) = self.find_row_number(id) else { return };
-        self.index.remove(hash_of(id.get()), slot);
-        self.free.push(slot);
+        self.row_index_by_id.remove(hash_of(id.get()), slot);
+        self.free_rows.push(slot);
         let Some(row) = self.rows[row_index(slot)].take() else { return };
-        self.due_len -= usize::from(row.sequence != 0);
-        self.due_by_target[row_index(row.entry.target)] -= usize::from(row.sequence != 0);
-        if row.entry.expires_at != 0 {
-            self.expiries.remove(&(row.entry.expires_at, id));
+        self.step_queue_live_count -= usize::from(row.step_queue_sequence != 0);
+        self.backlog_by_target_shard[row_index(row.transfer.target_shard)] -=
+            usize::from(row.step_queue_sequence != 0);
+        if row.transfer.expires_at != 0 {
+            self.expiries.remove(&(row.transfer.expires_at, id));
         }
-        if self.index.is_empty() {
+        if self.row_index_by_id.is_empty() {
             // The next batch then gets adjacent rows, instead of those freed in the order of the decisions.
             self.rows.clear();
-            self.free.clear();
-            self.due.clear();
+            self.free_rows.clear();
+            self.step_queue.clear();
         }
     }
 
@@ -327,56 +339,60 @@ impl CrossShardTable {
                 None => removed.push(entry.transfer.id),
             }
         }
-        let initiators = std::mem::take(&mut self.initiators);
-        *self = Self { last_sequence: self.last_sequence, initiators, ..Self::default() };
+        let initiator_names = std::mem::take(&mut self.initiator_names);
+        *self = Self {
+            last_step_queue_sequence: self.last_step_queue_sequence,
+            initiator_names,
+            ..Self::default()
+        };
         for entry in retained {
             self.insert(entry);
         }
-        self.payments.compact();
+        self.undecided_payments.compact();
         removed
     }
 
     /// Puts a transfer into the step queue or the expiry index, according to its stage.
     fn enqueue_by_stage(&mut self, slot: u32) {
         let row = self.rows[row_index(slot)].as_mut().expect("an open cross-shard transfer has a row");
-        let target = row_index(row.entry.target);
-        self.due_len -= usize::from(row.sequence != 0);
-        self.due_by_target[target] -= usize::from(row.sequence != 0);
-        row.sequence = 0;
-        let expiry_key = (row.entry.expires_at, row.entry.transfer.id);
-        match row.entry.stage() {
-            CrossShardStage::Reserved => {
+        let target = row_index(row.transfer.target_shard);
+        self.step_queue_live_count -= usize::from(row.step_queue_sequence != 0);
+        self.backlog_by_target_shard[target] -= usize::from(row.step_queue_sequence != 0);
+        row.step_queue_sequence = 0;
+        let expiry_key = (row.transfer.expires_at, row.transfer.transfer.id);
+        match row.transfer.stage() {
+            CrossShardStage::ReservedOnBothShards => {
                 if expiry_key.0 != 0 {
                     self.expiries.insert(expiry_key);
                 }
             }
-            CrossShardStage::Out | CrossShardStage::Posting | CrossShardStage::Voiding => {
-                self.last_sequence += 1;
-                row.sequence = self.last_sequence;
-                self.due.push_back((self.last_sequence, slot));
-                self.due_len += 1;
-                self.due_by_target[target] += 1;
+            CrossShardStage::AwaitingTargetDecision | CrossShardStage::Posting | CrossShardStage::Voiding => {
+                self.last_step_queue_sequence += 1;
+                row.step_queue_sequence = self.last_step_queue_sequence;
+                self.step_queue.push_back((self.last_step_queue_sequence, slot));
+                self.step_queue_live_count += 1;
+                self.backlog_by_target_shard[target] += 1;
                 if expiry_key.0 != 0 {
                     self.expiries.remove(&expiry_key);
                 }
             }
         }
         // Compact the queue, so that one long-waiting transfer does not retain the stale entries behind it.
-        if self.due.len() > 2 * self.due_len + STALE_ENTRIES_MIN {
+        if self.step_queue.len() > 2 * self.step_queue_live_count + STALE_ENTRIES_MIN {
             let rows = &self.rows;
             let is_queued = |(sequence, slot): &(u64, u32)| {
-                rows[row_index(*slot)].as_ref().is_some_and(|row| row.sequence == *sequence)
+                rows[row_index(*slot)].as_ref().is_some_and(|row| row.step_queue_sequence == *sequence)
             };
-            self.due.retain(is_queued);
+            self.step_queue.retain(is_queued);
         }
     }
 
     /// Drops the initiator names and rows that no open transfer needs. Called after a restore and after each command.
     pub fn compact(&mut self) {
         if self.is_empty() {
-            self.initiators.clear();
+            self.initiator_names.clear();
         }
-        self.payments.compact();
+        self.undecided_payments.compact();
     }
 
     /// Returns the reservations that have expired in the book but are still open here. One whose payer is
@@ -398,7 +414,7 @@ impl CrossShardTable {
 
     /// Restores one checkpoint page. Call [`Self::compact`] after the last.
     pub fn restore(&mut self, page: &[u8]) -> Result<(), CheckpointTableError> {
-        let corrupt = || CheckpointTableError::CrossShardTransfers;
+        let corrupt = || CheckpointTableError::CorruptCrossShardTransfers;
         let (count, _) = page.split_first_chunk::<8>().ok_or_else(corrupt)?;
         let count = usize::try_from(u64::from_le_bytes(*count)).unwrap_or(usize::MAX);
         if page.len() != PAGE_BYTES || count > TRANSFERS_PER_PAGE {
@@ -406,9 +422,13 @@ impl CrossShardTable {
         }
         for record in page[PAGE_HEADER_BYTES..].chunks_exact(size_of::<CrossShardTransfer>()).take(count) {
             let entry = CrossShardTransfer::read_from_bytes(record).map_err(|_| corrupt())?;
-            let last_stage =
-                if entry.has_one_record() { CrossShardStage::Out } else { CrossShardStage::Voiding };
-            let is_valid = (1..=last_stage as u8).contains(&entry.stage) && entry.target <= SHARD_NUMBER_MAX;
+            let last_stage = if entry.has_one_record() {
+                CrossShardStage::AwaitingTargetDecision
+            } else {
+                CrossShardStage::Voiding
+            };
+            let is_valid =
+                (1..=last_stage as u8).contains(&entry.stage) && entry.target_shard <= SHARD_NUMBER_MAX;
             if !is_valid || self.find_row_number(entry.transfer.id).is_some() {
                 return Err(corrupt());
             }

@@ -42,10 +42,10 @@ fn with_aligned_bytes(body: &[u8], apply: impl FnOnce(&[u8]) -> Bytes) -> Bytes 
 }
 
 struct CrossShardFixture {
-    books: Vec<ShardLedger>,
+    shard_ledgers: Vec<ShardLedger>,
     now: u64,
     /// Step responses that are still to be delivered or redelivered.
-    decisions: Vec<(u32, Bytes)>,
+    responses_to_deliver: Vec<(u32, Bytes)>,
 }
 
 /// Returns the account of customer `number` on a shard. Each shard's last customer uses a different currency.
@@ -75,8 +75,11 @@ impl CrossShardFixture {
                 disk.create_dir(&Path::new(&number.to_string()).join(name)).unwrap();
             }
         }
-        let mut environment =
-            Self { books: (1..=SHARD_COUNT).map(books).collect(), now: SECOND_NS, decisions: Vec::new() };
+        let mut environment = Self {
+            shard_ledgers: (1..=SHARD_COUNT).map(books).collect(),
+            now: SECOND_NS,
+            responses_to_deliver: Vec::new(),
+        };
         for shard in 1..=SHARD_COUNT {
             let account =
                 |id, ledger, flags| Account { id, ledger, code: Code::new(1), flags, ..Account::default() };
@@ -116,11 +119,11 @@ impl CrossShardFixture {
     }
 
     fn shard_books(&self, shard: u32) -> &ShardLedger {
-        &self.books[shard as usize - 1]
+        &self.shard_ledgers[shard as usize - 1]
     }
 
     fn apply(&mut self, shard: u32, number: u16, body: &[u8]) -> Bytes {
-        let (now, books) = (self.now, &mut self.books[shard as usize - 1]);
+        let (now, books) = (self.now, &mut self.shard_ledgers[shard as usize - 1]);
         with_aligned_bytes(body, |body| books.apply(now, number, body).unwrap())
     }
 
@@ -134,27 +137,27 @@ impl CrossShardFixture {
     fn run_next_step(&mut self, source: u32, index: usize, delivery: u32) {
         let due = self.shard_books(source).due_transfers_after(0, 100);
         let Some((_, entry)) = due.get(index % due.len().max(1)).copied() else { return };
-        if entry.stage() == CrossShardStage::Out {
-            let legs = steps::encode_step((source, entry.target), &[entry.transfer]);
-            let decisions = self.apply(entry.target, kind::APPLY_LEG_ON_TARGET, &legs);
+        if entry.stage() == CrossShardStage::AwaitingTargetDecision {
+            let legs = steps::encode_step((source, entry.target_shard), &[entry.transfer]);
+            let decisions = self.apply(entry.target_shard, kind::APPLY_LEG_ON_TARGET, &legs);
             if delivery.is_multiple_of(2) {
                 self.apply(source, kind::DECIDE_ON_SOURCE, &decisions);
             }
             if delivery.is_multiple_of(3) {
-                self.decisions.push((source, decisions));
+                self.responses_to_deliver.push((source, decisions));
             }
             return;
         }
         let end = match entry.stage() {
-            CrossShardStage::Posting => LegEnd::post(entry.transfer.id, entry.posted),
-            CrossShardStage::Out | CrossShardStage::Reserved | CrossShardStage::Voiding => {
-                LegEnd::void(entry.transfer.id)
-            }
+            CrossShardStage::Posting => LegEnd::post(entry.transfer.id, entry.posted_amount_or_initiator),
+            CrossShardStage::AwaitingTargetDecision
+            | CrossShardStage::ReservedOnBothShards
+            | CrossShardStage::Voiding => LegEnd::void(entry.transfer.id),
         };
         let response = self.apply(
-            entry.target,
+            entry.target_shard,
             kind::END_LEG_ON_TARGET,
-            &steps::encode_step((source, entry.target), &[end]),
+            &steps::encode_step((source, entry.target_shard), &[end]),
         );
         let result = records::unpack_results(&response).unwrap()[0];
         let status = Status::from_number(result.status).unwrap();
@@ -165,14 +168,16 @@ impl CrossShardFixture {
     }
 
     fn redeliver_decisions(&mut self, index: usize) {
-        if let Some((source, decisions)) = self.decisions.get(index % self.decisions.len().max(1)).cloned() {
+        if let Some((source, decisions)) =
+            self.responses_to_deliver.get(index % self.responses_to_deliver.len().max(1)).cloned()
+        {
             self.apply(source, kind::DECIDE_ON_SOURCE, &decisions);
         }
     }
 
     /// Runs steps until none is pending.
     fn run_pending_steps(&mut self) {
-        for index in 0..self.decisions.len() {
+        for index in 0..self.responses_to_deliver.len() {
             self.redeliver_decisions(index);
         }
         for source in 1..=SHARD_COUNT {
@@ -189,7 +194,7 @@ impl CrossShardFixture {
     /// Asserts that debits equal credits on every shard, the clearing accounts net to zero, and payees
     /// received what payers sent.
     fn assert_balanced(&self, sent: &[(u32, u32, Transfer)]) {
-        for books in &self.books {
+        for books in &self.shard_ledgers {
             assert_eq!(books.shard().audit().faults, Vec::<String>::new());
             assert!(books.cross_shard_transfers().is_empty());
         }
@@ -410,7 +415,7 @@ fn run_to_decision(
     let decisions = environment.apply(
         target,
         kind::APPLY_LEG_ON_TARGET,
-        &steps::encode_step((source, entry.target), &[entry.transfer]),
+        &steps::encode_step((source, entry.target_shard), &[entry.transfer]),
     );
     let response = environment.apply(source, kind::DECIDE_ON_SOURCE, &decisions);
     Status::from_number(steps::decode_step_results(&response).unwrap()[0].0.status).unwrap()
@@ -457,14 +462,14 @@ fn rejections_match_local_statuses_and_are_final() {
         let recorded =
             environment.shard_books(2).leg_decision(transfer.id, step_id(transfer.id, Step::Leg)).unwrap();
         if status == Status::Created {
-            assert_eq!(retry, (Status::Exists, EventDisposition::Known));
+            assert_eq!(retry, (Status::Exists, EventDisposition::AlreadyDecided));
             // The payee has moved in the meantime.
             assert_eq!(environment.reserve_on_source(1, &[steps::mark_cross_shard(&transfer, 3)])[0], retry);
             let more = Transfer { amount: Amount::new(111), ..transfer };
             let more = environment.reserve_on_source(1, &[steps::mark_cross_shard(&more, 3)])[0];
             assert_eq!(more, (Status::ExistsWithDifferentAmount, EventDisposition::Final));
         } else if let Some(recorded) = recorded {
-            assert_eq!(retry, (Status::Exists, EventDisposition::Known));
+            assert_eq!(retry, (Status::Exists, EventDisposition::AlreadyDecided));
             assert_eq!(recorded.status(), Some(status), "the target shard stores the rejection reason");
         } else {
             let expected = if status.burns_id() { Status::IdAlreadyFailed } else { status };
@@ -587,7 +592,7 @@ fn reserve_and_void_batch_can_be_retried_at_any_stage() {
     environment.run_pending_steps();
     assert_eq!(
         environment.reserve_on_source(1, &[hold, void]),
-        [(Status::Exists, EventDisposition::Known), retry_now]
+        [(Status::Exists, EventDisposition::AlreadyDecided), retry_now]
     );
     assert_eq!(environment.reserve_on_source(1, &[void]), [(Status::Exists, EventDisposition::Final)]);
 }

@@ -17,41 +17,41 @@ use tokio::sync::Notify;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum TransferMilestone {
     /// The target's decision and the source's resulting status.
-    Decision,
+    TargetShardDecided,
     /// The end of a pending leg.
-    End,
+    PostedOrVoided,
 }
 
 /// The results delivered to a listener, each with its index in the listener's list.
 type DeliveredResults = Vec<(usize, PackedResult)>;
 
 /// Waits for all in-flight transfers of a batch. Dropping it cancels the wait.
-pub struct OutcomeListener {
-    waiting: Arc<Mutex<WaitingListeners>>,
-    number: u64,
+pub struct TransferOutcomeWaiter {
+    all_waiting_listeners: Arc<Mutex<WaitingListeners>>,
+    listener_id: u64,
     /// This listener's rows in the shared table.
-    rows: Vec<RowNumber>,
+    wait_table_rows: Vec<RowNumber>,
     inbox: Arc<OutcomeInbox>,
 }
 
 #[derive(Default)]
 struct OutcomeInbox {
-    delivered: Mutex<DeliveredResults>,
+    delivered_results: Mutex<DeliveredResults>,
     notify: Notify,
 }
 
 /// One event that a listener waits for.
 #[derive(Clone, Copy)]
 struct AwaitedMilestone {
-    id: TransferId,
+    transfer_id: TransferId,
     milestone: TransferMilestone,
     priority: Priority,
     /// The listener's unique number, or zero if the row is free.
-    listener: u64,
-    position: usize,
+    listener_id: u64,
+    index_in_listener: usize,
     /// The neighbours in the list of rows that wait for the same event. The index contains only the first.
-    previous: Option<RowNumber>,
-    next: Option<RowNumber>,
+    previous_row: Option<RowNumber>,
+    next_row: Option<RowNumber>,
 }
 
 /// A one-based row number.
@@ -63,10 +63,10 @@ type RowNumber = NonZeroU32;
 #[derive(Default)]
 struct WaitingListeners {
     inboxes: HashMap<u64, Arc<OutcomeInbox>>,
-    last_number: u64,
-    index: SlotIndex,
-    rows: Vec<AwaitedMilestone>,
-    free: Vec<RowNumber>,
+    last_listener_id: u64,
+    row_index_by_transfer_id: SlotIndex,
+    awaited_milestones: Vec<AwaitedMilestone>,
+    free_rows: Vec<RowNumber>,
 }
 
 fn row_number_to_index(row: RowNumber) -> usize {
@@ -75,55 +75,59 @@ fn row_number_to_index(row: RowNumber) -> usize {
 
 impl WaitingListeners {
     fn insert(&mut self, awaited: AwaitedMilestone) -> RowNumber {
-        let row = self.free.pop().unwrap_or_else(|| {
-            self.rows.push(awaited);
-            let row = u32::try_from(self.rows.len()).ok().and_then(RowNumber::new);
+        let row = self.free_rows.pop().unwrap_or_else(|| {
+            self.awaited_milestones.push(awaited);
+            let row = u32::try_from(self.awaited_milestones.len()).ok().and_then(RowNumber::new);
             row.expect("fewer than 2^32 payments are in flight")
         });
-        let first = self.first_waiting_row(awaited.id, awaited.milestone);
-        let next = first.and_then(|first| self.rows[row_number_to_index(first)].next.replace(row));
-        if let Some(next) = next {
-            self.rows[row_number_to_index(next)].previous = Some(row);
+        let first = self.first_waiting_row(awaited.transfer_id, awaited.milestone);
+        let next_row =
+            first.and_then(|first| self.awaited_milestones[row_number_to_index(first)].next_row.replace(row));
+        if let Some(next_row) = next_row {
+            self.awaited_milestones[row_number_to_index(next_row)].previous_row = Some(row);
         }
         if first.is_none() {
-            self.index.insert(hash_of(awaited.id.get()), row.get());
+            self.row_index_by_transfer_id.insert(hash_of(awaited.transfer_id.get()), row.get());
         }
-        self.rows[row_number_to_index(row)] = AwaitedMilestone { previous: first, next, ..awaited };
+        self.awaited_milestones[row_number_to_index(row)] =
+            AwaitedMilestone { previous_row: first, next_row, ..awaited };
         row
     }
 
     fn remove(&mut self, row: RowNumber) -> AwaitedMilestone {
-        let awaited = self.rows[row_number_to_index(row)];
-        if let Some(next) = awaited.next {
-            self.rows[row_number_to_index(next)].previous = awaited.previous;
+        let awaited = self.awaited_milestones[row_number_to_index(row)];
+        if let Some(next) = awaited.next_row {
+            self.awaited_milestones[row_number_to_index(next)].previous_row = awaited.previous_row;
         }
-        if let Some(previous) = awaited.previous {
-            self.rows[row_number_to_index(previous)].next = awaited.next;
+        if let Some(previous) = awaited.previous_row {
+            self.awaited_milestones[row_number_to_index(previous)].next_row = awaited.next_row;
         } else {
-            let hash = hash_of(awaited.id.get());
-            self.index.remove(hash, row.get());
-            if let Some(next) = awaited.next {
-                self.index.insert(hash, next.get());
+            let hash = hash_of(awaited.transfer_id.get());
+            self.row_index_by_transfer_id.remove(hash, row.get());
+            if let Some(next) = awaited.next_row {
+                self.row_index_by_transfer_id.insert(hash, next.get());
             }
         }
-        self.rows[row_number_to_index(row)].listener = 0;
-        self.free.push(row);
+        self.awaited_milestones[row_number_to_index(row)].listener_id = 0;
+        self.free_rows.push(row);
         awaited
     }
 
     /// Loads the index entries of these ids into the CPU cache. These reads overlap, whereas the lookups that follow
     /// would wait for each miss in turn.
     fn preload_index(&self, ids: impl Iterator<Item = TransferId>) {
-        std::hint::black_box(ids.fold(0, |entries, id| entries ^ self.index.peek(hash_of(id.get()))));
+        std::hint::black_box(
+            ids.fold(0, |entries, id| entries ^ self.row_index_by_transfer_id.peek(hash_of(id.get()))),
+        );
     }
 
     /// Returns the first row that waits for this event.
     fn first_waiting_row(&self, id: TransferId, milestone: TransferMilestone) -> Option<RowNumber> {
         let is_match = |row| {
-            let awaited = RowNumber::new(row).map(|row| &self.rows[row_number_to_index(row)]);
-            awaited.is_some_and(|awaited| awaited.id == id && awaited.milestone == milestone)
+            let awaited = RowNumber::new(row).map(|row| &self.awaited_milestones[row_number_to_index(row)]);
+            awaited.is_some_and(|awaited| awaited.transfer_id == id && awaited.milestone == milestone)
         };
-        self.index.find(hash_of(id.get()), is_match).and_then(RowNumber::new)
+        self.row_index_by_transfer_id.find(hash_of(id.get()), is_match).and_then(RowNumber::new)
     }
 
     /// Removes and returns one row that waits for this event, if any.
@@ -145,12 +149,12 @@ impl WaitingListeners {
 /// Shared state between a shard's state machine and its node's tasks. See the module documentation.
 #[derive(Default)]
 pub struct CrossShardTracker {
-    open: AtomicUsize,
-    last_sequence: AtomicU64,
+    open_transfer_count: AtomicUsize,
+    last_step_queue_sequence: AtomicU64,
     /// The target shards to which no new transfer is admitted.
-    congested: Mutex<Vec<u32>>,
-    work: Notify,
-    waiting: Arc<Mutex<WaitingListeners>>,
+    congested_target_shards: Mutex<Vec<u32>>,
+    work_available: Notify,
+    waiting_listeners: Arc<Mutex<WaitingListeners>>,
 }
 
 fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -160,34 +164,36 @@ fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 impl CrossShardTracker {
     /// Publishes the state of the machine's cross-shard transfers.
     pub fn publish_table_state(&self, table: &CrossShardTable) {
-        self.open.store(table.len(), Ordering::Relaxed);
-        *lock_ignoring_poison(&self.congested) = table.congested_targets().collect();
-        if self.last_sequence.swap(table.last_sequence(), Ordering::Relaxed) != table.last_sequence() {
-            self.work.notify_one();
+        self.open_transfer_count.store(table.len(), Ordering::Relaxed);
+        *lock_ignoring_poison(&self.congested_target_shards) = table.congested_targets().collect();
+        if self.last_step_queue_sequence.swap(table.last_sequence(), Ordering::Relaxed)
+            != table.last_sequence()
+        {
+            self.work_available.notify_one();
         }
     }
 
     /// Returns the table's [last sequence number](CrossShardTable::last_sequence).
     pub fn last_sequence(&self) -> u64 {
-        self.last_sequence.load(Ordering::Relaxed)
+        self.last_step_queue_sequence.load(Ordering::Relaxed)
     }
 
     /// Returns whether a batch of `out` may be submitted: none of its events starts a transfer to a congested
     /// shard. Posts and voids start none.
     pub fn can_admit_batch(&self, events: &[Transfer]) -> bool {
-        let congested = lock_ignoring_poison(&self.congested).clone();
+        let congested = lock_ignoring_poison(&self.congested_target_shards).clone();
         let mut targets = events.iter().filter_map(steps::unmark_cross_shard).map(|(_, target)| target);
         congested.is_empty() || !targets.any(|target| congested.contains(&target))
     }
 
     /// Returns the number of open cross-shard transfers.
     pub fn open_transfer_count(&self) -> usize {
-        self.open.load(Ordering::Relaxed)
+        self.open_transfer_count.load(Ordering::Relaxed)
     }
 
     /// Waits until a cross-shard transfer is ready for its next step.
     pub async fn wait_for_due_step(&self) {
-        self.work.notified().await;
+        self.work_available.notified().await;
     }
 
     /// Registers a listener that is notified when this node settles any of these events.
@@ -195,27 +201,32 @@ impl CrossShardTracker {
         &self,
         milestones: &[(TransferId, TransferMilestone)],
         priority: Priority,
-    ) -> OutcomeListener {
+    ) -> TransferOutcomeWaiter {
         let inbox = Arc::new(OutcomeInbox::default());
-        let mut waiting = lock_ignoring_poison(&self.waiting);
+        let mut waiting = lock_ignoring_poison(&self.waiting_listeners);
         waiting.preload_index(milestones.iter().map(|(id, _)| *id));
-        waiting.last_number += 1;
-        let number = waiting.last_number;
-        waiting.inboxes.insert(number, inbox.clone());
-        let register = |(position, (id, milestone)): (usize, &(TransferId, TransferMilestone))| {
-            let (previous, next) = (None, None);
+        waiting.last_listener_id += 1;
+        let listener_id = waiting.last_listener_id;
+        waiting.inboxes.insert(listener_id, inbox.clone());
+        let register = |(index_in_listener, (id, milestone)): (usize, &(TransferId, TransferMilestone))| {
+            let (previous_row, next_row) = (None, None);
             waiting.insert(AwaitedMilestone {
-                id: *id,
+                transfer_id: *id,
                 milestone: *milestone,
                 priority,
-                listener: number,
-                position,
-                previous,
-                next,
+                listener_id,
+                index_in_listener,
+                previous_row,
+                next_row,
             })
         };
-        let rows = milestones.iter().enumerate().map(register).collect();
-        OutcomeListener { waiting: self.waiting.clone(), number, rows, inbox }
+        let wait_table_rows = milestones.iter().enumerate().map(register).collect();
+        TransferOutcomeWaiter {
+            all_waiting_listeners: self.waiting_listeners.clone(),
+            listener_id,
+            wait_table_rows,
+            inbox,
+        }
     }
 
     /// Visits each transfer with the priority of the first request that waits for its next step. If none waits, as
@@ -225,13 +236,22 @@ impl CrossShardTracker {
         transfers: impl Iterator<Item = &'a CrossShardTransfer> + Clone,
         mut visit: impl FnMut(&CrossShardTransfer, Priority),
     ) {
-        let waiting = lock_ignoring_poison(&self.waiting);
+        let waiting = lock_ignoring_poison(&self.waiting_listeners);
         waiting.preload_index(transfers.clone().map(|open| open.transfer.id));
         for open in transfers {
-            let is_undecided = open.stage() == CrossShardStage::Out;
-            let milestone = if is_undecided { TransferMilestone::Decision } else { TransferMilestone::End };
+            let is_undecided = open.stage() == CrossShardStage::AwaitingTargetDecision;
+            let milestone = if is_undecided {
+                TransferMilestone::TargetShardDecided
+            } else {
+                TransferMilestone::PostedOrVoided
+            };
             let row = waiting.first_waiting_row(open.transfer.id, milestone);
-            visit(open, row.map_or(Priority::Normal, |row| waiting.rows[row_number_to_index(row)].priority));
+            visit(
+                open,
+                row.map_or(Priority::Normal, |row| {
+                    waiting.awaited_milestones[row_number_to_index(row)].priority
+                }),
+            );
         }
     }
 
@@ -240,7 +260,7 @@ impl CrossShardTracker {
         if results.is_empty() {
             return;
         }
-        let mut waiting = lock_ignoring_poison(&self.waiting);
+        let mut waiting = lock_ignoring_poison(&self.waiting_listeners);
         if waiting.inboxes.is_empty() {
             return;
         }
@@ -249,11 +269,11 @@ impl CrossShardTracker {
         let (mut listener, mut batch) = (0, DeliveredResults::new());
         for (milestone, id, result) in results {
             while let Some(awaited) = waiting.take_milestone_waiter(id, milestone) {
-                if awaited.listener != listener {
+                if awaited.listener_id != listener {
                     waiting.deliver_to_listener(listener, std::mem::take(&mut batch));
-                    listener = awaited.listener;
+                    listener = awaited.listener_id;
                 }
-                batch.push((awaited.position, result));
+                batch.push((awaited.index_in_listener, result));
             }
         }
         waiting.deliver_to_listener(listener, batch);
@@ -262,16 +282,16 @@ impl CrossShardTracker {
 
 impl OutcomeInbox {
     fn push_results(&self, results: DeliveredResults) {
-        lock_ignoring_poison(&self.delivered).extend(results);
+        lock_ignoring_poison(&self.delivered_results).extend(results);
         self.notify.notify_one();
     }
 }
 
-impl OutcomeListener {
+impl TransferOutcomeWaiter {
     /// Waits for new results and returns all that arrived since the last call.
     pub async fn recv(&self) -> DeliveredResults {
         loop {
-            let results = std::mem::take(&mut *lock_ignoring_poison(&self.inbox.delivered));
+            let results = std::mem::take(&mut *lock_ignoring_poison(&self.inbox.delivered_results));
             if !results.is_empty() {
                 return results;
             }
@@ -282,17 +302,17 @@ impl OutcomeListener {
     /// Returns the results that have already arrived, without waiting.
     #[cfg(test)]
     pub fn try_recv(&self) -> DeliveredResults {
-        std::mem::take(&mut *lock_ignoring_poison(&self.inbox.delivered))
+        std::mem::take(&mut *lock_ignoring_poison(&self.inbox.delivered_results))
     }
 }
 
-impl Drop for OutcomeListener {
+impl Drop for TransferOutcomeWaiter {
     fn drop(&mut self) {
-        let mut waiting = lock_ignoring_poison(&self.waiting);
-        waiting.inboxes.remove(&self.number);
-        for row in &self.rows {
+        let mut waiting = lock_ignoring_poison(&self.all_waiting_listeners);
+        waiting.inboxes.remove(&self.listener_id);
+        for row in &self.wait_table_rows {
             // Most results have been delivered, and their rows may now belong to another listener.
-            if waiting.rows[row_number_to_index(*row)].listener == self.number {
+            if waiting.awaited_milestones[row_number_to_index(*row)].listener_id == self.listener_id {
                 waiting.remove(*row);
             }
         }
@@ -308,22 +328,22 @@ mod tests {
         PackedResult { timestamp: Timestamp::new(1), status }
     }
 
-    fn received_outcomes(listener: &OutcomeListener) -> Vec<(usize, u16)> {
+    fn received_outcomes(listener: &TransferOutcomeWaiter) -> Vec<(usize, u16)> {
         listener.try_recv().into_iter().map(|(position, result)| (position, result.status)).collect()
     }
 
     #[test]
     fn results_reach_exactly_their_listeners() {
         let (tracker, id) = (CrossShardTracker::default(), TransferId::new);
-        let decision = |number| (id(number), TransferMilestone::Decision);
+        let decision = |number| (id(number), TransferMilestone::TargetShardDecided);
         let first = tracker.register_listener(
-            &[decision(1), decision(2), (id(2), TransferMilestone::End), decision(1)],
+            &[decision(1), decision(2), (id(2), TransferMilestone::PostedOrVoided), decision(1)],
             Priority::Normal,
         );
         let second = tracker.register_listener(&[decision(2), decision(3)], Priority::Normal);
         tracker.deliver_results(vec![
-            (TransferMilestone::Decision, id(2), sample_result(7)),
-            (TransferMilestone::Decision, id(9), sample_result(8)),
+            (TransferMilestone::TargetShardDecided, id(2), sample_result(7)),
+            (TransferMilestone::TargetShardDecided, id(9), sample_result(8)),
         ]);
         assert_eq!((received_outcomes(&first), received_outcomes(&second)), (vec![(1, 7)], vec![(0, 7)]));
         // The delivered rows now belong to another listener, which keeps them when the first one is dropped.
@@ -332,13 +352,16 @@ mod tests {
         let deliver_one = |milestone, number, status| {
             tracker.deliver_results(vec![(milestone, id(number), sample_result(status))]);
         };
-        deliver_one(TransferMilestone::Decision, 1, 5);
-        deliver_one(TransferMilestone::End, 2, 6);
-        deliver_one(TransferMilestone::Decision, 2, 0);
+        deliver_one(TransferMilestone::TargetShardDecided, 1, 5);
+        deliver_one(TransferMilestone::PostedOrVoided, 2, 6);
+        deliver_one(TransferMilestone::TargetShardDecided, 2, 0);
         assert_eq!((received_outcomes(&second), received_outcomes(&third)), (vec![], vec![(1, 5), (0, 0)]));
         drop((second, third));
-        let waiting = lock_ignoring_poison(&tracker.waiting);
-        assert!(waiting.index.is_empty() && waiting.inboxes.is_empty(), "no listener remains");
+        let waiting = lock_ignoring_poison(&tracker.waiting_listeners);
+        assert!(
+            waiting.row_index_by_transfer_id.is_empty() && waiting.inboxes.is_empty(),
+            "no listener remains"
+        );
     }
 
     #[test]
@@ -352,8 +375,10 @@ mod tests {
             tracker.visit_with_priority(open.iter(), |_, priority| priorities.push(priority));
             priorities
         };
-        let bulk = tracker.register_listener(&[(id(1), TransferMilestone::Decision)], Priority::Bulk);
-        let _normal = tracker.register_listener(&[(id(2), TransferMilestone::Decision)], Priority::Normal);
+        let bulk =
+            tracker.register_listener(&[(id(1), TransferMilestone::TargetShardDecided)], Priority::Bulk);
+        let _normal =
+            tracker.register_listener(&[(id(2), TransferMilestone::TargetShardDecided)], Priority::Normal);
         assert_eq!(priorities(), [Priority::Bulk, Priority::Normal, Priority::Normal]);
         drop(bulk);
         assert_eq!(priorities(), [Priority::Normal; 3]);
@@ -362,19 +387,19 @@ mod tests {
     #[test]
     fn listeners_for_one_event_share_an_index_slot() {
         let (tracker, hold) = (CrossShardTracker::default(), TransferId::new(5));
-        let milestones = vec![(hold, TransferMilestone::Decision); 8_189];
+        let milestones = vec![(hold, TransferMilestone::TargetShardDecided); 8_189];
         let listeners = [
             tracker.register_listener(&milestones, Priority::Normal),
             tracker.register_listener(&milestones[..3], Priority::Normal),
             tracker.register_listener(&milestones, Priority::Normal),
         ];
-        assert_eq!(lock_ignoring_poison(&tracker.waiting).index.len(), 1);
+        assert_eq!(lock_ignoring_poison(&tracker.waiting_listeners).row_index_by_transfer_id.len(), 1);
         // Drop the first listener; the middle and last ones still receive the result.
         let [first, second, third] = listeners;
         drop(first);
         tracker.deliver_results(vec![
-            (TransferMilestone::End, hold, sample_result(1)),
-            (TransferMilestone::Decision, hold, sample_result(7)),
+            (TransferMilestone::PostedOrVoided, hold, sample_result(1)),
+            (TransferMilestone::TargetShardDecided, hold, sample_result(7)),
         ]);
         let sorted_results = |listener| {
             let mut results = received_outcomes(listener);
@@ -383,6 +408,6 @@ mod tests {
         };
         assert_eq!(sorted_results(&second), [(0, 7), (1, 7), (2, 7)]);
         assert_eq!(sorted_results(&third), (0..8_189).map(|position| (position, 7)).collect::<Vec<_>>());
-        assert!(lock_ignoring_poison(&tracker.waiting).index.is_empty());
+        assert!(lock_ignoring_poison(&tracker.waiting_listeners).row_index_by_transfer_id.is_empty());
     }
 }

@@ -10,8 +10,8 @@
 //! changed are written. Their number doubles with the number of records, which rewrites all of them once.
 
 use super::{
-    CUSTOMER_RECORDS_TABLE_ID, CustomerRecordId, CustomerRecords, CustomerRecordsState, RecordWrite,
-    RecordsCommand, StoredRecord,
+    CUSTOMER_RECORDS_TABLE_ID, CustomerRecordId, CustomerRecords, CustomerRecordsCommand,
+    CustomerRecordsState, EncryptedCustomerRecord, RecordWrite,
 };
 use crate::shard::error::CheckpointTableError;
 use crate::shard::page_changes::PageChanges;
@@ -27,7 +27,7 @@ const BUCKET_RECORDS_MAX: usize = 256;
 /// The low bits of a page number, which count the pages of its group.
 const PAGE_GROUP_SHIFT: u32 = 19;
 
-/// Returns the group of a checkpoint page, as in [`PageChanges::kept`].
+/// Returns the group of a checkpoint page, as in [`PageChanges::unchanged_page_groups`].
 pub(crate) fn page_group(page: u32) -> u32 {
     page >> PAGE_GROUP_SHIFT
 }
@@ -38,41 +38,48 @@ fn decode_bool(bytes: &mut &[u8]) -> Option<bool> {
 
 impl CustomerRecordId {
     pub(crate) fn encode(self, out: &mut Vec<u8>) {
-        out.put_u64_le(self.customer);
-        out.put_u8(self.payment.is_some().into());
-        out.put_u64_le(self.payment.unwrap_or(0));
+        out.put_u64_le(self.customer_id);
+        out.put_u8(self.payment_id_low_bits.is_some().into());
+        out.put_u64_le(self.payment_id_low_bits.unwrap_or(0));
     }
 
     pub(crate) fn decode(bytes: &mut &[u8]) -> Option<Self> {
-        let customer = bytes.try_get_u64_le().ok()?;
+        let customer_id = bytes.try_get_u64_le().ok()?;
         let is_payment = decode_bool(bytes)?;
-        Some(Self { customer, payment: is_payment.then_some(bytes.try_get_u64_le().ok()?) })
+        Some(Self { customer_id, payment_id_low_bits: is_payment.then_some(bytes.try_get_u64_le().ok()?) })
     }
 }
 
-impl StoredRecord {
+impl EncryptedCustomerRecord {
     fn encode(&self, out: &mut Vec<u8>) {
-        for number in [self.version, self.key_version, self.erased_version, self.key_id] {
+        for number in [self.version, self.key_first_used_version, self.last_erasure_version, self.key_id] {
             out.put_u64_le(number);
         }
-        out.put_u64_le(self.content.len() as u64);
-        out.put_slice(&self.content);
+        out.put_u64_le(self.ciphertext.len() as u64);
+        out.put_slice(&self.ciphertext);
     }
 
     fn decode(bytes: &mut &[u8]) -> Option<Self> {
         let mut number = || bytes.try_get_u64_le().ok();
-        let (version, key_version, erased_version, key_id) = (number()?, number()?, number()?, number()?);
+        let (version, key_first_used_version, last_erasure_version, key_id) =
+            (number()?, number()?, number()?, number()?);
         let length = usize::try_from(number()?).ok()?;
         let (content, rest) = bytes.split_at_checked(length)?;
         *bytes = rest;
-        Some(Self { version, key_version, erased_version, key_id, content: Bytes::copy_from_slice(content) })
+        Some(Self {
+            version,
+            key_first_used_version,
+            last_erasure_version,
+            key_id,
+            ciphertext: Bytes::copy_from_slice(content),
+        })
     }
 }
 
-impl RecordsCommand {
+impl CustomerRecordsCommand {
     pub(crate) fn encode(&self) -> Bytes {
         let mut out = Vec::new();
-        out.put_u128_le(self.id);
+        out.put_u128_le(self.idempotency_key);
         out.put_u8(self.completes_migration.into());
         for write in &self.writes {
             write.id.encode(&mut out);
@@ -88,9 +95,13 @@ impl RecordsCommand {
         while !bytes.is_empty() {
             let (id, expected_version) =
                 (CustomerRecordId::decode(&mut bytes)?, bytes.try_get_u64_le().ok()?);
-            writes.push(RecordWrite { id, expected_version, record: StoredRecord::decode(&mut bytes)? });
+            writes.push(RecordWrite {
+                id,
+                expected_version,
+                record: EncryptedCustomerRecord::decode(&mut bytes)?,
+            });
         }
-        Some(Self { id, completes_migration, writes })
+        Some(Self { idempotency_key: id, completes_migration, writes })
     }
 }
 
@@ -108,8 +119,8 @@ impl CustomerRecords {
             return out;
         }
         out.put_u8(self.is_migrated().into());
-        out.put_u64_le(self.0.recent_commands.len() as u64);
-        for command in &self.0.recent_commands {
+        out.put_u64_le(self.0.recent_command_ids.len() as u64);
+        for command in &self.0.recent_command_ids {
             out.put_u128_le(*command);
         }
         out
@@ -126,21 +137,23 @@ impl CustomerRecords {
         if bytes.is_empty() {
             return Some(Self::default());
         }
-        let mut state =
-            CustomerRecordsState { is_migrated: decode_bool(&mut bytes)?, ..CustomerRecordsState::default() };
+        let mut state = CustomerRecordsState {
+            has_migrated_local_files: decode_bool(&mut bytes)?,
+            ..CustomerRecordsState::default()
+        };
         for _ in 0..bytes.try_get_u64_le().ok()? {
-            state.recent_commands.push_back(bytes.try_get_u128_le().ok()?);
+            state.recent_command_ids.push_back(bytes.try_get_u128_le().ok()?);
         }
         let mut records = Self(Arc::new(state));
         while !bytes.is_empty() {
             let id = CustomerRecordId::decode(&mut bytes)?;
-            records.insert(id, StoredRecord::decode(&mut bytes)?);
+            records.insert(id, EncryptedCustomerRecord::decode(&mut bytes)?);
         }
         Some(records)
     }
 
     fn bucket_count(&self) -> u32 {
-        let records: usize = self.0.slots.values().map(|records| records.len()).sum();
+        let records: usize = self.0.records_by_slot.values().map(|records| records.len()).sum();
         let buckets = u32::try_from(records.div_ceil(BUCKET_RECORDS_MAX)).unwrap_or(u32::MAX);
         buckets.min(SLOTS.into()).next_power_of_two()
     }
@@ -158,14 +171,14 @@ impl CustomerRecords {
         let mut changes = PageChanges::default();
         for (group, slots) in groups {
             if group > 0 && has_same_buckets && !changed.contains(&group) {
-                changes.kept.insert(group);
+                changes.unchanged_page_groups.insert(group);
                 continue;
             }
             let mut bytes = if group == 0 { self.encode_header() } else { Vec::new() };
             self.encode_records_in_slots(&slots, &mut bytes);
             let ids =
                 (group << PAGE_GROUP_SHIFT..).map(|page| PageId { table: CUSTOMER_RECORDS_TABLE_ID, page });
-            changes.written.extend(ids.zip(split_into_pages(&bytes)));
+            changes.pages_to_write.extend(ids.zip(split_into_pages(&bytes)));
         }
         changes
     }
@@ -184,6 +197,6 @@ impl RecordPages {
     }
 
     pub(crate) fn decode(self) -> Result<CustomerRecords, CheckpointTableError> {
-        CustomerRecords::decode(&self.0).ok_or(CheckpointTableError::CustomerRecords)
+        CustomerRecords::decode(&self.0).ok_or(CheckpointTableError::MalformedCustomerRecords)
     }
 }

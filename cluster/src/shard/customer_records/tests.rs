@@ -7,12 +7,16 @@ fn write(
     (expected_version, version): (u64, u64),
     content: &'static [u8],
 ) -> RecordWrite {
-    let record = StoredRecord { version, content: Bytes::from_static(content), ..StoredRecord::default() };
+    let record = EncryptedCustomerRecord {
+        version,
+        ciphertext: Bytes::from_static(content),
+        ..EncryptedCustomerRecord::default()
+    };
     RecordWrite { id, expected_version, record }
 }
 
-fn sample_records_command(id: u128, writes: Vec<RecordWrite>) -> RecordsCommand {
-    RecordsCommand { id, completes_migration: true, writes }
+fn sample_records_command(idempotency_key: u128, writes: Vec<RecordWrite>) -> CustomerRecordsCommand {
+    CustomerRecordsCommand { idempotency_key, completes_migration: true, writes }
 }
 
 #[test]
@@ -35,18 +39,18 @@ fn conflicting_command_changes_nothing_and_a_retry_is_not_applied_again() {
 
 #[test]
 fn state_and_commands_survive_their_encoding() {
-    let text = CustomerRecordId { customer: 1, payment: Some(9) };
+    let text = CustomerRecordId { customer_id: 1, payment_id_low_bits: Some(9) };
     let writes = vec![
         write(CustomerRecordId::for_customer_details(1), (0, 5), b"a"),
         write(text, (0, 6), &[7; 100_000]),
     ];
     let (mut records, logged) = (CustomerRecords::default(), sample_records_command(1, writes));
-    assert!(records.page_changes_since(&CustomerRecords::default()).written.is_empty());
-    assert_eq!(RecordsCommand::decode(&logged.encode()).as_ref(), Some(&logged));
-    assert_eq!(RecordsCommand::decode(&logged.encode()[..200]), None);
+    assert!(records.page_changes_since(&CustomerRecords::default()).pages_to_write.is_empty());
+    assert_eq!(CustomerRecordsCommand::decode(&logged.encode()).as_ref(), Some(&logged));
+    assert_eq!(CustomerRecordsCommand::decode(&logged.encode()[..200]), None);
     assert!(records.apply(logged));
     let mut pages = RecordPages::default();
-    for (_, page) in records.page_changes_since(&CustomerRecords::default()).written {
+    for (_, page) in records.page_changes_since(&CustomerRecords::default()).pages_to_write {
         pages.push_page(&page).unwrap();
     }
     let mut restored = pages.decode().unwrap();
@@ -64,9 +68,9 @@ fn checkpoint_writes_only_changed_buckets() {
     let (mut previous, mut disk) = (CustomerRecords::default(), BTreeMap::new());
     let mut checkpoint = |records: &CustomerRecords| {
         let changes = records.page_changes_since(&previous);
-        let written = changes.written.len();
-        disk.retain(|page: &u32, _: &mut Vec<u8>| changes.kept.contains(&page_group(*page)));
-        disk.extend(changes.written.into_iter().map(|(id, bytes)| (id.page, bytes)));
+        let written = changes.pages_to_write.len();
+        disk.retain(|page: &u32, _: &mut Vec<u8>| changes.unchanged_page_groups.contains(&page_group(*page)));
+        disk.extend(changes.pages_to_write.into_iter().map(|(id, bytes)| (id.page, bytes)));
         let mut pages = RecordPages::default();
         for page in disk.values() {
             pages.push_page(page).unwrap();

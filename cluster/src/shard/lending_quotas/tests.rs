@@ -4,14 +4,14 @@ const LENDING_LIMIT: i128 = 1_000;
 const SHARD_COUNT: usize = 3;
 
 fn sample_demand(amount: i128) -> QuotaDemand {
-    QuotaDemand { product: u128::MAX - 1, limits: [Some(LENDING_LIMIT), None], amount: [amount, 1] }
+    QuotaDemand { product: u128::MAX - 1, limits: [Some(LENDING_LIMIT), None], added_usage_max: [amount, 1] }
 }
 
 /// A round whose freezes arrive in any order, late or twice.
 struct QuotaRound {
-    ballot: u64,
-    requester: usize,
-    usages: [Option<ProductUsage>; SHARD_COUNT],
+    round_number: u64,
+    requesting_shard: usize,
+    usage_by_shard: [Option<ProductUsage>; SHARD_COUNT],
 }
 
 #[test]
@@ -22,28 +22,36 @@ fn overlapping_quota_rounds_never_exceed_the_lending_limit() {
         usize::try_from(state >> 40).unwrap_or(0) % end
     };
     let (mut quotas, mut lent) = (<[LendingQuotas; SHARD_COUNT]>::default(), [0_i128; SHARD_COUNT]);
-    let mut rounds = vec![QuotaRound { ballot: 1, requester: 0, usages: [None; SHARD_COUNT] }];
+    let mut rounds =
+        vec![QuotaRound { round_number: 1, requesting_shard: 0, usage_by_shard: [None; SHARD_COUNT] }];
     for _step in 0..100_000 {
         let (shard, amount) = (below(SHARD_COUNT), i128::try_from(below(200)).unwrap_or(0));
         let (usage, latest) = ([lent[shard], 0], rounds.len() - 1);
         let round = &mut rounds[latest.saturating_sub(below(4) / 3 * below(3))];
         match below(40) {
             0 => {
-                let ballot = rounds[latest].ballot + u64::from(below(4) > 0);
-                rounds.push(QuotaRound { ballot, requester: shard, usages: [None; SHARD_COUNT] });
+                let round_number = rounds[latest].round_number + u64::from(below(4) > 0);
+                rounds.push(QuotaRound {
+                    round_number,
+                    requesting_shard: shard,
+                    usage_by_shard: [None; SHARD_COUNT],
+                });
             }
             1 => lent[shard] = (lent[shard] - amount).max(0),
             2..=11 => {
-                let freeze = QuotaCommand { product, ballot: round.ballot, grant: None };
+                let freeze = QuotaCommand { product, round_number: round.round_number, grant: None };
                 if quotas[shard].apply(&freeze, usage).0 {
-                    round.usages[shard] = Some(usage);
+                    round.usage_by_shard[shard] = Some(usage);
                 }
             }
             12..=21 => {
-                let Some(usages) = round.usages.into_iter().collect::<Option<Vec<_>>>() else { continue };
+                let Some(usages) = round.usage_by_shard.into_iter().collect::<Option<Vec<_>>>() else {
+                    continue;
+                };
                 let (own, other) = divide_remaining_limits(&sample_demand(100), &usages);
-                let grant = Some(if shard == round.requester { own } else { other });
-                quotas[shard].apply(&QuotaCommand { product, ballot: round.ballot, grant }, usage);
+                let grant = Some(if shard == round.requesting_shard { own } else { other });
+                quotas[shard]
+                    .apply(&QuotaCommand { product, round_number: round.round_number, grant }, usage);
             }
             _ => {
                 if quotas[shard].covers_demand(&sample_demand(amount), usage)
@@ -64,8 +72,8 @@ fn overlapping_quota_rounds_never_exceed_the_lending_limit() {
 fn new_limit_or_split_revokes_the_quota() {
     let (mut quotas, product) = (LendingQuotas::default(), sample_demand(0).product);
     let grant = Some(divide_remaining_limits(&sample_demand(10), &[[0; 2]]).0);
-    quotas.apply(&QuotaCommand { product, ballot: 1, grant: None }, [0; 2]);
-    quotas.apply(&QuotaCommand { product, ballot: 1, grant }, [0; 2]);
+    quotas.apply(&QuotaCommand { product, round_number: 1, grant: None }, [0; 2]);
+    quotas.apply(&QuotaCommand { product, round_number: 1, grant }, [0; 2]);
     assert!(quotas.covers_demand(&sample_demand(LENDING_LIMIT), [0; 2]));
     assert!(
         !quotas.covers_demand(
@@ -73,8 +81,8 @@ fn new_limit_or_split_revokes_the_quota() {
             [0; 2]
         )
     );
-    quotas.apply(&QuotaCommand { product, ballot: 2, grant: None }, [0; 2]);
+    quotas.apply(&QuotaCommand { product, round_number: 2, grant: None }, [0; 2]);
     quotas.revoke_all();
-    assert_eq!(quotas.apply(&QuotaCommand { product, ballot: 2, grant }, [0; 2]), (false, 2));
+    assert_eq!(quotas.apply(&QuotaCommand { product, round_number: 2, grant }, [0; 2]), (false, 2));
     assert!(!quotas.covers_demand(&sample_demand(1), [0; 2]));
 }

@@ -35,33 +35,33 @@ pub(super) struct CheckpointWriter {
 /// A checkpoint job for the writer.
 struct CheckpointJob {
     header: Vec<u8>,
-    chunk: u32,
+    journal_chunk_number: u32,
     extra_pages: Vec<(PageId, Vec<u8>)>,
-    forwarding: PageChanges,
+    forwarding_record_pages: PageChanges,
     /// The customer records. The writer encodes them, because they can be large.
-    customers: CustomerRecords,
-    work: Receiver<CheckpointWork>,
-    done: Sender<io::Result<Arc<Generation>>>,
+    customer_records: CustomerRecords,
+    work_receiver: Receiver<CheckpointWork>,
+    result_sender: Sender<io::Result<Arc<Generation>>>,
 }
 
 struct CheckpointInProgress {
-    meta: SnapshotMetadata,
-    chunk: u32,
+    snapshot_metadata: SnapshotMetadata,
+    journal_chunk_number: u32,
     /// The page channel, until the writer has all pages.
-    pages: Option<Sender<CheckpointWork>>,
+    page_sender: Option<Sender<CheckpointWork>>,
     /// The work item that did not fit into the channel.
-    next: Option<CheckpointWork>,
+    unsent_work_item: Option<CheckpointWork>,
     /// The job, held back until all pages are collected if blocking is not allowed.
-    job: Option<Box<CheckpointJob>>,
-    done: Receiver<io::Result<Arc<Generation>>>,
+    deferred_job: Option<Box<CheckpointJob>>,
+    result_receiver: Receiver<io::Result<Arc<Generation>>>,
     /// The finished checkpoint, kept here while the inactive records that it stores are evicted from memory.
-    generation: Option<Arc<Generation>>,
+    finished_generation: Option<Arc<Generation>>,
 }
 
 /// A checkpoint that is complete and durable.
 pub(super) struct DurableCheckpoint {
-    pub(super) meta: SnapshotMetadata,
-    pub(super) chunk: u32,
+    pub(super) snapshot_metadata: SnapshotMetadata,
+    pub(super) journal_chunk_number: u32,
     pub(super) generation: Arc<Generation>,
 }
 
@@ -69,9 +69,9 @@ pub(super) struct DurableCheckpoint {
 pub(super) enum CheckpointWriteProgress {
     Durable(DurableCheckpoint),
     /// More pages remain to be handed over.
-    More,
+    MorePagesToSend,
     /// The writer is busy.
-    Waiting,
+    WriterBusy,
 }
 
 impl CheckpointWriter {
@@ -86,23 +86,28 @@ impl CheckpointWriter {
         // The records in the last checkpoint that this writer wrote. Its first checkpoint has all records.
         let mut previous = CustomerRecords::default();
         let work = move |mut job: CheckpointJob| {
-            let mut customers = job.customers.page_changes_since(&previous);
-            previous = job.customers;
-            job.extra_pages.append(&mut job.forwarding.written);
-            job.extra_pages.append(&mut customers.written);
+            let mut customers = job.customer_records.page_changes_since(&previous);
+            previous = job.customer_records;
+            job.extra_pages.append(&mut job.forwarding_record_pages.pages_to_write);
+            job.extra_pages.append(&mut customers.pages_to_write);
             let is_unchanged = |id: PageId| match id.table {
-                id_records::FORWARDING_RECORDS_TABLE_ID => job.forwarding.kept.contains(&id.page),
+                id_records::FORWARDING_RECORDS_TABLE_ID => {
+                    job.forwarding_record_pages.unchanged_page_groups.contains(&id.page)
+                }
                 customer_records::CUSTOMER_RECORDS_TABLE_ID => {
-                    customers.kept.contains(&customer_records::page_group(id.page))
+                    customers.unchanged_page_groups.contains(&customer_records::page_group(id.page))
                 }
                 _rewritten => false,
             };
-            let request =
-                checkpoint::Checkpoint { header: &job.header, chunk: job.chunk, beside: &job.extra_pages };
+            let request = checkpoint::Checkpoint {
+                header: &job.header,
+                chunk: job.journal_chunk_number,
+                beside: &job.extra_pages,
+            };
             let written = checkpoint::write_keeping_unchanged_pages(
                 &mut store,
                 (&request, &is_unchanged),
-                &job.work,
+                &job.work_receiver,
                 (&journal, &sealed),
                 &disk_space,
             );
@@ -114,7 +119,7 @@ impl CheckpointWriter {
                 Err(error) => Err(io::Error::other(error)),
             };
             // If the state machine is gone, the checkpoint is still valid.
-            drop(job.done.send(result));
+            drop(job.result_sender.send(result));
         };
         let writer = executor.spawn_background("fen-checkpoint", 1, work)?;
         Ok(Self { writer, may_block: executor.may_block_on_workers(), in_progress: None })
@@ -126,25 +131,43 @@ impl CheckpointWriter {
         &mut self,
         (frozen, pages): (&CheckpointHeader, Vec<TablePage>),
         header: Vec<u8>,
-        (extra_pages, forwarding, customers): (Vec<(PageId, Vec<u8>)>, PageChanges, CustomerRecords),
-        meta: SnapshotMetadata,
+        (extra_pages, forwarding_record_pages, customer_records): (
+            Vec<(PageId, Vec<u8>)>,
+            PageChanges,
+            CustomerRecords,
+        ),
+        snapshot_metadata: SnapshotMetadata,
     ) -> io::Result<()> {
-        let (page_sender, work) =
+        let (page_sender, work_receiver) =
             if self.may_block { bounded(QUEUED_CHECKPOINT_STEPS_MAX) } else { unbounded() };
-        let (done_sender, done) = bounded(1);
-        let chunk = frozen.book.chunk;
-        let job =
-            CheckpointJob { header, chunk, extra_pages, forwarding, customers, work, done: done_sender };
-        let job = if self.may_block {
-            self.writer.send(job)?;
+        let (done_sender, result_receiver) = bounded(1);
+        let journal_chunk_number = frozen.book.chunk;
+        let deferred_job = CheckpointJob {
+            header,
+            journal_chunk_number,
+            extra_pages,
+            forwarding_record_pages,
+            customer_records,
+            work_receiver,
+            result_sender: done_sender,
+        };
+        let deferred_job = if self.may_block {
+            self.writer.send(deferred_job)?;
             None
         } else {
-            Some(Box::new(job))
+            Some(Box::new(deferred_job))
         };
-        let next = Some(CheckpointWork::Pages(pages));
+        let unsent_work_item = Some(CheckpointWork::Pages(pages));
         let pages = Some(page_sender);
-        self.in_progress =
-            Some(CheckpointInProgress { meta, chunk, pages, next, job, done, generation: None });
+        self.in_progress = Some(CheckpointInProgress {
+            snapshot_metadata,
+            journal_chunk_number,
+            page_sender: pages,
+            unsent_work_item,
+            deferred_job,
+            result_receiver,
+            finished_generation: None,
+        });
         Ok(())
     }
 
@@ -153,8 +176,8 @@ impl CheckpointWriter {
         let Some(in_progress) = &mut self.in_progress else {
             return Err(io::Error::other("no checkpoint is in progress"));
         };
-        if let Some(pages) = &in_progress.pages {
-            let next = if let Some(next) = in_progress.next.take() {
+        if let Some(pages) = &in_progress.page_sender {
+            let next = if let Some(next) = in_progress.unsent_work_item.take() {
                 next
             } else {
                 let taken = shard.catch_storage_failure(|shard| shard.take_frozen(PAGES_PER_STEP));
@@ -162,37 +185,40 @@ impl CheckpointWriter {
             };
             let is_last = matches!(next, CheckpointWork::End);
             match pages.try_send(next) {
-                Ok(()) if is_last => in_progress.pages = None,
-                Ok(()) => return Ok(CheckpointWriteProgress::More),
+                Ok(()) if is_last => in_progress.page_sender = None,
+                Ok(()) => return Ok(CheckpointWriteProgress::MorePagesToSend),
                 Err(TrySendError::Full(next)) => {
-                    in_progress.next = Some(next);
-                    return Ok(CheckpointWriteProgress::Waiting);
+                    in_progress.unsent_work_item = Some(next);
+                    return Ok(CheckpointWriteProgress::WriterBusy);
                 }
                 // The writer has failed; its error is received below.
-                Err(TrySendError::Disconnected(_)) => in_progress.pages = None,
+                Err(TrySendError::Disconnected(_)) => in_progress.page_sender = None,
             }
         }
-        if let Some(job) = in_progress.job.take() {
+        if let Some(job) = in_progress.deferred_job.take() {
             self.writer.send(*job)?;
         }
-        let generation = match in_progress.generation.take() {
+        let generation = match in_progress.finished_generation.take() {
             Some(generation) => generation,
-            None => match in_progress.done.try_recv() {
+            None => match in_progress.result_receiver.try_recv() {
                 Ok(generation) => {
                     generation.inspect(|generation| shard.attach_checkpoint(generation.clone()))?
                 }
-                Err(TryRecvError::Empty) => return Ok(CheckpointWriteProgress::Waiting),
+                Err(TryRecvError::Empty) => return Ok(CheckpointWriteProgress::WriterBusy),
                 Err(TryRecvError::Disconnected) => {
                     return Err(io::Error::other("the checkpoint writer thread has stopped"));
                 }
             },
         };
         if shard.run_retirement_step().map_err(io::Error::other)? {
-            in_progress.generation = Some(generation);
-            return Ok(CheckpointWriteProgress::More);
+            in_progress.finished_generation = Some(generation);
+            return Ok(CheckpointWriteProgress::MorePagesToSend);
         }
-        let durable =
-            DurableCheckpoint { meta: in_progress.meta.clone(), chunk: in_progress.chunk, generation };
+        let durable = DurableCheckpoint {
+            snapshot_metadata: in_progress.snapshot_metadata.clone(),
+            journal_chunk_number: in_progress.journal_chunk_number,
+            generation,
+        };
         self.in_progress = None;
         Ok(CheckpointWriteProgress::Durable(durable))
     }

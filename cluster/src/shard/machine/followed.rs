@@ -59,31 +59,31 @@ pub(crate) fn set_replicated_primary_index(page: &mut [u8], followed: Option<u64
 impl ShardMachine {
     /// Returns the entry of its parent's log at which a split copied this shard, or 0 if that is unknown.
     pub(crate) fn copied_at(&self) -> u64 {
-        self.copied_at
+        self.copied_parent_log_index
     }
 
     /// Stops following, so that the shard serves clients itself from now on.
     pub(crate) fn stop_standby_replication(&mut self) {
-        self.followed = None;
+        self.primary_site_applied_index = None;
     }
 
     /// Returns the response for an entry that must be skipped, or `None` if it is to be applied.
     pub(super) fn response_if_entry_skipped(&mut self, entry_batch: &Bytes) -> Option<MachineResponse> {
-        match (entry_batch::entry_batch_origin(entry_batch), self.followed) {
-            (EntryBatchOrigin::Own, None) => None,
-            (EntryBatchOrigin::Followed(end), Some(last))
+        match (entry_batch::entry_batch_origin(entry_batch), self.primary_site_applied_index) {
+            (EntryBatchOrigin::LocalLog, None) => None,
+            (EntryBatchOrigin::PrimarySiteLog(end), Some(last))
                 if (last + 1).to_le_bytes()[..4] == end.to_le_bytes() =>
             {
-                self.followed = Some(last + 1);
+                self.primary_site_applied_index = Some(last + 1);
                 None
             }
-            (EntryBatchOrigin::Followed(_), _) => Some(MachineResponse::default()),
-            (EntryBatchOrigin::Ends, _) => {
+            (EntryBatchOrigin::PrimarySiteLog(_), _) => Some(MachineResponse::default()),
+            (EntryBatchOrigin::EndOfReplication, _) => {
                 self.stop_standby_replication();
                 self.publish_proposer_hints();
                 Some(MachineResponse::default())
             }
-            (EntryBatchOrigin::Own, Some(_)) => Some(reject_all_but_clock_ticks(entry_batch)),
+            (EntryBatchOrigin::LocalLog, Some(_)) => Some(reject_all_but_clock_ticks(entry_batch)),
         }
     }
 }
@@ -125,14 +125,14 @@ mod tests {
     fn primary_site_entries_round_trip_and_invalid_ones_are_rejected() {
         let entry =
             |index| EntryBatch { timestamp: 7 + index, body: entry_batch::to_standby_entry(None, index) };
-        let request = PrimarySiteEntries { entries: vec![entry(1), entry(2)], is_end: true };
+        let request = PrimarySiteEntries { entries: vec![entry(1), entry(2)], is_end_of_log: true };
         let bytes = request.encode();
         assert_eq!(PrimarySiteEntries::decode(bytes.clone()), Some(request));
         for cut in [2, 14, bytes.len() - 1] {
             assert_eq!(PrimarySiteEntries::decode(bytes.slice(..cut)), None, "truncated at {cut}");
         }
         let own = EntryBatch { timestamp: 7, body: entry_batch::EntryBatchPacker::default().finish() };
-        let own = PrimarySiteEntries { entries: vec![own], is_end: false };
+        let own = PrimarySiteEntries { entries: vec![own], is_end_of_log: false };
         assert_eq!(PrimarySiteEntries::decode(own.encode()), None);
     }
 }

@@ -18,12 +18,12 @@ const PAUSES_PER_CHUNK: u32 = 50;
 
 /// The pauses during the sealing of one chunk.
 #[derive(Default)]
-pub(super) struct SealPace {
+pub(super) struct SealingThrottle {
     pause: Duration,
     pauses_left: u32,
 }
 
-impl SealPace {
+impl SealingThrottle {
     /// Returns the pace for a chunk that took `fill_time` to fill.
     pub(super) fn for_fill_time(fill_time: Duration) -> Self {
         if fill_time < PACED_FILL_TIME_MIN {
@@ -50,7 +50,8 @@ mod tests {
     #[test]
     fn total_pause_is_half_the_fill_time_within_limits() {
         let total_ms = |fill_ms| {
-            (SealPace::for_fill_time(Duration::from_millis(fill_ms)).pause * PAUSES_PER_CHUNK).as_millis()
+            (SealingThrottle::for_fill_time(Duration::from_millis(fill_ms)).pause * PAUSES_PER_CHUNK)
+                .as_millis()
         };
         assert_eq!([0, 999, 1_000, 10_000, 3_600_000].map(total_ms), [0, 0, 500, 5_000, 8_000]);
     }
@@ -59,7 +60,7 @@ mod tests {
     fn a_request_to_hurry_or_a_shutdown_ends_the_pauses() {
         let (sender, hurry) = bounded(1);
         let pauses_left_after_one = || {
-            let mut pace = SealPace::for_fill_time(PACED_FILL_TIME_MIN);
+            let mut pace = SealingThrottle::for_fill_time(PACED_FILL_TIME_MIN);
             pace.pause(&hurry);
             pace.pauses_left
         };

@@ -2,7 +2,7 @@
 //! state machine does not, because reads queue behind its jobs. A second worker then merges the index, which
 //! may take seconds and delays no payment.
 
-use super::seal_pace::SealPace;
+use super::seal_pace::SealingThrottle;
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded, unbounded};
 use fen_book::Chunk;
 use fen_ledger::shard::touched_ids;
@@ -33,41 +33,41 @@ enum SealError {
 }
 
 /// The state machine's handle to the background sealer.
-pub(super) struct ChunkSealer {
+pub(super) struct JournalChunkSealer {
     /// Ends the pauses of the chunk that is being sealed.
-    hurry: Sender<()>,
+    skip_pauses_signal: Sender<()>,
     /// The time at which the last chunk was full. `None` in a simulation, where sealing must not pause.
-    filled_at: Option<Instant>,
-    chunks: BackgroundWorker<(Arc<Chunk>, SealPace)>,
-    sealed: Receiver<Result<u32, SealError>>,
+    last_chunk_filled_at: Option<Instant>,
+    sealing_worker: BackgroundWorker<(Arc<Chunk>, SealingThrottle)>,
+    result_receiver: Receiver<Result<u32, SealError>>,
     /// Sealing results that were received but not yet consumed.
-    results: VecDeque<Result<u32, SealError>>,
+    unconsumed_results: VecDeque<Result<u32, SealError>>,
     /// The number of submitted chunks without a result yet.
-    in_flight: usize,
+    in_flight_chunk_count: usize,
     /// Chunks that are not submitted yet. While the disk is full, this can grow to as many as fitted into the
     /// log.
-    backlog: VecDeque<(Arc<Chunk>, SealPace)>,
+    unsubmitted_chunks: VecDeque<(Arc<Chunk>, SealingThrottle)>,
     disk_space: DiskSpace,
     /// The first journal chunk that the current checkpoint does not depend on. Index runs are merged up to it.
-    checkpoint_chunk: Arc<AtomicU32>,
+    first_uncheckpointed_chunk: Arc<AtomicU32>,
 }
 
-impl ChunkSealer {
+impl JournalChunkSealer {
     /// Starts the sealer. The returned receiver is notified whenever the journal has a new chunk.
     pub(super) fn start(
         executor: &Executor,
         journal: Arc<Journal>,
-        checkpoint_chunk: u32,
+        first_uncheckpointed_chunk: u32,
         disk_space: DiskSpace,
     ) -> io::Result<(Self, Receiver<u32>)> {
-        let checkpoint_chunk = Arc::new(AtomicU32::new(checkpoint_chunk));
-        let (done, sealed) = unbounded();
+        let first_uncheckpointed_chunk = Arc::new(AtomicU32::new(first_uncheckpointed_chunk));
+        let (done, result_receiver) = unbounded();
         let space_handle = disk_space.clone();
         let mut merger =
-            start_index_merger(executor, journal.clone(), checkpoint_chunk.clone(), done.clone())?;
+            start_index_merger(executor, journal.clone(), first_uncheckpointed_chunk.clone(), done.clone())?;
         let (notify_sender, notify_receiver): (Sender<u32>, Receiver<u32>) = bounded(1);
-        let (hurry, hurry_receiver) = bounded(1);
-        let work = move |(chunk, mut pace): (Arc<Chunk>, SealPace)| {
+        let (skip_pauses_signal, hurry_receiver) = bounded(1);
+        let work = move |(chunk, mut pace): (Arc<Chunk>, SealingThrottle)| {
             let number = chunk.number;
             let result = disk_space.retry_while_full(JournalError::is_full, || {
                 seal(&journal, &chunk, &mut || pace.pause(&hurry_receiver))
@@ -81,19 +81,19 @@ impl ChunkSealer {
             drop((done.send(result), notify_sender.try_send(number)));
             merger.submit_or_drop(());
         };
-        let chunks = executor.spawn_background("fen-seal", QUEUED_CHUNKS_MAX, work)?;
-        let (results, backlog) = (VecDeque::new(), VecDeque::new());
+        let sealing_worker = executor.spawn_background("fen-seal", QUEUED_CHUNKS_MAX, work)?;
+        let (unconsumed_results, unsubmitted_chunks) = (VecDeque::new(), VecDeque::new());
         Ok((
             Self {
-                hurry,
-                filled_at: executor.may_block_on_workers().then(Instant::now),
-                chunks,
-                sealed,
-                results,
-                in_flight: 0,
-                backlog,
+                skip_pauses_signal,
+                last_chunk_filled_at: executor.may_block_on_workers().then(Instant::now),
+                sealing_worker,
+                result_receiver,
+                unconsumed_results,
+                in_flight_chunk_count: 0,
+                unsubmitted_chunks,
                 disk_space: space_handle,
-                checkpoint_chunk,
+                first_uncheckpointed_chunk,
             },
             notify_receiver,
         ))
@@ -101,14 +101,15 @@ impl ChunkSealer {
 
     /// Submits a chunk for sealing. Blocks while the queue is full, unless the disk is full.
     pub(super) fn seal(&mut self, chunk: Arc<Chunk>) -> io::Result<()> {
-        let fill_time = self.filled_at.as_mut().map(|at| std::mem::replace(at, Instant::now()).elapsed());
+        let fill_time =
+            self.last_chunk_filled_at.as_mut().map(|at| std::mem::replace(at, Instant::now()).elapsed());
         self.hurry();
         // Only a chunk with none ahead of it is paced, so one request to hurry is enough.
-        let pace = fill_time.filter(|_| self.in_flight == 0).map(SealPace::for_fill_time);
-        self.backlog.push_back((chunk, pace.unwrap_or_default()));
+        let pace = fill_time.filter(|_| self.in_flight_chunk_count == 0).map(SealingThrottle::for_fill_time);
+        self.unsubmitted_chunks.push_back((chunk, pace.unwrap_or_default()));
         self.submit_queued_chunks()?;
-        while !self.backlog.is_empty() && !self.disk_space.has_waiters() {
-            match self.sealed.recv_timeout(DISK_FULL_POLL_INTERVAL) {
+        while !self.unsubmitted_chunks.is_empty() && !self.disk_space.has_waiters() {
+            match self.result_receiver.recv_timeout(DISK_FULL_POLL_INTERVAL) {
                 Ok(sealed) => self.record_seal_result(sealed),
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => {
@@ -122,47 +123,47 @@ impl ChunkSealer {
 
     /// Seals the submitted chunks without further pauses, because a checkpoint or another chunk waits for them.
     pub(super) fn hurry(&self) {
-        if self.in_flight > 0 {
-            let _already_requested = self.hurry.try_send(());
+        if self.in_flight_chunk_count > 0 {
+            let _already_requested = self.skip_pauses_signal.try_send(());
         }
     }
 
     /// Submits as many chunks as fit: one in progress and the rest queued.
     fn submit_queued_chunks(&mut self) -> io::Result<()> {
-        while self.in_flight <= QUEUED_CHUNKS_MAX {
-            let Some(chunk) = self.backlog.pop_front() else { break };
-            self.chunks.send(chunk)?;
-            self.in_flight += 1;
+        while self.in_flight_chunk_count <= QUEUED_CHUNKS_MAX {
+            let Some(chunk) = self.unsubmitted_chunks.pop_front() else { break };
+            self.sealing_worker.send(chunk)?;
+            self.in_flight_chunk_count += 1;
         }
         Ok(())
     }
 
     fn record_seal_result(&mut self, sealed: Result<u32, SealError>) {
-        self.in_flight = self.in_flight.saturating_sub(1);
-        self.results.push_back(sealed);
+        self.in_flight_chunk_count = self.in_flight_chunk_count.saturating_sub(1);
+        self.unconsumed_results.push_back(sealed);
     }
 
     /// Returns the next chunk that has been sealed, if any.
     pub(super) fn poll_sealed_chunk(&mut self) -> io::Result<Option<u32>> {
-        while let Ok(sealed) = self.sealed.try_recv() {
+        while let Ok(sealed) = self.result_receiver.try_recv() {
             self.record_seal_result(sealed);
         }
         self.submit_queued_chunks()?;
-        self.results.pop_front().transpose().map_err(io::Error::other)
+        self.unconsumed_results.pop_front().transpose().map_err(io::Error::other)
     }
 
     /// Records that the current checkpoint starts at this chunk.
     pub(super) fn set_checkpoint_chunk(&self, chunk: u32) {
-        self.checkpoint_chunk.store(chunk, Ordering::Release);
+        self.first_uncheckpointed_chunk.store(chunk, Ordering::Release);
     }
 }
 
-impl Drop for ChunkSealer {
+impl Drop for JournalChunkSealer {
     /// Waits for the submitted chunks, so that no segment is written after the shard's files are reopened or removed.
     fn drop(&mut self) {
         self.hurry();
-        for _chunk in 0..self.in_flight {
-            if self.sealed.recv_timeout(STOP_TIMEOUT).is_err() {
+        for _chunk in 0..self.in_flight_chunk_count {
+            if self.result_receiver.recv_timeout(STOP_TIMEOUT).is_err() {
                 return;
             }
         }

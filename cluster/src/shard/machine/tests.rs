@@ -53,10 +53,10 @@ impl LatencyModel for NoJobDelay {
 pub(crate) fn empty_test_machine() -> ShardMachine {
     let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
     let shard_directory = ShardDir::open(disk, PathBuf::from("shards/1")).unwrap();
-    let executor = Executor::Tasks(Arc::new(NoJobDelay));
+    let executor = Executor::AsyncRuntimeTasks(Arc::new(NoJobDelay));
     ShardMachine::open(
         1,
-        ReleaseVersions::CURRENT.behaviour,
+        ReleaseVersions::CURRENT.behaviour_version_max,
         executor,
         shard_directory,
         &DiskSpace::default(),
@@ -82,7 +82,7 @@ fn waiter_is_notified_whichever_node_settles_the_payment() {
         ..sample_bank_payment(3, customer_account_id(9), TransferFlags::NONE)
     };
     let listener = machine.shared_cross_shard_outcomes().register_listener(
-        &[(payment.id, TransferMilestone::Decision)],
+        &[(payment.id, TransferMilestone::TargetShardDecided)],
         crate::peer_request::Priority::Normal,
     );
     apply(&mut machine, 2, steps::kind::RESERVE_ON_SOURCE, steps::mark_cross_shard(&payment, 2).as_bytes());

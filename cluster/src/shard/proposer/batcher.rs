@@ -90,8 +90,8 @@ pub(super) async fn run_batcher(
             let expected = batching_delay.expected(if is_first { 0 } else { waiting });
             carried_over = builder.fill_until_batch_ready(&mut queue, expected, *last_commit).await;
             // Other shards hold up some of a batch job's requests, so any arrival makes the wait worthwhile.
-            let required = if builder.is_batch_job { expected.min(waiting + 1) } else { expected };
-            batching_delay.record_sent(builder.clients, required);
+            let required = if builder.has_only_large_commands { expected.min(waiting + 1) } else { expected };
+            batching_delay.record_sent(builder.client_command_count, required);
             Some(last_commit)
         } else {
             carried_over = builder.fill_from_queue(&mut queue);
@@ -118,18 +118,24 @@ struct BatchBuilder {
     packer: EntryBatchPacker,
     /// One slot per command. Caller markers have no waiter.
     waiters: Vec<Option<ResponseWaiter>>,
-    clients: usize,
-    bytes: usize,
+    client_command_count: usize,
+    command_bytes: usize,
     /// Whether all commands are clients' and have at least [`BATCH_JOB_COMMAND_BYTES`].
-    is_batch_job: bool,
+    has_only_large_commands: bool,
     /// The caller of the last command.
-    principal: Option<LoggedIdentity>,
+    last_caller: Option<LoggedIdentity>,
 }
 
 impl BatchBuilder {
     fn from_first_command(first: QueuedCommand, packer: EntryBatchPacker) -> Self {
-        let mut builder =
-            Self { packer, waiters: Vec::new(), clients: 0, bytes: 0, is_batch_job: true, principal: None };
+        let mut builder = Self {
+            packer,
+            waiters: Vec::new(),
+            client_command_count: 0,
+            command_bytes: 0,
+            has_only_large_commands: true,
+            last_caller: None,
+        };
         builder.add(first);
         builder
     }
@@ -139,28 +145,28 @@ impl BatchBuilder {
             return;
         }
         self.append_caller_marker_if_changed(queued.principal);
-        self.bytes += queued.command.body.len();
-        self.is_batch_job &= queued.command.body.len() >= BATCH_JOB_COMMAND_BYTES
+        self.command_bytes += queued.command.body.len();
+        self.has_only_large_commands &= queued.command.body.len() >= BATCH_JOB_COMMAND_BYTES
             && !steps::kind::is_from_another_shard(queued.command.kind);
         self.packer.add_command(&queued.command);
         self.waiters.push(Some(queued.waiter));
-        self.clients += 1;
+        self.client_command_count += 1;
     }
 
     /// Appends a marker that names the caller of the following commands, if the caller has changed.
     fn append_caller_marker_if_changed(&mut self, principal: Option<LoggedIdentity>) {
-        if principal != self.principal {
+        if principal != self.last_caller {
             let body = principal.as_ref().map(LoggedIdentity::encode).unwrap_or_default();
             self.packer.add_command(&PackedCommand { kind: steps::kind::SET_CALLER, body });
             self.waiters.push(None);
-            self.principal = principal;
+            self.last_caller = principal;
         }
     }
 
     /// Returns whether the command fits, together with its caller marker and the marker that ends the entry.
     fn has_capacity_for(&self, queued: &QueuedCommand) -> bool {
         let overhead =
-            if self.principal.is_none() && queued.principal.is_none() { 0 } else { CALLER_BYTES_MAX };
+            if self.last_caller.is_none() && queued.principal.is_none() { 0 } else { CALLER_BYTES_MAX };
         self.packer
             .has_capacity_with_extra(queued.command.body.len() + overhead, if overhead == 0 { 0 } else { 2 })
     }
@@ -172,11 +178,12 @@ impl BatchBuilder {
     }
 
     fn is_small(&self) -> bool {
-        self.bytes < SMALL_BATCH_BYTES
+        self.command_bytes < SMALL_BATCH_BYTES
     }
 
     fn is_worth_filling(&self) -> bool {
-        self.bytes < if self.is_batch_job { BATCH_JOB_ENTRY_BYTES } else { SMALL_BATCH_BYTES }
+        self.command_bytes
+            < if self.has_only_large_commands { BATCH_JOB_ENTRY_BYTES } else { SMALL_BATCH_BYTES }
     }
 
     /// Drains the queue into the batch, and returns the first command that does not fit.
@@ -201,10 +208,11 @@ impl BatchBuilder {
         let started = Instant::now();
         loop {
             let left_over = self.fill_from_queue(queue);
-            if left_over.is_some() || self.clients >= expected || !self.is_worth_filling() {
+            if left_over.is_some() || self.client_command_count >= expected || !self.is_worth_filling() {
                 return left_over;
             }
-            let delay_max = if self.is_batch_job { BATCH_JOB_DELAY_MAX } else { BATCHING_DELAY_TIMEOUT };
+            let delay_max =
+                if self.has_only_large_commands { BATCH_JOB_DELAY_MAX } else { BATCHING_DELAY_TIMEOUT };
             let deadline = started + last_commit.clamp(BATCHING_DELAY_TIMEOUT, delay_max);
             match tokio::time::timeout_at(deadline, queue.recv()).await {
                 Ok(Some(next)) if self.has_capacity_for(&next) => self.add(next),
@@ -255,7 +263,12 @@ mod tests {
             QueuedCommand {
                 command: PackedCommand { kind: kind::LOANS, body: vec![0; bytes].into() },
                 principal: None,
-                waiter: ResponseWaiter { reply, _memory_permit: None, _step_guard: None, _new_ids: None },
+                waiter: ResponseWaiter {
+                    reply,
+                    _memory_permit: None,
+                    _snapshot_exclusion_guard: None,
+                    _id_reservation_guard: None,
+                },
                 queued_at: Instant::now(),
             }
         };
@@ -272,7 +285,7 @@ mod tests {
         let mut builder = BatchBuilder::from_first_command(command(first_bytes), EntryBatchPacker::default());
         let started = Instant::now();
         builder.fill_until_batch_ready(&mut queue, 3, Duration::from_millis(last_commit_ms)).await;
-        (builder.clients, started.elapsed().as_millis())
+        (builder.client_command_count, started.elapsed().as_millis())
     }
 
     #[tokio::test(start_paused = true)]

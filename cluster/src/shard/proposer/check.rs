@@ -6,7 +6,7 @@ use crate::error::ServeError;
 use crate::shard::books::split_command::{self, SplitCommand};
 use crate::shard::cross_shard_transfer::ranges::AcceptedRange;
 use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, TRANSFERS_PER_STEP_MAX};
-use crate::shard::customer_records::{self, RecordsCommand};
+use crate::shard::customer_records::{self, CustomerRecordsCommand};
 use crate::shard::error::CommandRecordsError;
 use crate::shard::id_entries;
 use crate::shard::kind::{self, BodyLayout};
@@ -26,10 +26,10 @@ pub(super) fn check_command_decodes(command: &PackedCommand) -> Result<(), Serve
     }
     if split_command::kind::is_split_command(command.kind) {
         let has_valid_size = command.body.len() == size_of::<SplitCommand>();
-        let malformed = || ServeError::Rejected("malformed shard split command".to_owned());
+        let malformed = || ServeError::InvalidRequest("malformed shard split command".to_owned());
         return if has_valid_size { Ok(()) } else { Err(malformed()) };
     }
-    let reject = |reason: String| Err(ServeError::Rejected(reason));
+    let reject = |reason: String| Err(ServeError::InvalidRequest(reason));
     if id_entries::is_record_command(command.kind) {
         let is_valid = id_entries::is_valid_command(command.kind, &command.body);
         return if is_valid { Ok(()) } else { reject("malformed forwarding records".to_owned()) };
@@ -46,7 +46,7 @@ pub(super) fn check_command_decodes(command: &PackedCommand) -> Result<(), Serve
     }
     if command.kind == customer_records::RECORDS_COMMAND_KIND {
         let is_valid =
-            command.body.len() <= BODY_BYTES_MAX && RecordsCommand::decode(&command.body).is_some();
+            command.body.len() <= BODY_BYTES_MAX && CustomerRecordsCommand::decode(&command.body).is_some();
         return if is_valid { Ok(()) } else { reject("malformed customer command".to_owned()) };
     }
     if command.kind == lending_quotas::QUOTA_COMMAND_KIND {
@@ -74,7 +74,7 @@ pub(super) fn check_command_decodes(command: &PackedCommand) -> Result<(), Serve
             AgreementCommand::decode(&command.body).map(drop).map_err(ServeError::rejected)
         }
         BodyLayout::Opaque => LoanCommand::check(&command.body).map_err(ServeError::rejected),
-        BodyLayout::Fixed { bytes, count_max: max } => {
+        BodyLayout::Fixed { record_bytes: bytes, record_count_max: max } => {
             let records = command.body.len() / bytes.max(1);
             if command.body.len() != records * bytes {
                 return reject(format!("{} bytes is not a multiple of the record size", command.body.len()));
@@ -119,7 +119,7 @@ fn check_cross_shard_step_decodes(command: &PackedCommand) -> Result<(), Command
         steps::kind::ACCEPT_RANGES_ON_SOURCE => {
             let ranges = steps::iter_unaligned_records::<AcceptedRange>(&command.body)
                 .ok_or(CommandRecordsError::Malformed)?;
-            let payments = ranges.map(|range| range.count.max(1)).fold(0, u64::saturating_add);
+            let payments = ranges.map(|range| range.payment_count.max(1)).fold(0, u64::saturating_add);
             (usize::try_from(payments).unwrap_or(usize::MAX), TRANSFERS_PER_STEP_MAX)
         }
         steps::kind::END_LEG_ON_TARGET => (
@@ -135,5 +135,5 @@ fn check_cross_shard_step_decodes(command: &PackedCommand) -> Result<(), Command
             TRANSFERS_PER_STEP_MAX,
         ),
     };
-    if steps > max { Err(CommandRecordsError::TooMany { steps, max }) } else { Ok(()) }
+    if steps > max { Err(CommandRecordsError::TooManySteps { steps, max }) } else { Ok(()) }
 }

@@ -16,46 +16,52 @@ const COMMAND_OVERHEAD_BYTES: usize = 128;
 
 /// The receiving ends of both queues. See the module documentation.
 pub(super) struct CommandQueues<T> {
-    clients: mpsc::Receiver<T>,
-    steps: mpsc::Receiver<T>,
-    bytes_of: fn(&T) -> usize,
+    client_commands: mpsc::Receiver<T>,
+    cross_shard_steps: mpsc::Receiver<T>,
+    command_size_fn: fn(&T) -> usize,
     /// The weighted bytes taken from each queue since one of them was last empty.
-    client_bytes: usize,
-    step_bytes: usize,
+    client_bytes_dequeued: usize,
+    step_bytes_dequeued: usize,
 }
 
 impl<T> CommandQueues<T> {
     pub(super) fn new(
-        clients: mpsc::Receiver<T>,
-        steps: mpsc::Receiver<T>,
-        bytes_of: fn(&T) -> usize,
+        client_commands: mpsc::Receiver<T>,
+        cross_shard_steps: mpsc::Receiver<T>,
+        command_size_fn: fn(&T) -> usize,
     ) -> Self {
-        Self { clients, steps, bytes_of, client_bytes: 0, step_bytes: 0 }
+        Self {
+            client_commands,
+            cross_shard_steps,
+            command_size_fn,
+            client_bytes_dequeued: 0,
+            step_bytes_dequeued: 0,
+        }
     }
 
     /// Returns the number of commands in both queues.
     pub(super) fn len(&self) -> usize {
-        self.clients.len() + self.steps.len()
+        self.client_commands.len() + self.cross_shard_steps.len()
     }
 
     /// Returns the number of clients' commands.
     pub(super) fn client_command_count(&self) -> usize {
-        self.clients.len()
+        self.client_commands.len()
     }
 
     /// Takes the next command, if there is one.
     pub(super) fn try_recv(&mut self) -> Option<T> {
-        if self.clients.is_empty() || self.steps.is_empty() {
-            (self.client_bytes, self.step_bytes) = (0, 0);
-            return self.steps.try_recv().or_else(|_| self.clients.try_recv()).ok();
+        if self.client_commands.is_empty() || self.cross_shard_steps.is_empty() {
+            (self.client_bytes_dequeued, self.step_bytes_dequeued) = (0, 0);
+            return self.cross_shard_steps.try_recv().or_else(|_| self.client_commands.try_recv()).ok();
         }
-        let (queue, bytes, weight) = if self.step_bytes <= self.client_bytes {
-            (&mut self.steps, &mut self.step_bytes, 1)
+        let (queue, bytes, weight) = if self.step_bytes_dequeued <= self.client_bytes_dequeued {
+            (&mut self.cross_shard_steps, &mut self.step_bytes_dequeued, 1)
         } else {
-            (&mut self.clients, &mut self.client_bytes, CROSS_SHARD_STEP_WEIGHT)
+            (&mut self.client_commands, &mut self.client_bytes_dequeued, CROSS_SHARD_STEP_WEIGHT)
         };
         let command = queue.try_recv().ok()?;
-        *bytes += ((self.bytes_of)(&command) + COMMAND_OVERHEAD_BYTES) * weight;
+        *bytes += ((self.command_size_fn)(&command) + COMMAND_OVERHEAD_BYTES) * weight;
         Some(command)
     }
 
@@ -66,8 +72,8 @@ impl<T> CommandQueues<T> {
         }
         tokio::select! {
             biased;
-            Some(step) = self.steps.recv() => Some(step),
-            Some(command) = self.clients.recv() => Some(command),
+            Some(step) = self.cross_shard_steps.recv() => Some(step),
+            Some(command) = self.client_commands.recv() => Some(command),
             else => None,
         }
     }

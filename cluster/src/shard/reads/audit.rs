@@ -43,32 +43,35 @@ impl ShardReader<'_> {
             Some(sums) => sums,
             None => self.compute_sealed_totals().await?,
         };
-        Ok(cached.insert(SealedHistoryTotals { is_used: true, ..sums }).sealed.clone())
+        Ok(cached
+            .insert(SealedHistoryTotals { was_used_by_audit: true, ..sums })
+            .sealed_history_audit
+            .clone())
     }
 
     async fn compute_sealed_totals(&self) -> Result<SealedHistoryTotals, ServeError> {
         let started = Instant::now();
-        let mut sealed = self.read_state(|machine| SealedAudit::new(machine.shard())).await?;
+        let mut sealed_history_audit = self.read_state(|machine| SealedAudit::new(machine.shard())).await?;
         loop {
-            let known_accounts = sealed.known_accounts();
+            let known_accounts = sealed_history_audit.known_accounts();
             let position =
                 self.read_state(move |machine| machine.shard().audit_position(known_accounts)).await?;
             let task = self.proposer.executor().run_blocking(move || {
-                let has_more = sealed.sum_and_verify_until(&position);
-                (sealed, has_more)
+                let has_more = sealed_history_audit.sum_and_verify_until(&position);
+                (sealed_history_audit, has_more)
             });
             let (updated, has_more) =
                 task.await.map_err(|error| ServeError::Unavailable(error.to_string()))?;
             if !has_more {
-                let sealed = Arc::new(Mutex::new(updated));
+                let sealed_history_audit = Arc::new(Mutex::new(updated));
                 return Ok(SealedHistoryTotals {
-                    sealed,
+                    sealed_history_audit,
                     computed_at: Instant::now(),
                     compute_time: started.elapsed(),
-                    is_used: false,
+                    was_used_by_audit: false,
                 });
             }
-            sealed = updated;
+            sealed_history_audit = updated;
         }
     }
 

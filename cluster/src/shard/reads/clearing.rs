@@ -25,7 +25,7 @@ fn settled_clearing_totals(
     // No record has the start timestamp itself.
     let (period, direction) = (Period::Stamps { min: begin, max: end }, Direction::OldestFirst);
     loop {
-        let after = totals.until;
+        let after = totals.last_included_entry;
         let request = StatementQuery { account_id, period, direction, after, limit: LINES_MAX };
         let Some(page) = statement(past, &request)? else { break };
         if let Some(error) = page.faults.first() {
@@ -33,11 +33,11 @@ fn settled_clearing_totals(
         }
         for line in &page.lines {
             let is_source = line.transfer.credit_account_id == account_id;
-            let side = if is_source { &mut totals.sent } else { &mut totals.arrived };
+            let side = if is_source { &mut totals.sent_checksum } else { &mut totals.received_checksum };
             side.add_record_if_settled(&line.transfer, is_source);
         }
         let last = page.lines.last().map(|line| Cursor::after(account_id, direction, line));
-        totals.until = last.or(after);
+        totals.last_included_entry = last.or(after);
         if page.next.is_none() {
             break;
         }
@@ -54,13 +54,14 @@ fn clearing_account_totals(
 ) -> LedgerResult<Vec<wire::ClearingAccount>> {
     let part = |account: wire::Account| {
         let id = AccountId::new(records::u128_from_wire(account.id));
-        let ClearingAccountTotals { sent, arrived, .. } = settled_clearing_totals(tally, past, id, range)?;
+        let ClearingAccountTotals { sent_checksum, received_checksum, .. } =
+            settled_clearing_totals(tally, past, id, range)?;
         Ok(wire::ClearingAccount {
             account: Some(account),
-            settled: sent.count,
-            mark: sent.checksum(),
-            arrived: arrived.count,
-            arrived_mark: arrived.checksum(),
+            settled: sent_checksum.count,
+            mark: sent_checksum.checksum(),
+            arrived: received_checksum.count,
+            arrived_mark: received_checksum.checksum(),
         })
     };
     accounts.into_iter().map(part).collect()
@@ -74,7 +75,8 @@ impl ShardReader<'_> {
             .proposer
             .group()
             .read_local(|machine| {
-                let is_in_flight = |open: &CrossShardTransfer| open.stage() != CrossShardStage::Reserved;
+                let is_in_flight =
+                    |open: &CrossShardTransfer| open.stage() != CrossShardStage::ReservedOnBothShards;
                 (
                     machine.books().cross_shard_transfers().by_id().filter(is_in_flight).count(),
                     machine.cross_shard_cut(),

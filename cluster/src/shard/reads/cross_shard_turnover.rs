@@ -33,7 +33,7 @@ pub(super) fn exclude_internal_steps(
     if let Some(account) = request.account_id {
         if !is_clearing(account) {
             let mut steps = TurnoverExclusions::new(request);
-            steps.scan_account(past, account, PayeeLegInclusion::Count)?;
+            steps.scan_account(past, account, PayeeLegInclusion::Include)?;
             steps.subtract_from(past, turnovers)?;
         }
         return Ok(());
@@ -55,7 +55,7 @@ pub(super) fn exclude_internal_steps(
 /// represents the transfer. For everyone else, the post on the source shard does.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum PayeeLegInclusion {
-    Count,
+    Include,
     Exclude,
 }
 
@@ -64,14 +64,14 @@ type TurnoverGroupKey = (Option<BusinessDate>, u32, u16);
 /// Accumulates the amounts to exclude.
 struct TurnoverExclusions<'a> {
     request: &'a TurnoverQuery,
-    excluded: BTreeMap<TurnoverGroupKey, Turnover>,
+    excluded_turnover: BTreeMap<TurnoverGroupKey, Turnover>,
     /// Reservations against clearing whose post or void has not been seen yet.
-    open: BTreeMap<TransferId, (TurnoverGroupKey, Amount)>,
+    open_reservations: BTreeMap<TransferId, (TurnoverGroupKey, Amount)>,
 }
 
 impl<'a> TurnoverExclusions<'a> {
     fn new(request: &'a TurnoverQuery) -> Self {
-        Self { request, excluded: BTreeMap::new(), open: BTreeMap::new() }
+        Self { request, excluded_turnover: BTreeMap::new(), open_reservations: BTreeMap::new() }
     }
 
     fn scan_account(
@@ -106,20 +106,20 @@ impl<'a> TurnoverExclusions<'a> {
             CodeTurnover::from_transfer(record.ledger.get(), record.code.get(), record.flags, record.amount);
         if is_clearing(record.debit_account_id) {
             if let Some(flow) = flow.filter(|_| legs == PayeeLegInclusion::Exclude) {
-                let line = self.excluded.entry(key).or_default();
+                let line = self.excluded_turnover.entry(key).or_default();
                 line.posted_count += u64::from(flow.posted.count);
                 line.posted.add(Amount::new(flow.posted.amount));
-                line.reserved_count += u64::from(flow.reserved.count);
-                line.reserved.add(Amount::new(flow.reserved.amount));
+                line.reserved_count += u64::from(flow.pending.count);
+                line.reserved.add(Amount::new(flow.pending.amount));
             }
         } else if record.flags.contains(TransferFlags::TO_OTHER_SHARD) {
             // This is the one record that is counted.
         } else if record.flags.contains(TransferFlags::PENDING) {
             if is_clearing(record.credit_account_id) {
-                self.open.insert(record.id, (key, record.amount));
+                self.open_reservations.insert(record.id, (key, record.amount));
             }
         } else {
-            let reserved = self.open.remove(&record.pending_id);
+            let reserved = self.open_reservations.remove(&record.pending_id);
             let is_internal = record.id == step_id(record.pending_id, Step::Settle);
             if let Some((key, amount)) = reserved.filter(|_| is_internal) {
                 self.exclude_reservation(key, amount);
@@ -128,14 +128,14 @@ impl<'a> TurnoverExclusions<'a> {
     }
 
     fn exclude_reservation(&mut self, key: TurnoverGroupKey, amount: Amount) {
-        let line = self.excluded.entry(key).or_default();
+        let line = self.excluded_turnover.entry(key).or_default();
         line.reserved_count += 1;
         line.reserved.add(amount);
     }
 
     fn subtract_from(mut self, past: &impl HistorySource, turnovers: &mut Turnovers) -> LedgerResult<()> {
         // These reservations were ended after the period, or are still open.
-        let open: Vec<_> = std::mem::take(&mut self.open).into_iter().collect();
+        let open: Vec<_> = std::mem::take(&mut self.open_reservations).into_iter().collect();
         for batch in open.chunks(LOOKUP_BATCH_SIZE) {
             let ids: Vec<TransferId> = batch.iter().map(|(id, _)| step_id(*id, Step::Settle)).collect();
             for ((_, (key, amount)), end) in batch.iter().zip(history::lookup(past, &ids)?) {
@@ -145,7 +145,9 @@ impl<'a> TurnoverExclusions<'a> {
             }
         }
         for line in &mut turnovers.lines {
-            let Some(steps) = self.excluded.get(&(line.date, line.ledger, line.code)) else { continue };
+            let Some(steps) = self.excluded_turnover.get(&(line.date, line.ledger, line.code)) else {
+                continue;
+            };
             line.posted_count = line.posted_count.saturating_sub(steps.posted_count);
             line.reserved_count = line.reserved_count.saturating_sub(steps.reserved_count);
             for (sum, part) in [(&mut line.posted, steps.posted), (&mut line.reserved, steps.reserved)] {

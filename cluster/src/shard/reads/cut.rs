@@ -4,7 +4,7 @@ use super::{ShardReader, encode_protobuf};
 use crate::error::ServeError;
 use crate::peer_request::cut::{CutRequest, InFlightTransfers, ShardStateAtCut};
 use crate::shard::ShardMachine;
-use crate::shard::books::cut::CutContent;
+use crate::shard::books::cut::ConsistentReadContent;
 use bytes::Bytes;
 use std::io;
 use std::time::Duration;
@@ -18,7 +18,7 @@ impl ShardReader<'_> {
     pub(super) async fn read_at_consistent_cut(
         &self,
         request: CutRequest,
-        content: CutContent,
+        content: ConsistentReadContent,
     ) -> Result<Bytes, ServeError> {
         // The cut must include every write that was acknowledged before the request.
         self.read_state(|_machine| ()).await?;
@@ -47,7 +47,7 @@ impl ShardReader<'_> {
             let sides = transfers.iter().map(|transfer| machine.books().with_payee_amounts(transfer, clock));
             sides.collect::<io::Result<Vec<_>>>()
         });
-        let transfers = sides.await?.map_err(|error| ServeError::Rejected(error.to_string()))?;
+        let transfers = sides.await?.map_err(|error| ServeError::InvalidRequest(error.to_string()))?;
         Ok(encode_protobuf(&InFlightTransfers { clock, transfers }))
     }
 }

@@ -9,21 +9,23 @@ use bytes::Bytes;
 impl ShardReader<'_> {
     pub(super) async fn locate_ids(&self, query: Bytes) -> Result<Bytes, ServeError> {
         let queries = id_entries::decode::<IdQueryPurpose>(&query);
-        let queries = queries.ok_or_else(|| ServeError::Rejected("malformed list of ids".to_owned()))?;
+        let queries =
+            queries.ok_or_else(|| ServeError::InvalidRequest("malformed list of ids".to_owned()))?;
         // Check announcements first: an id that is no longer announced is in the ledger, or must be claimed
         // again before it is used.
         let announced = self.proposer.announced_ids();
         let is_announced = |query: &IdEntry<IdQueryPurpose>| {
-            query.code == IdQueryPurpose::Probe && announced.contains(&query.object)
+            query.action_or_status == IdQueryPurpose::LocateIncludingPending
+                && announced.contains(&query.id_with_owner)
         };
         let are_announced: Vec<bool> = queries.iter().map(is_announced).collect();
         let listing = self.read_state(move |machine| {
             let books = machine.books();
             let presence = |(query, is_announced): (IdEntry<IdQueryPurpose>, bool)| {
                 if is_announced {
-                    query.with_code(IdPresence::Announced)
+                    query.with_code(IdPresence::PendingCreation)
                 } else {
-                    books.id_presence(query.object)
+                    books.id_presence(query.id_with_owner)
                 }
             };
             let entries = queries.into_iter().zip(are_announced).map(presence);
@@ -42,7 +44,8 @@ impl ShardReader<'_> {
             if books.id_records().stage() != BackfillStage::Pending {
                 return Some(books.build_id_query_response(Vec::new()));
             }
-            let is_splitting = books.slot_ownership().is_some_and(|ownership| ownership.leaving.is_some());
+            let is_splitting =
+                books.slot_ownership().is_some_and(|ownership| ownership.departing_customers.is_some());
             (!has_earlier_commands && !is_splitting).then(|| books.list_served_object_ids(page))
         });
         Ok(listing.await?.ok_or(ServeError::Busy)?.encode())

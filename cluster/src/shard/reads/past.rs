@@ -18,9 +18,9 @@ use tokio::runtime::Handle;
 
 /// Access to a shard's history. See the module documentation.
 pub(super) struct ShardHistory<'a> {
-    access: BookAccess<'a>,
+    book_access: BookAccess<'a>,
     journal: Arc<Journal>,
-    lookup: Option<Arc<Lookup>>,
+    secondary_indexes: Option<Arc<Lookup>>,
     /// The error that prevented a read of the book, in the router's error type.
     read_error: Mutex<Option<ServeError>>,
 }
@@ -28,18 +28,18 @@ pub(super) struct ShardHistory<'a> {
 /// How the book is accessed.
 enum BookAccess<'a> {
     /// By sending reads to the state machine's thread.
-    Queued { proposer: Box<Proposer>, from: ReadReplicaChoice, runtime: Handle },
+    ViaStateMachineThread { proposer: Box<Proposer>, from: ReadReplicaChoice, runtime: Handle },
     /// Directly, because this is the state machine's thread.
     Direct(&'a Book),
 }
 
 impl HistorySource for ShardHistory<'_> {
     fn look<T: Send + 'static>(&self, look: impl FnOnce(&Book) -> T + Send + 'static) -> LedgerResult<T> {
-        let (proposer, from, runtime) = match &self.access {
-            BookAccess::Queued { proposer, from, runtime } => (proposer, *from, runtime),
+        let (proposer, from, runtime) = match &self.book_access {
+            BookAccess::ViaStateMachineThread { proposer, from, runtime } => (proposer, *from, runtime),
             BookAccess::Direct(book) => return Ok(look(book)),
         };
-        let reader = ShardReader { proposer, from };
+        let reader = ShardReader { proposer, replica_choice: from };
         let result = runtime.block_on(reader.read_state(move |machine| look(machine.shard().book())));
         result.map_err(|error| {
             let message = Arc::from(error.to_string());
@@ -53,7 +53,7 @@ impl HistorySource for ShardHistory<'_> {
     }
 
     fn lookup(&self) -> Option<&Lookup> {
-        self.lookup.as_deref()
+        self.secondary_indexes.as_deref()
     }
 }
 
@@ -75,7 +75,7 @@ pub(super) fn restrict_period(
 impl ShardHistory<'_> {
     fn to_serve_error(&self, error: &LedgerError) -> ServeError {
         let read_error = self.read_error.lock().unwrap_or_else(PoisonError::into_inner).take();
-        read_error.unwrap_or_else(|| ServeError::Rejected(error.to_string()))
+        read_error.unwrap_or_else(|| ServeError::InvalidRequest(error.to_string()))
     }
 }
 
@@ -84,9 +84,11 @@ impl ShardReader<'_> {
     /// copy leaves earlier history to its parent.
     pub(super) async fn own_history_start(&self) -> Result<Timestamp, ServeError> {
         let shard_split = self.proposer.group().read_local(|machine| {
-            machine.books().slot_ownership().and_then(|slot_ownership| slot_ownership.shard_split)
+            machine.books().slot_ownership().and_then(|slot_ownership| slot_ownership.own_history_start)
         });
-        Ok(shard_split.await?.map_or(Timestamp::ZERO, |shard_split| Timestamp::new(shard_split.since)))
+        Ok(shard_split
+            .await?
+            .map_or(Timestamp::ZERO, |shard_split| Timestamp::new(shard_split.start_timestamp)))
     }
 
     /// Runs a history query.
@@ -94,23 +96,23 @@ impl ShardReader<'_> {
         &self,
         query: impl FnOnce(&ShardHistory<'_>) -> LedgerResult<T> + Send + 'static,
     ) -> Result<T, ServeError> {
-        let (lookup, read_error) = (self.proposer.lookup(), Mutex::default());
+        let (secondary_indexes, read_error) = (self.proposer.lookup(), Mutex::default());
         if !self.proposer.executor().may_block_on_workers() {
             let result = self.read_state(move |machine| {
-                let (access, journal) =
+                let (book_access, journal) =
                     (BookAccess::Direct(machine.shard().book()), machine.shard().journal().clone());
-                let past = ShardHistory { access, journal, lookup, read_error };
+                let past = ShardHistory { book_access, journal, secondary_indexes, read_error };
                 query(&past).map_err(|error| past.to_serve_error(&error))
             });
             return result.await?;
         }
         let journal = self.read_state(|machine| machine.shard().journal().clone()).await?;
-        let access = BookAccess::Queued {
+        let book_access = BookAccess::ViaStateMachineThread {
             proposer: Box::new(self.proposer.clone()),
-            from: self.from,
+            from: self.replica_choice,
             runtime: Handle::current(),
         };
-        let past = ShardHistory { access, journal, lookup, read_error };
+        let past = ShardHistory { book_access, journal, secondary_indexes, read_error };
         let run_query = move || query(&past).map_err(|error| past.to_serve_error(&error));
         let result = self.proposer.executor().run_blocking(run_query).await;
         result.map_err(|error| ServeError::Unavailable(error.to_string()))?
@@ -125,12 +127,12 @@ impl Proposer {
         index: Arc<Lookup>,
         should_continue: impl Fn() -> bool + Send + 'static,
     ) -> Result<Option<BrokenIndex>, ServeError> {
-        let reader = ShardReader { proposer: self, from: ReadReplicaChoice::Replica };
+        let reader = ShardReader { proposer: self, replica_choice: ReadReplicaChoice::LocalReplica };
         let task = reader.run_history_query(move |past| {
             Ok(match lookup::feed(past, &index, &should_continue) {
                 Err(IndexUpdateError::Broken(broken)) => Some(broken),
                 // Unreadable records are retried later. Until then, searches scan the history directly.
-                Ok(()) | Err(IndexUpdateError::Source(_)) => None,
+                Ok(()) | Err(IndexUpdateError::SourceReadFailed(_)) => None,
             })
         });
         task.await

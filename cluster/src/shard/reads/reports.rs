@@ -29,7 +29,7 @@ impl ShardReader<'_> {
         let cursor = Some(&message.after).filter(|after| !after.is_empty());
         let cursor = cursor.map(|after| after.parse::<Cursor>()).transpose();
         let mut request = statements::read_statement_request(&message);
-        request.after = cursor.map_err(|error| ServeError::Rejected(error.to_string()))?;
+        request.after = cursor.map_err(|error| ServeError::InvalidRequest(error.to_string()))?;
         let account = request.account_id;
         let page = if home(account) == Home::Everywhere {
             self.read_internal_statement_part(request).await?
@@ -146,20 +146,20 @@ impl ShardReader<'_> {
     pub(super) async fn read_feed_page(&self, message: wire::FeedRequest) -> Result<Bytes, ServeError> {
         let mut request = feed::feed_request(&message).map_err(ServeError::rejected)?;
         let shard_split = self.proposer.group().read_local(|machine| {
-            machine.books().slot_ownership().and_then(|slot_ownership| slot_ownership.shard_split)
+            machine.books().slot_ownership().and_then(|slot_ownership| slot_ownership.own_history_start)
         });
         if let Some(shard_split) = shard_split.await? {
             request.from = request.from.max(shard_split.feed_start_position());
         }
         let page = move |past: &ShardHistory<'_>| fen_ledger::feed::page(past, &request);
         let group = self.proposer.group();
-        let applied = group.status().applied;
+        let applied = group.status().last_applied;
         let page = move |past: &ShardHistory<'_>| Ok(deduplicate_cross_shard(page(past)?));
         let mut feed_page = self.run_history_query(page).await?;
         let has_changes = feed_page.next != request.from || !feed_page.gaps.is_empty();
         if message.follow && !has_changes && feed_page.is_end {
             let advanced =
-                group.wait_for_status(FEED_LONG_POLL_TIMEOUT, |status| status.applied > applied).await;
+                group.wait_for_status(FEED_LONG_POLL_TIMEOUT, |status| status.last_applied > applied).await;
             if advanced.is_ok() {
                 feed_page = self.run_history_query(page).await?;
             }
@@ -175,8 +175,9 @@ impl ShardReader<'_> {
     /// Runs the report requested by a `fen exec` line on this shard's book.
     pub(super) async fn run_report_line(&self, line: wire::Command) -> Result<Bytes, ServeError> {
         let report = Report::from_line(&line.json);
-        let report = report
-            .map_err(|invalid| ServeError::Rejected(format!("{}: {}", invalid.field, invalid.reason)))?;
+        let report = report.map_err(|invalid| {
+            ServeError::InvalidRequest(format!("{}: {}", invalid.field, invalid.reason))
+        })?;
         self.run_report(report).await
     }
 

@@ -104,10 +104,10 @@ impl ShardReader<'_> {
     ) -> Result<Bytes, ServeError> {
         let (request, mut cursor) = export::export_request(&message);
         let shard_split = self.proposer.group().read_local(|machine| {
-            machine.books().slot_ownership().and_then(|slot_ownership| slot_ownership.shard_split)
+            machine.books().slot_ownership().and_then(|slot_ownership| slot_ownership.own_history_start)
         });
         if let Some(shard_split) = shard_split.await? {
-            cursor.from = cursor.from.max(RecordNumber::new(shard_split.records));
+            cursor.from = cursor.from.max(RecordNumber::new(shard_split.first_own_record_number));
         }
         let page =
             self.run_history_query(move |past| fen_ledger::export::page(past, &request, cursor)).await?;
@@ -155,13 +155,13 @@ impl ShardReader<'_> {
 #[derive(Debug, Error)]
 enum ArchiveLocationError {
     #[error("{url}: {source}")]
-    Url { url: PathBuf, source: io::Error },
+    CannotOpenUrl { url: PathBuf, source: io::Error },
     #[error("the old history of this replica is in a bucket: omit --to")]
-    InBucket,
+    AlreadyInObjectStore,
     #[error(transparent)]
-    Mount(fen_objects::ProbeError),
+    StorageProbe(fen_objects::ProbeError),
     #[error("{directory}: {source}: the directory must exist and be writable by the node")]
-    Directory { directory: PathBuf, source: io::Error },
+    UnusableDirectory { directory: PathBuf, source: io::Error },
 }
 
 /// Makes a shard's archive continue at `new_path`, which is below the directory or URL `base`.
@@ -172,14 +172,14 @@ fn change_archive_location(
 ) -> Result<(), ArchiveLocationError> {
     if fen_objects::is_url(base) {
         return fen_objects::set_history_url(current_path, new_path)
-            .map_err(|source| ArchiveLocationError::Url { url: base.to_owned(), source });
+            .map_err(|source| ArchiveLocationError::CannotOpenUrl { url: base.to_owned(), source });
     }
     if fen_objects::has_history_url(current_path) {
-        return Err(ArchiveLocationError::InBucket);
+        return Err(ArchiveLocationError::AlreadyInObjectStore);
     }
-    fen_objects::reject_mounted_bucket(base).map_err(ArchiveLocationError::Mount)?;
+    fen_objects::reject_mounted_bucket(base).map_err(ArchiveLocationError::StorageProbe)?;
     move_archive_and_symlink(current_path, new_path, base)
-        .map_err(|source| ArchiveLocationError::Directory { directory: base.to_owned(), source })
+        .map_err(|source| ArchiveLocationError::UnusableDirectory { directory: base.to_owned(), source })
 }
 
 /// Replaces an archive directory with a symbolic link to another location. Its contents are copied over and
@@ -219,7 +219,7 @@ fn parse_cursor(text: &str) -> Result<u64, ServeError> {
     if text.is_empty() {
         return Ok(0);
     }
-    text.parse().map_err(|_| ServeError::Rejected("invalid cursor: it is not a timestamp".to_owned()))
+    text.parse().map_err(|_| ServeError::InvalidRequest("invalid cursor: it is not a timestamp".to_owned()))
 }
 
 /// Returns the part of the bounds that remains after the cursor.

@@ -38,7 +38,7 @@ pub(crate) struct SnapshotSegmentEntry {
     /// The hash of the entire segment.
     pub(crate) hash: SegmentHash,
     /// The size in bytes.
-    pub(crate) size: u64,
+    pub(crate) size_bytes: u64,
 }
 
 impl SnapshotSegmentEntry {
@@ -46,7 +46,7 @@ impl SnapshotSegmentEntry {
     pub(crate) fn build_snapshot_part(&self) -> SnapshotPart {
         let mut hash = [0; 16];
         hash.copy_from_slice(&self.hash.bytes()[..16]);
-        SnapshotPart { hash, bytes: self.size }
+        SnapshotPart { hash, size_bytes: self.size_bytes }
     }
 }
 
@@ -90,7 +90,8 @@ pub(crate) fn parse_contents_length(mut head: &[u8]) -> Option<u64> {
 impl SnapshotContents {
     /// Returns the parts that follow the contents list in a snapshot: the pages, then the segments.
     pub(crate) fn parts(&self) -> impl Iterator<Item = SnapshotPart> {
-        let pages = self.pages.iter().map(|page| SnapshotPart { hash: page.hash, bytes: PAGE_BYTES as u64 });
+        let pages =
+            self.pages.iter().map(|page| SnapshotPart { hash: page.hash, size_bytes: PAGE_BYTES as u64 });
         pages.chain(self.segments.iter().map(SnapshotSegmentEntry::build_snapshot_part))
     }
 
@@ -98,10 +99,10 @@ impl SnapshotContents {
     /// it.
     pub(super) fn segment_at_offset(&self, mut offset: u64) -> io::Result<(&SnapshotSegmentEntry, u64)> {
         for segment in &self.segments {
-            if offset < segment.size {
+            if offset < segment.size_bytes {
                 return Ok((segment, offset));
             }
-            offset -= segment.size;
+            offset -= segment.size_bytes;
         }
         Err(io::ErrorKind::UnexpectedEof.into())
     }
@@ -121,7 +122,7 @@ impl SnapshotContents {
             bytes.put_slice(segment.hash.bytes());
             bytes.put_u32_le(segment.number);
             bytes.put_u32_le(0);
-            bytes.put_u64_le(segment.size);
+            bytes.put_u64_le(segment.size_bytes);
         }
         for page in &self.pages {
             bytes.put_u16_le(page.id.table);
@@ -151,7 +152,7 @@ impl SnapshotContents {
             part.copy_to_slice(&mut hash);
             let number = part.get_u32_le();
             part.advance(4);
-            SnapshotSegmentEntry { number, hash: SegmentHash::new(hash), size: part.get_u64_le() }
+            SnapshotSegmentEntry { number, hash: SegmentHash::new(hash), size_bytes: part.get_u64_le() }
         };
         let page = |mut part: Bytes| {
             let table = part.get_u16_le();
@@ -175,7 +176,11 @@ mod tests {
     fn contents_round_trip_and_wrong_lengths_are_rejected() {
         let contents = SnapshotContents {
             header: Bytes::from_static(b"head"),
-            segments: vec![SnapshotSegmentEntry { number: 0, hash: SegmentHash::compute(b"a"), size: 7 }],
+            segments: vec![SnapshotSegmentEntry {
+                number: 0,
+                hash: SegmentHash::compute(b"a"),
+                size_bytes: 7,
+            }],
             pages: vec![SnapshotPageEntry { id: PageId { table: 256, page: 9 }, hash: [3; 16] }; 2],
         };
         let bytes = contents.encode();

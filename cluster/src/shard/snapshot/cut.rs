@@ -11,8 +11,8 @@ use fen_book::{AccountSlot, Amount};
 /// that table, so each position is scanned only once.
 #[derive(Default)]
 pub(crate) struct ClearingAccountIndex {
-    scanned: u32,
-    slots: Vec<AccountSlot>,
+    scanned_account_count: u32,
+    account_table_positions: Vec<AccountSlot>,
 }
 
 impl ClearingAccountIndex {
@@ -20,9 +20,9 @@ impl ClearingAccountIndex {
     pub(crate) fn update(&mut self, books: &ShardLedger) {
         let accounts = books.shard().book().accounts();
         let count = u32::try_from(accounts.len()).unwrap_or(u32::MAX);
-        let opened = (self.scanned..count).map(AccountSlot::new);
-        self.slots.extend(opened.filter(|slot| is_clearing(accounts.read(*slot).id)));
-        self.scanned = count;
+        let opened = (self.scanned_account_count..count).map(AccountSlot::new);
+        self.account_table_positions.extend(opened.filter(|slot| is_clearing(accounts.read(*slot).id)));
+        self.scanned_account_count = count;
     }
 
     /// Returns the ledger's clearing balances and open cross-shard steps.
@@ -32,7 +32,7 @@ impl ClearingAccountIndex {
         wire::PictureCut {
             // The clock is at least 1, because zero means that no data is reported.
             clock: books.shard().book().clock().get().max(1),
-            accounts: self.slots.iter().map(part).collect(),
+            accounts: self.account_table_positions.iter().map(part).collect(),
             steps: books
                 .cross_shard_transfers()
                 .by_id()
@@ -45,16 +45,19 @@ impl ClearingAccountIndex {
 /// Returns the step that the other shard may already have taken, if it moves money.
 fn in_flight_cut_step(transfer: &CrossShardTransfer, local_shard: u32) -> Option<wire::CutStep> {
     let requested = &transfer.transfer;
-    let account = clearing_account(transfer.source_shard(local_shard), transfer.target, requested.ledger)?;
+    let account =
+        clearing_account(transfer.source_shard(local_shard), transfer.target_shard, requested.ledger)?;
     let account = records::u128_to_wire(account.get());
     if transfer.has_one_record() {
         let record = records::u128_to_wire(requested.id.get());
         return Some(wire::CutStep { account, record, posted: None, leg: record });
     }
     let (step, posted) = match transfer.stage() {
-        CrossShardStage::Out if !transfer.is_reservation() => (Step::Leg, None),
-        CrossShardStage::Posting => (Step::LegEnd, Some(transfer.posted)),
-        CrossShardStage::Out | CrossShardStage::Reserved | CrossShardStage::Voiding => return None,
+        CrossShardStage::AwaitingTargetDecision if !transfer.is_reservation() => (Step::Leg, None),
+        CrossShardStage::Posting => (Step::LegEnd, Some(transfer.posted_amount_or_initiator)),
+        CrossShardStage::AwaitingTargetDecision
+        | CrossShardStage::ReservedOnBothShards
+        | CrossShardStage::Voiding => return None,
     };
     Some(wire::CutStep {
         account,

@@ -29,7 +29,7 @@ pub(crate) fn is_disk_full(kind: io::ErrorKind) -> bool {
 
 /// Converts a checkpoint error, preserving the disk-full error kind.
 fn from_checkpoint_error(error: CheckpointError) -> io::Error {
-    if let CheckpointError::Full { source, .. } = error {
+    if let CheckpointError::DiskFull { source, .. } = error {
         return source;
     }
     io::Error::other(error)
@@ -99,16 +99,16 @@ pub(crate) fn unpack_snapshot(
         draft.put_page(*id, &page).map_err(from_checkpoint_error)?;
         offset += PAGE_BYTES as u64;
     }
-    for SnapshotSegmentEntry { number, hash, size } in &contents.segments {
+    for SnapshotSegmentEntry { number, hash, size_bytes } in &contents.segments {
         if journal.segment_hash(*number) != Some(*hash) {
-            if *size > SEGMENT_BYTES_MAX {
+            if *size_bytes > SEGMENT_BYTES_MAX {
                 return Err(invalid_snapshot_error("segment exceeds the size limit"));
             }
-            let mut segment = vec![0; usize::try_from(*size).map_err(io::Error::other)?];
+            let mut segment = vec![0; usize::try_from(*size_bytes).map_err(io::Error::other)?];
             content.read(offset, &mut segment)?;
             journal.install_segment(*number, hash, &segment).map_err(from_journal_error)?;
         }
-        offset += size;
+        offset += size_bytes;
     }
     draft.finish(&header).map_err(from_checkpoint_error)?;
     Ok(())

@@ -33,60 +33,61 @@ const EXPIRY_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 
 /// A pause during which no steps requested by other shards are taken.
 struct CrossShardPause {
-    snapshot: u64,
-    term: u64,
+    snapshot_id: u64,
+    raft_term: u64,
     /// The applied index when this shard paused. The snapshot also includes what was applied until all other
     /// shards had paused.
-    from: u64,
+    applied_index_at_pause: u64,
     _guard: OwnedRwLockWriteGuard<()>,
 }
 
 /// The most recent snapshot.
 struct LatestSnapshot {
-    snapshot: u64,
-    stage: watch::Receiver<CheckpointStage>,
+    snapshot_id: u64,
+    checkpoint_stage: watch::Receiver<CheckpointStage>,
     accessed_at: Instant,
 }
 
 #[derive(Default)]
-struct SnapshotLeaderState {
-    pause: Option<CrossShardPause>,
+struct SnapshotCoordinatorState {
+    cross_shard_pause: Option<CrossShardPause>,
     /// The snapshot whose pause ended last. Late requests for it are rejected.
-    last_resumed: u64,
-    retained: Option<LatestSnapshot>,
+    last_resumed_snapshot_id: u64,
+    retained_snapshot: Option<LatestSnapshot>,
 }
 
 /// Takes snapshots of one shard. Cheap to clone.
 #[derive(Clone, Default)]
-pub(crate) struct SnapshotLeader {
-    steps: Arc<RwLock<()>>,
-    state: Arc<Mutex<SnapshotLeaderState>>,
+pub(crate) struct ShardSnapshotCoordinator {
+    cross_shard_step_lock: Arc<RwLock<()>>,
+    state: Arc<Mutex<SnapshotCoordinatorState>>,
 }
 
 fn superseded_error() -> ServeError {
-    ServeError::Rejected(
+    ServeError::InvalidRequest(
         "this snapshot is no longer being taken on this node: another one was requested, or the \
          leader changed"
             .to_owned(),
     )
 }
 
-impl SnapshotLeader {
+impl ShardSnapshotCoordinator {
     /// Admits a step requested by another shard. The guard must be held until the step is applied.
     pub(crate) fn admit_cross_shard_step(&self) -> Result<OwnedRwLockReadGuard<()>, ServeError> {
-        self.steps.clone().try_read_owned().map_err(|_paused| ServeError::Busy)
+        self.cross_shard_step_lock.clone().try_read_owned().map_err(|_paused| ServeError::Busy)
     }
 
-    fn lock_state(&self) -> MutexGuard<'_, SnapshotLeaderState> {
+    fn lock_state(&self) -> MutexGuard<'_, SnapshotCoordinatorState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the progress of the snapshot with this number.
     fn watch_snapshot_stage(&self, snapshot: u64) -> Option<watch::Receiver<CheckpointStage>> {
         let mut state = self.lock_state();
-        let retained = state.retained.as_mut().filter(|retained| retained.snapshot == snapshot)?;
+        let retained =
+            state.retained_snapshot.as_mut().filter(|retained| retained.snapshot_id == snapshot)?;
         retained.accessed_at = Instant::now();
-        Some(retained.stage.clone())
+        Some(retained.checkpoint_stage.clone())
     }
 
     /// Executes one phase on the shard's leader.
@@ -114,10 +115,10 @@ impl SnapshotLeader {
                 let status = group.status();
                 let pause = {
                     let mut state = self.lock_state();
-                    state.last_resumed = request.picture;
-                    state.pause.take_if(|pause| pause.snapshot == request.picture)
+                    state.last_resumed_snapshot_id = request.picture;
+                    state.cross_shard_pause.take_if(|pause| pause.snapshot_id == request.picture)
                 };
-                let term = pause.map(|pause| pause.term);
+                let term = pause.map(|pause| pause.raft_term);
                 if confirmed.is_err() || !status.is_leader || term != Some(status.term) {
                     return Err(superseded_error());
                 }
@@ -136,28 +137,34 @@ impl SnapshotLeader {
     async fn pause_cross_shard_steps(
         &self,
         group: &ReplicationGroup<ShardMachine>,
-        term: u64,
-        snapshot: u64,
+        raft_term: u64,
+        snapshot_id: u64,
     ) -> Result<(), ServeError> {
         let (is_paused, has_resumed) = {
             let state = self.lock_state();
-            let pause = state.pause.as_ref();
-            (pause.is_some_and(|pause| pause.snapshot == snapshot), state.last_resumed == snapshot)
+            let pause = state.cross_shard_pause.as_ref();
+            (
+                pause.is_some_and(|pause| pause.snapshot_id == snapshot_id),
+                state.last_resumed_snapshot_id == snapshot_id,
+            )
         };
         if is_paused || has_resumed {
             return if is_paused { Ok(()) } else { Err(superseded_error()) };
         }
         // Another snapshot's pause expires by itself if it is abandoned.
-        let acquired = tokio::time::timeout(IN_FLIGHT_STEPS_TIMEOUT, self.steps.clone().write_owned()).await;
+        let acquired =
+            tokio::time::timeout(IN_FLIGHT_STEPS_TIMEOUT, self.cross_shard_step_lock.clone().write_owned())
+                .await;
         let guard = acquired.map_err(|_elapsed| {
-            ServeError::Rejected(
+            ServeError::InvalidRequest(
                 "timed out waiting for in-flight cross-shard steps: retry shortly".to_owned(),
             )
         })?;
         // The read index also covers steps whose response was lost with an earlier leader.
-        let from = group.read_index().await?;
-        self.lock_state().pause = Some(CrossShardPause { snapshot, term, from, _guard: guard });
-        tokio::spawn(resume_after_timeout(Arc::downgrade(&self.state), snapshot));
+        let applied_index_at_pause = group.read_index().await?;
+        self.lock_state().cross_shard_pause =
+            Some(CrossShardPause { snapshot_id, raft_term, applied_index_at_pause, _guard: guard });
+        tokio::spawn(resume_after_timeout(Arc::downgrade(&self.state), snapshot_id));
         Ok(())
     }
 
@@ -165,24 +172,29 @@ impl SnapshotLeader {
     async fn start_snapshot(
         &self,
         group: &ReplicationGroup<ShardMachine>,
-        snapshot: u64,
+        snapshot_id: u64,
     ) -> Result<(), ServeError> {
-        if self.watch_snapshot_stage(snapshot).is_some() {
+        if self.watch_snapshot_stage(snapshot_id).is_some() {
             return Ok(());
         }
-        let paused_at =
-            self.lock_state().pause.as_ref().map(|pause| pause.from).ok_or_else(superseded_error)?;
+        let paused_at = self
+            .lock_state()
+            .cross_shard_pause
+            .as_ref()
+            .map(|pause| pause.applied_index_at_pause)
+            .ok_or_else(superseded_error)?;
         let from = group.read_index().await?.max(paused_at);
         #[cfg(feature = "mutations")]
         let from = if mutations::is_injected(InjectableBug::InconsistentBackup) { 0 } else { from };
-        let stage = start_checkpoint(group, from).await?;
+        let checkpoint_stage = start_checkpoint(group, from).await?;
         let mut state = self.lock_state();
         // A checkpoint that starts after the other shards have resumed would be inconsistent with theirs.
-        if state.pause.as_ref().is_none_or(|pause| pause.snapshot != snapshot) {
+        if state.cross_shard_pause.as_ref().is_none_or(|pause| pause.snapshot_id != snapshot_id) {
             return Err(superseded_error());
         }
-        state.retained = Some(LatestSnapshot { snapshot, stage, accessed_at: Instant::now() });
-        tokio::spawn(expire_when_idle(Arc::downgrade(&self.state), snapshot));
+        state.retained_snapshot =
+            Some(LatestSnapshot { snapshot_id, checkpoint_stage, accessed_at: Instant::now() });
+        tokio::spawn(expire_when_idle(Arc::downgrade(&self.state), snapshot_id));
         Ok(())
     }
 
@@ -196,9 +208,9 @@ impl SnapshotLeader {
             CheckpointStage::Complete(snapshot, _cut) => snapshot.clone(),
             CheckpointStage::Requested | CheckpointStage::Started => return Err(superseded_error()),
         };
-        let selector = request
-            .what
-            .ok_or_else(|| ServeError::Rejected("what: no part of the snapshot was specified".to_owned()))?;
+        let selector = request.what.ok_or_else(|| {
+            ServeError::InvalidRequest("what: no part of the snapshot was specified".to_owned())
+        })?;
         Ok(move || snapshot.read_chunk(&selector))
     }
 }
@@ -235,26 +247,28 @@ async fn wait_until_complete(
 }
 
 /// Resumes steps if the pause was not ended in time.
-async fn resume_after_timeout(state: Weak<Mutex<SnapshotLeaderState>>, snapshot: u64) {
+async fn resume_after_timeout(state: Weak<Mutex<SnapshotCoordinatorState>>, snapshot: u64) {
     tokio::time::sleep(CROSS_SHARD_PAUSE_MAX).await;
     let Some(state) = state.upgrade() else { return };
     let mut state = state.lock().unwrap_or_else(PoisonError::into_inner);
-    if state.pause.take_if(|pause| pause.snapshot == snapshot).is_some() {
-        state.last_resumed = snapshot;
+    if state.cross_shard_pause.take_if(|pause| pause.snapshot_id == snapshot).is_some() {
+        state.last_resumed_snapshot_id = snapshot;
     }
 }
 
 /// Drops a snapshot that is no longer being read.
-async fn expire_when_idle(state: Weak<Mutex<SnapshotLeaderState>>, snapshot: u64) {
+async fn expire_when_idle(state: Weak<Mutex<SnapshotCoordinatorState>>, snapshot: u64) {
     loop {
         tokio::time::sleep(EXPIRY_CHECK_INTERVAL).await;
         let Some(state) = state.upgrade() else { return };
         let mut state = state.lock().unwrap_or_else(PoisonError::into_inner);
-        let Some(retained) = state.retained.as_ref().filter(|retained| retained.snapshot == snapshot) else {
+        let Some(retained) =
+            state.retained_snapshot.as_ref().filter(|retained| retained.snapshot_id == snapshot)
+        else {
             return;
         };
         if retained.accessed_at.elapsed() > UNREAD_SNAPSHOT_RETENTION {
-            state.retained = None;
+            state.retained_snapshot = None;
             return;
         }
     }

@@ -23,21 +23,33 @@ use std::sync::Arc;
 
 /// All decoders.
 pub const DECODERS: &[FuzzTarget] = &[
-    FuzzTarget { name: "exec", decode: decode_exec_line, seeds: seeds::exec_line_seeds },
-    FuzzTarget { name: "schedule", decode: decode_loan_terms, seeds: seeds::loan_terms_seeds },
-    FuzzTarget { name: "settings", decode: decode_toml_settings, seeds: seeds::toml_settings_seeds },
-    FuzzTarget { name: "command", decode: decode_log_command, seeds: seeds::log_command_seeds },
-    FuzzTarget { name: "entry_batch", decode: decode_entry_batch, seeds: seeds::entry_batch },
-    FuzzTarget { name: "ask", decode: decode_peer_query, seeds: seeds::peer_request_seeds },
-    FuzzTarget { name: "peer", decode: fen_raft::decode_as_every_message, seeds: seeds::log_command_seeds },
-    FuzzTarget { name: "frame", decode: decode_frames, seeds: seeds::frame_seeds },
-    FuzzTarget { name: "call", decode: decode_grpc_messages, seeds: seeds::grpc_message_seeds },
-    FuzzTarget { name: "file", decode: decode_payment_file, seeds: seeds::payment_file_seeds },
-    FuzzTarget { name: "rules", decode: decode_payment_file_rules, seeds: seeds::payment_file_rules_seeds },
-    FuzzTarget { name: "log", decode: decode_wal, seeds: seeds::wal_seeds },
-    FuzzTarget { name: "checkpoint", decode: decode_checkpoint_manifest, seeds: seeds::checkpoint_seeds },
-    FuzzTarget { name: "segment", decode: decode_segment, seeds: seeds::segment_seeds },
-    FuzzTarget { name: "proof", decode: decode_keys_and_proofs, seeds: seeds::proof_seeds },
+    FuzzTarget { name: "exec", decode: decode_exec_line, seed_corpus: seeds::exec_line_seeds },
+    FuzzTarget { name: "schedule", decode: decode_loan_terms, seed_corpus: seeds::loan_terms_seeds },
+    FuzzTarget { name: "settings", decode: decode_toml_settings, seed_corpus: seeds::toml_settings_seeds },
+    FuzzTarget { name: "command", decode: decode_log_command, seed_corpus: seeds::log_command_seeds },
+    FuzzTarget { name: "entry_batch", decode: decode_entry_batch, seed_corpus: seeds::entry_batch },
+    FuzzTarget { name: "ask", decode: decode_peer_query, seed_corpus: seeds::peer_request_seeds },
+    FuzzTarget {
+        name: "peer",
+        decode: fen_raft::decode_as_every_message,
+        seed_corpus: seeds::log_command_seeds,
+    },
+    FuzzTarget { name: "frame", decode: decode_frames, seed_corpus: seeds::frame_seeds },
+    FuzzTarget { name: "call", decode: decode_grpc_messages, seed_corpus: seeds::grpc_message_seeds },
+    FuzzTarget { name: "file", decode: decode_payment_file, seed_corpus: seeds::payment_file_seeds },
+    FuzzTarget {
+        name: "rules",
+        decode: decode_payment_file_rules,
+        seed_corpus: seeds::payment_file_rules_seeds,
+    },
+    FuzzTarget { name: "log", decode: decode_wal, seed_corpus: seeds::wal_seeds },
+    FuzzTarget {
+        name: "checkpoint",
+        decode: decode_checkpoint_manifest,
+        seed_corpus: seeds::checkpoint_seeds,
+    },
+    FuzzTarget { name: "segment", decode: decode_segment, seed_corpus: seeds::segment_seeds },
+    FuzzTarget { name: "proof", decode: decode_keys_and_proofs, seed_corpus: seeds::proof_seeds },
 ];
 
 /// Decodes a line of `fen exec` input, a format that REST and products also use.
@@ -90,7 +102,7 @@ fn decode_peer_query(bytes: &[u8]) {
 
 /// Decodes the frames received on a stream between nodes.
 fn decode_frames(bytes: &[u8]) {
-    drop(fen_net::decode_frames(bytes, StreamKind::Forward));
+    drop(fen_net::decode_frames(bytes, StreamKind::ForwardedRequests));
 }
 
 /// Decodes gRPC messages and converts them to domain types.

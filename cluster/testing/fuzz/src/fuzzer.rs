@@ -21,38 +21,38 @@ pub enum StopCondition {
     /// Stop after this many inputs.
     InputCount(u64),
     /// Stop after this duration.
-    Time(Duration),
+    TimeLimit(Duration),
 }
 
 /// The result of a fuzzing run.
 pub struct FuzzResult {
     /// Number of inputs tried.
-    pub tries: u64,
+    pub inputs_tried: u64,
     /// Total size of those inputs in bytes.
-    pub bytes: u64,
+    pub total_input_bytes: u64,
     /// The input that crashed the decoder, with the panic message.
-    pub crash: Option<(Vec<u8>, String)>,
+    pub crashing_input: Option<(Vec<u8>, String)>,
 }
 
 /// Runs a decoder on its seed inputs and then on mutations of them.
 pub fn fuzz_decoder(decoder: &FuzzTarget, seed: u64, until: StopCondition) -> FuzzResult {
-    let (corpus, mut rng, started) = ((decoder.seeds)(), Rng::with_seed(seed), Instant::now());
+    let (corpus, mut rng, started) = ((decoder.seed_corpus)(), Rng::with_seed(seed), Instant::now());
     assert!(!corpus.is_empty(), "a decoder needs at least one seed input");
-    let mut result = FuzzResult { tries: 0, bytes: 0, crash: None };
+    let mut result = FuzzResult { inputs_tried: 0, total_input_bytes: 0, crashing_input: None };
     loop {
         let is_finished = match until {
-            StopCondition::InputCount(tries) => result.tries >= tries,
-            StopCondition::Time(time) => started.elapsed() >= time,
+            StopCondition::InputCount(tries) => result.inputs_tried >= tries,
+            StopCondition::TimeLimit(time) => started.elapsed() >= time,
         };
         if is_finished {
             return result;
         }
-        let unmutated = usize::try_from(result.tries).ok().and_then(|index| corpus.get(index));
+        let unmutated = usize::try_from(result.inputs_tried).ok().and_then(|index| corpus.get(index));
         let input = unmutated.cloned().unwrap_or_else(|| random_mutated_corpus_input(&corpus, &mut rng));
-        result.tries += 1;
-        result.bytes += input.len() as u64;
+        result.inputs_tried += 1;
+        result.total_input_bytes += input.len() as u64;
         if let Err(panic) = catch_unwind(|| (decoder.decode)(&input)) {
-            result.crash = Some((input, panic_message(panic.as_ref())));
+            result.crashing_input = Some((input, panic_message(panic.as_ref())));
             return result;
         }
     }
@@ -118,7 +118,7 @@ mod tests {
     fn no_decoder_panics() {
         for decoder in DECODERS {
             let result = fuzz_decoder(decoder, 1, StopCondition::InputCount(2_000));
-            assert!(result.crash.is_none(), "{}: {:?}", decoder.name, result.crash);
+            assert!(result.crashing_input.is_none(), "{}: {:?}", decoder.name, result.crashing_input);
         }
     }
 
@@ -127,9 +127,9 @@ mod tests {
         fn read(bytes: &[u8]) {
             assert!(bytes.first() != Some(&b'x'), "the injected one");
         }
-        let buggy = FuzzTarget { name: "weak", decode: read, seeds: || vec![vec![b'y'; 8]] };
+        let buggy = FuzzTarget { name: "weak", decode: read, seed_corpus: || vec![vec![b'y'; 8]] };
         let (input, message) = fuzz_decoder(&buggy, 1, StopCondition::InputCount(100_000))
-            .crash
+            .crashing_input
             .expect("one flipped bit is enough");
         assert_eq!((input[0], message.as_str()), (b'x', "the injected one"));
     }

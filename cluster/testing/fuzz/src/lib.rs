@@ -22,5 +22,5 @@ pub struct FuzzTarget {
     /// Decodes arbitrary bytes.
     pub decode: fn(&[u8]),
     /// Returns valid inputs to use as the seed corpus.
-    pub seeds: fn() -> Vec<Vec<u8>>,
+    pub seed_corpus: fn() -> Vec<Vec<u8>>,
 }

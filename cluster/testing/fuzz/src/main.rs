@@ -48,10 +48,16 @@ fn run(options: &FuzzOptions) -> Result<bool, String> {
     let seed = options.seed.unwrap_or(time_seed);
     let (mut crash_count, mut bytes) = (0, 0);
     for decoder in select_decoders(&options.decoders)? {
-        let result = fuzz_decoder(decoder, seed, StopCondition::Time(Duration::from_secs(options.seconds)));
-        bytes += result.bytes;
-        println!("{:<11} {:>11} inputs {:>8} MB", decoder.name, result.tries, result.bytes >> 20);
-        if let Some((input, message)) = result.crash {
+        let result =
+            fuzz_decoder(decoder, seed, StopCondition::TimeLimit(Duration::from_secs(options.seconds)));
+        bytes += result.total_input_bytes;
+        println!(
+            "{:<11} {:>11} inputs {:>8} MB",
+            decoder.name,
+            result.inputs_tried,
+            result.total_input_bytes >> 20
+        );
+        if let Some((input, message)) = result.crashing_input {
             crash_count += 1;
             let saved_path = save_input(&options.keep, &format!("{}-{seed}", decoder.name), &input)?;
             println!("  panicked: {message}\n  input: {}", saved_path.display());
@@ -82,7 +88,7 @@ fn save_input(dir: &Path, name: &str, input: &[u8]) -> Result<PathBuf, String> {
 /// Writes each seed input prefixed with its decoder's index, the format that the libFuzzer target reads.
 fn write_seeds(dir: &Path) -> Result<(), String> {
     for (decoder_index, decoder) in (0_u8..).zip(DECODERS) {
-        for (index, seed) in (decoder.seeds)().into_iter().enumerate() {
+        for (index, seed) in (decoder.seed_corpus)().into_iter().enumerate() {
             let input: Vec<u8> = std::iter::once(decoder_index).chain(seed).collect();
             save_input(dir, &format!("{}-{index}", decoder.name), &input)?;
         }

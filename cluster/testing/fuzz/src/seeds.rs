@@ -72,7 +72,7 @@ pub(crate) fn log_command_seeds() -> Vec<Vec<u8>> {
     let (kind, body) = Command::CreateTransfers(&batch).encode();
     let events = exec_line_seeds().into_iter().filter_map(|line| {
         let json = fen_json::parse(std::str::from_utf8(&line).ok()?).ok()?;
-        let fen_json::command::ExecCommand::Loans(_, events) =
+        let fen_json::command::ExecCommand::LoanEvents(_, events) =
             fen_json::command::parse_command(&json).ok()?
         else {
             return None;
@@ -138,7 +138,7 @@ pub(crate) fn peer_request_seeds() -> Vec<Vec<u8>> {
         PeerRequest::Read(ShardQuery::Transfers(ids.clone())),
         PeerRequest::StaleRead(ShardQuery::Positions(ids)),
         PeerRequest::Membership(voters),
-        PeerRequest::Batches(wire::BatchQuery::default()),
+        PeerRequest::ListPaymentFiles(wire::BatchQuery::default()),
     ];
     requests.iter().map(|peer_request| peer_request.encode().to_vec()).collect()
 }

@@ -19,21 +19,24 @@ const POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// Totals over all seeds.
 #[derive(Default)]
 struct SeedTotals {
-    seeds: u64,
+    seeds_run: u64,
     virtual_ms: u64,
-    acknowledged: u64,
-    faults: BTreeMap<String, u64>,
-    marks: BTreeMap<String, u64>,
-    failed: Vec<(u64, String)>,
+    acknowledged_transfers: u64,
+    injected_fault_counts: BTreeMap<String, u64>,
+    coverage_counts: BTreeMap<String, u64>,
+    failed_seeds: Vec<(u64, String)>,
 }
 
 impl SeedTotals {
     /// Adds an outcome to the totals and returns its failure, if any.
     fn add_outcome(&mut self, outcome: RunOutcome) -> Option<String> {
-        self.seeds += 1;
+        self.seeds_run += 1;
         self.virtual_ms += outcome.virtual_ms;
-        self.acknowledged += outcome.acknowledged;
-        for (into, from) in [(&mut self.faults, outcome.faults), (&mut self.marks, outcome.marks)] {
+        self.acknowledged_transfers += outcome.acknowledged_transfers;
+        for (into, from) in [
+            (&mut self.injected_fault_counts, outcome.injected_fault_counts),
+            (&mut self.coverage_counts, outcome.coverage_counts),
+        ] {
             for (name, count) in from {
                 *into.entry(name).or_default() += count;
             }
@@ -60,9 +63,9 @@ const TRACE_DIR: &str = "target/sim";
 #[derive(Clone, Copy, Debug)]
 pub enum SeedBudget {
     /// A fixed number of seeds.
-    Seeds(u64),
+    SeedCount(u64),
     /// As many seeds as can be started within this duration.
-    Within(Duration),
+    TimeLimit(Duration),
 }
 
 /// The selection of seeds to run.
@@ -71,16 +74,16 @@ pub enum SeedFilter {
     /// All seeds.
     Any,
     /// Seeds in which a node restarts from an older image of its disk.
-    OldDisks,
+    StaleDiskRestarts,
     /// All seeds, simulating two sites.
-    Sites,
+    TwoSites,
     /// All seeds, combining changes of the topology with a recovery.
-    Recovery,
+    DisasterRecovery,
 }
 
 impl SeedFilter {
     fn includes_seed(self, seed: u64) -> bool {
-        self != Self::OldDisks || RunPlan::generate(seed).restores_disk_image()
+        self != Self::StaleDiskRestarts || RunPlan::generate(seed).restores_disk_image()
     }
 }
 
@@ -93,45 +96,45 @@ pub fn run(budget: SeedBudget, from: Option<u64>, jobs: usize, kind: SeedFilter)
     let first = (start_seed..=u64::MAX).find(|seed| kind.includes_seed(*seed)).unwrap_or(start_seed);
     println!("running the regression seeds, then seeds from {first}");
     let started = Instant::now();
-    let count = if let SeedBudget::Seeds(seeds) = budget { seeds } else { u64::MAX };
+    let count = if let SeedBudget::SeedCount(seeds) = budget { seeds } else { u64::MAX };
     let is_in_time = |seed: &u64| match budget {
-        SeedBudget::Seeds(_) => true,
-        SeedBudget::Within(time) => *seed == first || started.elapsed() < time,
+        SeedBudget::SeedCount(_) => true,
+        SeedBudget::TimeLimit(time) => *seed == first || started.elapsed() < time,
     };
     let (regression_seeds, arguments): (_, &[&str]) = match kind {
-        SeedFilter::Any | SeedFilter::OldDisks => (parse_seeds(REGRESSION_SEEDS), &[]),
-        SeedFilter::Sites => (parse_seeds(SITE_REGRESSION_SEEDS), &["--sites"]),
-        SeedFilter::Recovery => (parse_seeds(RECOVERY_REGRESSION_SEEDS), &["--recovery"]),
+        SeedFilter::Any | SeedFilter::StaleDiskRestarts => (parse_seeds(REGRESSION_SEEDS), &[]),
+        SeedFilter::TwoSites => (parse_seeds(SITE_REGRESSION_SEEDS), &["--sites"]),
+        SeedFilter::DisasterRecovery => (parse_seeds(RECOVERY_REGRESSION_SEEDS), &["--recovery"]),
     };
     let new_seeds = (first..).filter(|seed| kind.includes_seed(*seed)).zip(0..count).map(|(seed, _)| seed);
     let (mut totals, mut first_hash) = (SeedTotals::default(), None);
     let all = regression_seeds.chain(new_seeds.take_while(is_in_time)).chain([first]);
     run_seeds_in_subprocesses(all, jobs, arguments, |seed, outcome| {
         let failure = match outcome {
-            Ok(outcome) if seed == first && first_hash.is_some_and(|hash| hash != outcome.hash) => {
+            Ok(outcome) if seed == first && first_hash.is_some_and(|hash| hash != outcome.trace_hash) => {
                 Some("non-deterministic: the second run had a different hash".to_owned())
             }
             Ok(_unchanged) if seed == first && first_hash.is_some() => None,
             Ok(outcome) => {
-                first_hash = first_hash.or(Some(outcome.hash).filter(|_| seed == first));
+                first_hash = first_hash.or(Some(outcome.trace_hash).filter(|_| seed == first));
                 totals.add_outcome(outcome)
             }
             Err(message) => Some(message),
         };
         if let Some(message) = failure {
             println!("seed {seed} FAILED: {message}");
-            totals.failed.push((seed, message));
+            totals.failed_seeds.push((seed, message));
         }
         true
     });
     print_summary(&totals, started.elapsed());
-    for (seed, _) in &totals.failed {
+    for (seed, _) in &totals.failed_seeds {
         match save_trace(*seed, arguments) {
             Ok(path) => println!("the trace of seed {seed} is in {}", path.display()),
             Err(error) => println!("cannot save the trace of seed {seed}: {error}"),
         }
     }
-    ExitCode::from(u8::from(!totals.failed.is_empty()))
+    ExitCode::from(u8::from(!totals.failed_seeds.is_empty()))
 }
 
 /// Reruns a seed verbosely and writes its trace to a file.
@@ -225,19 +228,19 @@ fn print_summary(totals: &SeedTotals, wall_time: Duration) {
     let minutes = totals.virtual_ms / 60_000 % 60;
     println!(
         "{} seeds in {:.0} s: {hours} h {minutes} min of virtual time, {} transfers acknowledged",
-        totals.seeds,
+        totals.seeds_run,
         wall_time.as_secs_f64(),
-        totals.acknowledged
+        totals.acknowledged_transfers
     );
     println!("faults:");
-    totals.faults.iter().for_each(|(kind, count)| println!("{count:>9}  {kind}"));
+    totals.injected_fault_counts.iter().for_each(|(kind, count)| println!("{count:>9}  {kind}"));
     println!("coverage marks:");
-    totals.marks.iter().for_each(|(name, count)| println!("{count:>9}  {name}"));
-    for name in EXPECTED_COVERAGE_POINTS.iter().filter(|name| !totals.marks.contains_key(**name)) {
+    totals.coverage_counts.iter().for_each(|(name, count)| println!("{count:>9}  {name}"));
+    for name in EXPECTED_COVERAGE_POINTS.iter().filter(|name| !totals.coverage_counts.contains_key(**name)) {
         println!("    never  {name}");
     }
-    println!("failed: {}", totals.failed.len());
-    for (seed, failure) in &totals.failed {
+    println!("failed: {}", totals.failed_seeds.len());
+    for (seed, failure) in &totals.failed_seeds {
         println!("  seed {seed}: {failure}");
     }
 }

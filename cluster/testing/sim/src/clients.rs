@@ -8,7 +8,7 @@ pub mod trader;
 
 use crate::clients::lender::{ObservedBusinessDate, SubmittedLoanEvent};
 use crate::clients::officers::RoleRevocationPeriod;
-use crate::clients::payroll::CompletedFile;
+use crate::clients::payroll::CompletedPaymentFile;
 use crate::clients::trader::TradeFinanceHistory;
 use crate::rng::Rng;
 use crate::sim_cluster::ClientEndpoint;
@@ -43,11 +43,11 @@ pub struct SubmittedTransfer {
     /// The transfer as sent.
     pub transfer: Transfer,
     /// The request time, in virtual milliseconds.
-    pub requested_ms: u64,
+    pub requested_at_ms: u64,
     /// The response time and the result, once received.
     pub response: Option<(u64, PackedResult)>,
     /// The history indices of the linked chain that contains this transfer. Most chains have length one.
-    pub chain: Range<usize>,
+    pub linked_chain_indices: Range<usize>,
 }
 
 /// An observed account balance.
@@ -56,11 +56,11 @@ pub struct ObservedBalance {
     /// The account that was read.
     pub account: AccountId,
     /// The request time.
-    pub requested_ms: u64,
+    pub requested_at_ms: u64,
     /// The response time.
-    pub responded_ms: u64,
+    pub responded_at_ms: u64,
     /// Posted debits and credits.
-    pub posted: (u128, u128),
+    pub posted_debits_credits: (u128, u128),
 }
 
 /// Everything that the clients have observed.
@@ -69,17 +69,17 @@ pub struct ClientHistory {
     /// All transfers, in request order.
     pub transfers: Vec<SubmittedTransfer>,
     /// All balance reads.
-    pub readings: Vec<ObservedBalance>,
+    pub balance_reads: Vec<ObservedBalance>,
     /// All loan events, in request order.
-    pub loans: Vec<SubmittedLoanEvent>,
+    pub loan_events: Vec<SubmittedLoanEvent>,
     /// All observations of the business date.
-    pub dates: Vec<ObservedBusinessDate>,
+    pub observed_business_dates: Vec<ObservedBusinessDate>,
     /// Completed payment files.
-    pub files: Vec<CompletedFile>,
+    pub completed_payment_files: Vec<CompletedPaymentFile>,
     /// Periods during which a payer had no role that permits payments.
-    pub barred: Vec<RoleRevocationPeriod>,
+    pub role_revocation_periods: Vec<RoleRevocationPeriod>,
     /// Receivables and payments between firms.
-    pub trade: TradeFinanceHistory,
+    pub trade_finance: TradeFinanceHistory,
 }
 
 /// State shared by all clients.
@@ -121,11 +121,11 @@ impl ClientContext {
     fn record_balance_reads(
         &self,
         ids: &[AccountId],
-        requested_ms: u64,
+        requested_at_ms: u64,
         reply: wire::Accounts,
         caller: Option<&Principal>,
     ) {
-        let responded_ms = self.trace.elapsed_ms();
+        let responded_at_ms = self.trace.elapsed_ms();
         let mut history = lock_ignoring_poison(&self.history);
         for (id, found) in ids.iter().zip(reply.found) {
             let Some(account) = found.account else {
@@ -135,11 +135,16 @@ impl ClientContext {
                 self.trace.record_failure(&format!("account {id:?} was created but is not found"));
                 continue;
             };
-            let posted = (
+            let posted_debits_credits = (
                 records::u128_from_wire(account.debits_posted),
                 records::u128_from_wire(account.credits_posted),
             );
-            history.readings.push(ObservedBalance { account: *id, requested_ms, responded_ms, posted });
+            history.balance_reads.push(ObservedBalance {
+                account: *id,
+                requested_at_ms,
+                responded_at_ms,
+                posted_debits_credits,
+            });
         }
     }
 }
@@ -159,7 +164,7 @@ enum CallError {
 /// A simulated client.
 pub struct SimClient {
     /// The client number, starting at 1.
-    pub number: u64,
+    pub client_number: u64,
     /// The source of the client's random choices.
     pub rng: Rng,
     /// The state shared with other clients.
@@ -168,22 +173,22 @@ pub struct SimClient {
     pub principal: Option<Principal>,
     /// Whether permission errors are returned instead of being retried until access is granted.
     no_retry_on_denial: bool,
-    last_id: u64,
+    last_id_sequence: u64,
     pending_transfers: Vec<Transfer>,
 }
 
 impl SimClient {
     /// Creates a client with an empty history.
-    pub fn new(seed: u64, number: u64, context: ClientContext) -> Self {
-        let rng = Rng::new(seed ^ number, "client");
+    pub fn new(seed: u64, client_number: u64, context: ClientContext) -> Self {
+        let rng = Rng::new(seed ^ client_number, "client");
         let (principal, no_retry_on_denial) = (None, false);
         Self {
-            number,
+            client_number,
             rng,
             context,
             principal,
             no_retry_on_denial,
-            last_id: 0,
+            last_id_sequence: 0,
             pending_transfers: Vec::new(),
         }
     }
@@ -213,8 +218,8 @@ impl SimClient {
     }
 
     fn next_id(&mut self) -> TransferId {
-        self.last_id += 1;
-        TransferId::new(u128::from(self.number) << 64 | u128::from(self.last_id))
+        self.last_id_sequence += 1;
+        TransferId::new(u128::from(self.client_number) << 64 | u128::from(self.last_id_sequence))
     }
 
     fn random_transfer(&mut self) -> Transfer {
@@ -303,14 +308,14 @@ impl SimClient {
     async fn submit_random_transfers(&mut self) {
         let (batch, chains) = self.random_batch();
         let first = {
-            let requested_ms = self.context.trace.elapsed_ms();
+            let requested_at_ms = self.context.trace.elapsed_ms();
             let mut history = lock_ignoring_poison(&self.context.history);
             let first = history.transfers.len();
             history.transfers.extend(batch.iter().zip(&chains).map(|(transfer, chain)| SubmittedTransfer {
                 transfer: *transfer,
-                requested_ms,
+                requested_at_ms,
                 response: None,
-                chain: first + chain.start..first + chain.end,
+                linked_chain_indices: first + chain.start..first + chain.end,
             }));
             first
         };
@@ -405,9 +410,10 @@ impl SimClient {
         match self.try_call_with_retry(call).await {
             Ok(response) => response,
             Err(reason) => {
-                self.context
-                    .trace
-                    .record_failure(&format!("request of client {} was rejected: {reason}", self.number));
+                self.context.trace.record_failure(&format!(
+                    "request of client {} was rejected: {reason}",
+                    self.client_number
+                ));
                 // The run has failed, so this client has nothing more to contribute.
                 std::future::pending().await
             }
@@ -431,7 +437,8 @@ impl SimClient {
                 }
                 Err(CallError::Retryable(cause)) => {
                     if attempts.is_multiple_of(50) {
-                        let line = format!("client {} has made {attempts} attempts: {cause}", self.number);
+                        let line =
+                            format!("client {} has made {attempts} attempts: {cause}", self.client_number);
                         self.context.trace.log(&line);
                     }
                     tokio::time::sleep(self.rng.random_duration(5, 100)).await;

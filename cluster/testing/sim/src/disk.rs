@@ -29,9 +29,9 @@ struct DiskSessionState {
     /// Number of writes to ledger files (not the log) until a write fault is injected. Negative if none is
     /// scheduled.
     writes_until_fault: AtomicI64,
-    bad_write: Mutex<SilentWriteFault>,
-    ended: Notify,
-    on_end: Box<dyn Fn() + Send + Sync>,
+    scheduled_write_fault: Mutex<SilentWriteFault>,
+    end_notifier: Notify,
+    on_end_callback: Box<dyn Fn() + Send + Sync>,
 }
 
 /// A fault injected into one write that the disk reports as successful.
@@ -59,9 +59,9 @@ impl DiskSession {
             has_ended: AtomicBool::new(false),
             calls_until_power_loss: AtomicI64::new(-1),
             writes_until_fault: AtomicI64::new(-1),
-            bad_write: Mutex::default(),
-            ended: Notify::new(),
-            on_end: Box::new(on_end),
+            scheduled_write_fault: Mutex::default(),
+            end_notifier: Notify::new(),
+            on_end_callback: Box::new(on_end),
         };
         Self { inner: Arc::new(inner) }
     }
@@ -69,8 +69,8 @@ impl DiskSession {
     /// Ends the session.
     pub fn end(&self) {
         if !self.inner.has_ended.swap(true, Ordering::SeqCst) {
-            (self.inner.on_end)();
-            self.inner.ended.notify_waiters();
+            (self.inner.on_end_callback)();
+            self.inner.end_notifier.notify_waiters();
         }
     }
 
@@ -81,7 +81,7 @@ impl DiskSession {
 
     /// Waits for the session to end.
     pub async fn wait_until_ended(&self) {
-        let ended = self.inner.ended.notified();
+        let ended = self.inner.end_notifier.notified();
         if !self.has_ended() {
             ended.await;
         }
@@ -94,7 +94,7 @@ impl DiskSession {
 
     /// Schedules a silent fault in one of the next writes to ledger files.
     pub fn inject_silent_write_fault(&self, writes: u64, kind: SilentWriteFault) {
-        *self.inner.bad_write.lock().unwrap_or_else(PoisonError::into_inner) = kind;
+        *self.inner.scheduled_write_fault.lock().unwrap_or_else(PoisonError::into_inner) = kind;
         self.inner.writes_until_fault.store(i64::try_from(writes).unwrap_or(i64::MAX), Ordering::SeqCst);
     }
 
@@ -117,7 +117,7 @@ impl DiskSession {
     }
 
     fn wrap_file(&self, path: &Path, file: Arc<dyn File>) -> Arc<dyn File> {
-        Arc::new(SessionFile { session: self.clone(), path: path.to_owned(), file })
+        Arc::new(DiskSessionFile { session: self.clone(), path: path.to_owned(), file })
     }
 
     /// Returns the fault to inject into the current write to a ledger file, if any.
@@ -127,7 +127,7 @@ impl DiskSession {
             return None;
         }
         (inner.writes_until_fault.fetch_sub(1, Ordering::SeqCst) == 0).then(|| {
-            let kind = *inner.bad_write.lock().unwrap_or_else(PoisonError::into_inner);
+            let kind = *inner.scheduled_write_fault.lock().unwrap_or_else(PoisonError::into_inner);
             inner.trace.record_coverage(match kind {
                 SilentWriteFault::Lost => "ledger write lost",
                 SilentWriteFault::Misdirected => "ledger write misdirected",
@@ -165,7 +165,7 @@ impl Disk for DiskSession {
     }
 }
 
-struct SessionFile {
+struct DiskSessionFile {
     session: DiskSession,
     path: PathBuf,
     file: Arc<dyn File>,
@@ -173,7 +173,7 @@ struct SessionFile {
 
 const BLOCK_BYTES: u64 = 4_096;
 
-impl File for SessionFile {
+impl File for DiskSessionFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         self.session.run_disk_operation(|_| self.file.read_at(buffer, offset))
     }

@@ -40,7 +40,7 @@ const PAYEE_COUNT: u128 = 4;
 const CONCURRENT_PAYMENT_COUNT: u128 = 20;
 
 struct TestCluster {
-    simulated: SimCluster,
+    sim_cluster: SimCluster,
 }
 
 impl TestCluster {
@@ -62,7 +62,7 @@ impl TestCluster {
     {
         let started = Instant::now();
         for attempt in 0.. {
-            let response = match self.simulated.client_endpoint(attempt % self.simulated.hosts.len()) {
+            let response = match self.sim_cluster.client_endpoint(attempt % self.sim_cluster.hosts.len()) {
                 Some(endpoint) => call(endpoint.gateway).await,
                 None => Err(Status::unavailable("the node is not running")),
             };
@@ -276,10 +276,15 @@ async fn check_loan_panic_is_isolated(cluster: &TestCluster) -> Result<(), Strin
 /// Checks that cross-shard payments that fail on the receiving shard are aborted, the payer is refunded, and
 /// other payments continue.
 async fn check_cross_shard_panic_refunds(seed: u64) -> Result<(), String> {
-    let limits = NodeResourceLimits { cache_mb: 1, replay_mb: 1, segment_mb: 4, kept_entries: 1 };
-    let mut simulated = SimCluster::build(seed, 3, 2, limits, RunTrace::start(false));
-    simulated.bootstrap().await;
-    let cluster = TestCluster { simulated };
+    let limits = NodeResourceLimits {
+        log_cache_mb: 1,
+        checkpoint_after_log_mb: 1,
+        log_segment_mb: 4,
+        retained_log_entries: 1,
+    };
+    let mut sim_cluster = SimCluster::build(seed, 3, 2, limits, RunTrace::start(false));
+    sim_cluster.bootstrap().await;
+    let cluster = TestCluster { sim_cluster };
     let accounts: Vec<Account> = (1..=PAYEE_COUNT + 1).map(sample_account).collect();
     cluster.submit_records(wire::RecordKind::Accounts, records::pack_accounts(&accounts)).await?;
     let mut aborted = 0;
@@ -308,35 +313,42 @@ async fn check_cross_shard_panic_refunds(seed: u64) -> Result<(), String> {
         return Err(format!("the payer still has pending debits: {payer:?}"));
     }
     cluster.wait_until_consistent(6, &["payment_between_shards"]).await?;
-    oracle::check_clearing_sums_to_zero(&cluster.simulated).await;
-    cluster.simulated.trace.summary().0.map_or(Ok(()), Err)
+    oracle::check_clearing_sums_to_zero(&cluster.sim_cluster).await;
+    cluster.sim_cluster.trace.summary().0.map_or(Ok(()), Err)
 }
 
 async fn run_scenario(seed: u64) -> Result<(), String> {
-    let limits = NodeResourceLimits { cache_mb: 1, replay_mb: 1, segment_mb: 4, kept_entries: 1 };
-    let mut simulated = SimCluster::build(seed, 3, 1, limits, RunTrace::start(false));
-    simulated.bootstrap().await;
-    let mut cluster = TestCluster { simulated };
+    let limits = NodeResourceLimits {
+        log_cache_mb: 1,
+        checkpoint_after_log_mb: 1,
+        log_segment_mb: 4,
+        retained_log_entries: 1,
+    };
+    let mut sim_cluster = SimCluster::build(seed, 3, 1, limits, RunTrace::start(false));
+    sim_cluster.bootstrap().await;
+    let mut cluster = TestCluster { sim_cluster };
     let accounts = [1, 2].map(sample_account);
     cluster.submit_records(wire::RecordKind::Accounts, records::pack_accounts(&accounts)).await?;
     check_payment_panic_is_isolated(&cluster).await.map_err(|reason| format!("failing payment: {reason}"))?;
 
     for index in 0..3 {
-        cluster.simulated.stop(index, true).await;
-        cluster.simulated.start(index).await;
+        cluster.sim_cluster.stop(index, true).await;
+        cluster.sim_cluster.start(index).await;
     }
     cluster
         .wait_until_consistent(3, &["create_transfers"])
         .await
         .map_err(|reason| format!("after a restart: {reason}"))?;
 
-    let index = cluster.simulated.add_host();
-    cluster.simulated.start(index).await;
-    cluster.simulated.stop(0, true).await;
-    let (id, node_address) =
-        (cluster.simulated.hosts[index].id, node_peer_address(cluster.simulated.hosts[index].id).to_string());
+    let index = cluster.sim_cluster.add_host();
+    cluster.sim_cluster.start(index).await;
+    cluster.sim_cluster.stop(0, true).await;
+    let (id, node_address) = (
+        cluster.sim_cluster.hosts[index].node_id,
+        node_peer_address(cluster.sim_cluster.hosts[index].node_id).to_string(),
+    );
     let node = wire::Node { id, peer_address: node_address.clone(), client_address: node_address };
-    let replace = wire::ReplaceNodeRequest { lost: cluster.simulated.hosts[0].id, node: Some(node) };
+    let replace = wire::ReplaceNodeRequest { lost: cluster.sim_cluster.hosts[0].node_id, node: Some(node) };
     cluster
         .call_with_retry(|gateway| {
             let replace = replace.clone();

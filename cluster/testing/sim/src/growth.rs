@@ -27,8 +27,8 @@ const REBALANCE_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// Returns whether each of six nodes has three replicas and leads one shard.
 fn is_balanced(cluster: &SimCluster) -> bool {
-    cluster.hosts.iter().filter_map(|host| host.running.as_ref()).all(|(node, _)| {
-        let replicas = node.context().router.proposers();
+    cluster.hosts.iter().filter_map(|host| host.running_node.as_ref()).all(|(node, _)| {
+        let replicas = node.context().shard_router.proposers();
         replicas.len() == 3
             && replicas.iter().filter(|replica| replica.group().status().is_leader).count() == 1
     })
@@ -50,26 +50,27 @@ async fn send_payments_until_stopped(
 }
 
 async fn run_growth_scenario(seed: u64) -> Result<(), String> {
-    let balancer = BalancerConfig { settle_seconds: 1, ..BalancerConfig::default() };
+    let balancer = BalancerConfig { stability_wait_seconds: 1, ..BalancerConfig::default() };
     let mut cluster = PaymentCluster::start(seed, (INITIAL_NODE_COUNT, SHARD_COUNT), balancer).await?;
     let (mut rng, is_done, mut clients) =
         (Rng::new(seed, "load"), Arc::<AtomicBool>::default(), JoinSet::new());
     // The clients stay with their first node, which forwards their requests once it has lost the shard.
-    for (shard, shard_index) in (1..=SHARD_COUNT).zip(0..) {
-        let (gateway, accounts) = (cluster.leader_gateway(shard)?, cluster.accounts.clone());
+    for (shard, payer_shard_index) in (1..=SHARD_COUNT).zip(0..) {
+        let (gateway, accounts_by_shard) =
+            (cluster.leader_gateway(shard)?, cluster.accounts_by_shard.clone());
         let payer = SingleShardPaymentClient {
             gateway,
-            accounts,
-            shard_index,
+            accounts_by_shard,
+            payer_shard_index,
             rng: Rng::new(rng.next_u64(), "payer"),
         };
         clients.spawn(send_payments_until_stopped(payer, is_done.clone()));
     }
-    let (operator, simulated) = (cluster.leader_gateway(1)?, &mut cluster.simulated);
+    let (operator, simulated) = (cluster.leader_gateway(1)?, &mut cluster.sim_cluster);
     for _node in 0..INITIAL_NODE_COUNT {
         let index = simulated.add_host();
         simulated.start(index).await;
-        let id = simulated.hosts[index].id;
+        let id = simulated.hosts[index].node_id;
         let node = wire::Node {
             id,
             peer_address: node_peer_address(id).to_string(),

@@ -16,15 +16,15 @@ pub(crate) type ShardLog = BTreeMap<u64, (u64, EntryBatch)>;
 
 /// A record of all applied log entries. See the module documentation.
 pub struct LogRecorder {
-    pub(crate) logs: Mutex<BTreeMap<u32, ShardLog>>,
+    pub(crate) logs_by_shard: Mutex<BTreeMap<u32, ShardLog>>,
     /// For each shard, its parent shard and the index that the parent had applied.
-    pub(crate) copies: Mutex<BTreeMap<u32, (u32, u64)>>,
+    pub(crate) split_origin_by_shard: Mutex<BTreeMap<u32, (u32, u64)>>,
     pub(crate) trace: RunTrace,
 }
 
 impl ApplyObserver for LogRecorder {
     fn on_apply(&self, shard: u32, position: LogPosition, entry_batch: &EntryBatch) {
-        let mut logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut logs = self.logs_by_shard.lock().unwrap_or_else(PoisonError::into_inner);
         match logs.entry(shard).or_default().entry(position.index) {
             Entry::Vacant(vacant) => {
                 // Copy the body, so that the record does not keep the receive buffer alive.
@@ -45,7 +45,7 @@ impl ApplyObserver for LogRecorder {
     }
 
     fn on_shard_copy(&self, shard: u32, parent: u32, applied: u64) {
-        let mut copies = self.copies.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut copies = self.split_origin_by_shard.lock().unwrap_or_else(PoisonError::into_inner);
         if *copies.entry(shard).or_insert((parent, applied)) != (parent, applied) {
             self.trace.record_failure(&format!(
                 "shard {shard}: replicas started from different copies of the parent"
@@ -57,11 +57,11 @@ impl ApplyObserver for LogRecorder {
 impl LogRecorder {
     /// Creates an empty record.
     pub fn new(trace: RunTrace) -> Self {
-        Self { logs: Mutex::default(), copies: Mutex::default(), trace }
+        Self { logs_by_shard: Mutex::default(), split_origin_by_shard: Mutex::default(), trace }
     }
 
     /// Clears the record after a majority of disks has been rolled back, which loses all later entries.
     pub(crate) fn clear(&self) {
-        self.logs.lock().unwrap_or_else(PoisonError::into_inner).clear();
+        self.logs_by_shard.lock().unwrap_or_else(PoisonError::into_inner).clear();
     }
 }

@@ -107,15 +107,15 @@ fn main() -> ExitCode {
     if let Some(seed) = options.seed {
         return run_single_seed(seed, &options);
     }
-    let time_budget = |minutes: u64| SeedBudget::Within(Duration::from_secs(minutes.saturating_mul(60)));
-    let Some(budget) = options.seeds.map(SeedBudget::Seeds).or(options.minutes.map(time_budget)) else {
+    let time_budget = |minutes: u64| SeedBudget::TimeLimit(Duration::from_secs(minutes.saturating_mul(60)));
+    let Some(budget) = options.seeds.map(SeedBudget::SeedCount).or(options.minutes.map(time_budget)) else {
         eprintln!("specify a seed, --seeds or --minutes: see --help");
         return ExitCode::from(2);
     };
     let kind = match (options.sites, options.old_disks) {
-        (true, _) => SeedFilter::Sites,
-        (_, true) => SeedFilter::OldDisks,
-        _ if options.recovery => SeedFilter::Recovery,
+        (true, _) => SeedFilter::TwoSites,
+        (_, true) => SeedFilter::StaleDiskRestarts,
+        _ if options.recovery => SeedFilter::DisasterRecovery,
         _ => SeedFilter::Any,
     };
     batch::run(budget, options.from, options.jobs, kind)
@@ -151,7 +151,10 @@ fn run_single_seed(seed: u64, options: &SimOptions) -> ExitCode {
     if options.quiet {
         println!("{}", serde_json::to_string(&outcome).unwrap_or_default());
     } else {
-        println!("hash {:016x}, {} transfers acknowledged", outcome.hash, outcome.acknowledged);
+        println!(
+            "hash {:016x}, {} transfers acknowledged",
+            outcome.trace_hash, outcome.acknowledged_transfers
+        );
         match &outcome.failure {
             None => println!("seed {seed} passed"),
             Some(failure) => println!("seed {seed} FAILED: {failure}"),

@@ -45,34 +45,34 @@ const INSPECT_TIMEOUT: Duration = Duration::from_secs(2);
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ReplicaView {
     /// The number of commands applied.
-    pub applied: u64,
+    pub applied_command_count: u64,
     /// The digest of the replica's ledger.
-    pub digest: [u8; 32],
+    pub ledger_digest: [u8; 32],
     /// The current value of the replica's clock.
-    pub clock: u64,
+    pub ledger_clock_ns: u64,
 }
 
 /// Records each shard's digest at each log position and compares replicas against it.
 #[derive(Default)]
 pub struct ReplicaDigests {
-    seen: BTreeMap<(u32, u64), ([u8; 32], u64, u64)>,
+    digests_by_log_position: BTreeMap<(u32, u64), ([u8; 32], u64, u64)>,
 }
 
 impl ReplicaDigests {
     /// Inspects every running replica.
     pub async fn inspect_replicas(&mut self, sim_cluster: &SimCluster) {
         for host in &sim_cluster.hosts {
-            let Some((node, incarnation)) = &host.running else { continue };
-            for shard in 1..=sim_cluster.shards {
-                let Some(proposer) = node.context().router.proposer(GroupId(shard)) else { continue };
+            let Some((node, incarnation)) = &host.running_node else { continue };
+            for shard in 1..=sim_cluster.highest_shard_number {
+                let Some(proposer) = node.context().shard_router.proposer(GroupId(shard)) else { continue };
                 let view = proposer.group().read_local(|machine| ReplicaView {
-                    applied: machine.shard().applied().get(),
-                    digest: machine.shard().digest(),
-                    clock: machine.shard().book().clock().get(),
+                    applied_command_count: machine.shard().applied().get(),
+                    ledger_digest: machine.shard().digest(),
+                    ledger_clock_ns: machine.shard().book().clock().get(),
                 });
                 let Ok(Ok(view)) = tokio::time::timeout(INSPECT_TIMEOUT, view).await else { continue };
                 if !incarnation.has_ended() {
-                    self.compare_replica(host.id, shard, &view, &sim_cluster.trace);
+                    self.compare_replica(host.node_id, shard, &view, &sim_cluster.trace);
                 }
             }
         }
@@ -81,20 +81,22 @@ impl ReplicaDigests {
     /// Returns the digest and clock of a shard's replicas after `applied` commands, if a replica was
     /// inspected at that position.
     pub fn digest_and_clock_at(&self, shard: u32, applied: u64) -> Option<([u8; 32], u64)> {
-        self.seen.get(&(shard, applied)).map(|(digest, clock, _)| (*digest, *clock))
+        self.digests_by_log_position.get(&(shard, applied)).map(|(digest, clock, _)| (*digest, *clock))
     }
 
     fn compare_replica(&mut self, node: u64, shard: u32, view: &ReplicaView, trace: &RunTrace) {
-        let (digest, clock, other) =
-            *self.seen.entry((shard, view.applied)).or_insert((view.digest, view.clock, node));
+        let (digest, clock, other) = *self
+            .digests_by_log_position
+            .entry((shard, view.applied_command_count))
+            .or_insert((view.ledger_digest, view.ledger_clock_ns, node));
         if other != node {
             trace.record_coverage("replicas compared at the same log position");
         }
-        if digest != view.digest || clock != view.clock {
+        if digest != view.ledger_digest || clock != view.ledger_clock_ns {
             trace.record_failure(&format!(
                 "shard {shard} after {} commands: node {node} and node {other} have different {}",
-                view.applied,
-                if digest == view.digest { "clocks" } else { "books" }
+                view.applied_command_count,
+                if digest == view.ledger_digest { "clocks" } else { "books" }
             ));
         }
     }
@@ -110,12 +112,12 @@ pub fn shard_of_account(directory: &fen_cluster::directory::Directory, account: 
 
 /// Audits every replica and compares each of its accounts with the model.
 pub async fn check_replicas(sim_cluster: &SimCluster, models: &BTreeMap<u32, Model>, accounts: &[AccountId]) {
-    let accounts = [accounts, &clearing_accounts(sim_cluster.shards, CNY_LEDGER)].concat();
+    let accounts = [accounts, &clearing_accounts(sim_cluster.highest_shard_number, CNY_LEDGER)].concat();
     let accounts = &accounts[..];
     for host in &sim_cluster.hosts {
-        let Some((node, _)) = &host.running else { continue };
-        for shard in 1..=sim_cluster.shards {
-            let Some(proposer) = node.context().router.proposer(GroupId(shard)) else { continue };
+        let Some((node, _)) = &host.running_node else { continue };
+        for shard in 1..=sim_cluster.highest_shard_number {
+            let Some(proposer) = node.context().shard_router.proposer(GroupId(shard)) else { continue };
             let ids = accounts.to_vec();
             let inspection = proposer.group().read_local(move |machine| {
                 let actual = ids.iter().map(|id| machine.shard().book().account(*id)).collect::<Vec<_>>();
@@ -123,13 +125,15 @@ pub async fn check_replicas(sim_cluster: &SimCluster, models: &BTreeMap<u32, Mod
             });
             let Ok(Ok((actual, audit, clock))) = tokio::time::timeout(INSPECT_TIMEOUT, inspection).await
             else {
-                sim_cluster.trace.record_failure(&format!("node {}: cannot inspect shard {shard}", host.id));
+                sim_cluster
+                    .trace
+                    .record_failure(&format!("node {}: cannot inspect shard {shard}", host.node_id));
                 continue;
             };
             for fault in &audit.faults {
                 sim_cluster
                     .trace
-                    .record_failure(&format!("audit of shard {shard} on node {}: {fault}", host.id));
+                    .record_failure(&format!("audit of shard {shard} on node {}: {fault}", host.node_id));
             }
             for totals in audit.ledgers.values() {
                 if totals.debits_posted != totals.credits_posted
@@ -137,7 +141,7 @@ pub async fn check_replicas(sim_cluster: &SimCluster, models: &BTreeMap<u32, Mod
                 {
                     sim_cluster.trace.record_failure(&format!(
                         "shard {shard} on node {}: debits do not equal credits",
-                        host.id
+                        host.node_id
                     ));
                 }
             }
@@ -151,7 +155,7 @@ pub async fn check_replicas(sim_cluster: &SimCluster, models: &BTreeMap<u32, Mod
                     sim_cluster.trace.record_failure(&format!(
                         "account {id:?} of shard {shard} on node {}: the ledger has {:?}, the model \
                          has {:?}",
-                        host.id,
+                        host.node_id,
                         balance_amounts(book),
                         model.as_ref().map(balance_amounts)
                     ));
@@ -181,7 +185,7 @@ pub async fn check_stored_transfers(
     else {
         return;
     };
-    let requests: Vec<_> = history.transfers.iter().zip(&trail.posted).collect();
+    let requests: Vec<_> = history.transfers.iter().zip(&trail.posted_at_by_request).collect();
     for requests in requests.chunks(200) {
         let ids = requests
             .iter()
@@ -241,12 +245,14 @@ pub fn verification_errors(verified: &wire::VerifyReply) -> Vec<&String> {
 /// Checks that the total in transit between shards is zero once the cluster is quiescent.
 pub async fn check_clearing_sums_to_zero(sim_cluster: &SimCluster) {
     let mut sums: BTreeMap<AccountId, [u128; 4]> = BTreeMap::new();
-    for shard in 1..=sim_cluster.shards {
-        let intact_hosts = sim_cluster.hosts.iter().filter(|host| !host.disk_corrupted);
+    for shard in 1..=sim_cluster.highest_shard_number {
+        let intact_hosts = sim_cluster.hosts.iter().filter(|host| !host.is_disk_corrupted);
         let mut proposers = intact_hosts
-            .filter_map(|host| host.running.as_ref()?.0.context().router.proposer(GroupId(shard)));
+            .filter_map(|host| host.running_node.as_ref()?.0.context().shard_router.proposer(GroupId(shard)));
         let Some(proposer) = proposers.next() else { continue };
-        let ids = [CNY_LEDGER, EUR].map(|ledger| clearing_accounts(sim_cluster.shards, ledger)).concat();
+        let ids = [CNY_LEDGER, EUR]
+            .map(|ledger| clearing_accounts(sim_cluster.highest_shard_number, ledger))
+            .concat();
         let inspection = proposer.group().read_local(move |machine| {
             let found = ids.iter().filter_map(|id| machine.shard().book().account(*id));
             found.map(|account| machine.books().account_view(account)).collect::<Vec<_>>()

@@ -24,9 +24,9 @@ const RETRY_DELAY: Duration = Duration::from_millis(5);
 
 /// A running cluster with two accounts on each shard.
 pub(crate) struct PaymentCluster {
-    pub(crate) simulated: SimCluster,
+    pub(crate) sim_cluster: SimCluster,
     /// The accounts of each shard, starting with shard 1.
-    pub(crate) accounts: Vec<Vec<AccountId>>,
+    pub(crate) accounts_by_shard: Vec<Vec<AccountId>>,
 }
 
 impl PaymentCluster {
@@ -35,34 +35,39 @@ impl PaymentCluster {
         (nodes, shards): (u64, u32),
         balancer: BalancerConfig,
     ) -> Result<Self, String> {
-        let limits = NodeResourceLimits { cache_mb: 1, replay_mb: 1, segment_mb: 4, kept_entries: 100 };
-        let mut simulated = SimCluster::build(seed, nodes, shards, limits, RunTrace::start(false));
-        simulated.balancer = balancer;
-        simulated.bootstrap().await;
-        let (node, _) = simulated.hosts[0].running.as_ref().ok_or("the first node is not running")?;
-        let directory = node.context().router.directory();
+        let limits = NodeResourceLimits {
+            log_cache_mb: 1,
+            checkpoint_after_log_mb: 1,
+            log_segment_mb: 4,
+            retained_log_entries: 100,
+        };
+        let mut sim_cluster = SimCluster::build(seed, nodes, shards, limits, RunTrace::start(false));
+        sim_cluster.balancer_config = balancer;
+        sim_cluster.bootstrap().await;
+        let (node, _) = sim_cluster.hosts[0].running_node.as_ref().ok_or("the first node is not running")?;
+        let directory = node.context().shard_router.directory();
         let accounts_of = |shard| {
             let ids = (1..1_000_000_u128).map(|customer| AccountId::new(customer << 64 | 1));
             ids.filter(|id| shard_of_account(&directory, *id) == Some(shard)).take(2).collect()
         };
-        let accounts: Vec<Vec<AccountId>> = (1..=shards).map(accounts_of).collect();
+        let accounts_by_shard: Vec<Vec<AccountId>> = (1..=shards).map(accounts_of).collect();
         let account = |id: &AccountId| Account {
             id: *id,
             ledger: CNY_LEDGER,
             code: Code::new(2),
             ..Account::default()
         };
-        let opened: Vec<Account> = accounts.iter().flatten().map(account).collect();
+        let opened: Vec<Account> = accounts_by_shard.iter().flatten().map(account).collect();
         submit(node.gateway(), wire::RecordKind::Accounts, records::pack_accounts(&opened)).await?;
-        Ok(Self { simulated, accounts })
+        Ok(Self { sim_cluster, accounts_by_shard })
     }
 
     /// Returns the gateway of a shard's leader, to which a client would send the shard's payments.
     pub(crate) fn leader_gateway(&self, shard: u32) -> Result<Gateway, String> {
-        let mut nodes = self.simulated.hosts.iter().filter_map(|host| host.running.as_ref());
+        let mut nodes = self.sim_cluster.hosts.iter().filter_map(|host| host.running_node.as_ref());
         let leader = nodes.find(|(node, _)| {
             node.context()
-                .router
+                .shard_router
                 .proposer(GroupId(shard))
                 .is_some_and(|proposer| proposer.group().status().is_leader)
         });
@@ -91,8 +96,8 @@ async fn submit(gateway: &Gateway, kind: wire::RecordKind, records: Bytes) -> Re
 pub(crate) struct SingleShardPaymentClient {
     pub(crate) gateway: Gateway,
     /// The accounts of all shards, and the index of the payer's shard.
-    pub(crate) accounts: Vec<Vec<AccountId>>,
-    pub(crate) shard_index: usize,
+    pub(crate) accounts_by_shard: Vec<Vec<AccountId>>,
+    pub(crate) payer_shard_index: usize,
     pub(crate) rng: Rng,
 }
 
@@ -103,15 +108,15 @@ impl SingleShardPaymentClient {
         count: u64,
         cross_shard_ppm: u64,
     ) -> Result<(), String> {
-        let (own, shards) = (self.shard_index, self.accounts.len());
+        let (own, shards) = (self.payer_shard_index, self.accounts_by_shard.len());
         let mut transfers = Vec::new();
         for _payment in 0..count {
             let offset =
                 if self.rng.chance(cross_shard_ppm) { 1 + self.rng.random_index(shards - 1) } else { 0 };
             transfers.push(Transfer {
                 id: TransferId::new((1 + own as u128) << 64 | u128::from(self.rng.next_u64())),
-                debit_account_id: self.accounts[own][0],
-                credit_account_id: self.accounts[(own + offset) % shards][1],
+                debit_account_id: self.accounts_by_shard[own][0],
+                credit_account_id: self.accounts_by_shard[(own + offset) % shards][1],
                 amount: Amount::new(1),
                 ledger: CNY_LEDGER,
                 code: Code::new(1),

@@ -94,33 +94,33 @@ pub enum MembershipChange {
 #[derive(Clone, Debug)]
 pub struct RunPlan {
     /// The number of nodes.
-    pub nodes: u64,
+    pub node_count: u64,
     /// The number of shards.
-    pub shards: u32,
+    pub shard_count: u32,
     /// The desired number of replicas per shard, if there are enough nodes.
-    pub replicas: u32,
+    pub replicas_per_shard: u32,
     /// The number of payment clients.
-    pub clients: u64,
+    pub payment_client_count: u64,
     /// The number of operations per client.
-    pub operations: u64,
+    pub operations_per_client: u64,
     /// The number of clients that lend and close days, and the operations of each.
-    pub lenders: (u64, u64),
+    pub lending_clients_and_ops: (u64, u64),
     /// The number of clients that send payment files, and the files of each.
-    pub payrolls: (u64, u64),
+    pub payroll_clients_and_files: (u64, u64),
     /// The number of clients that trade claims, and the operations of each.
-    pub traders: (u64, u64),
+    pub trading_clients_and_ops: (u64, u64),
     /// The number of changes to payers' roles. With zero, every client is authorised for everything.
-    pub grants: u64,
+    pub role_change_count: u64,
     /// The number of log entries retained behind a snapshot.
-    pub retained_entries: u64,
+    pub retained_log_entries: u64,
     /// The node whose disk silently corrupts data, if any.
     pub corrupting_node: Option<u64>,
     /// The balancer's grace periods.
-    pub balancer: BalancerConfig,
+    pub balancer_config: BalancerConfig,
     /// The pacing of cross-shard transfers.
-    pub cross_shard: CrossShardConfig,
+    pub cross_shard_config: CrossShardConfig,
     /// The faults and their injection times, in order.
-    pub faults: Vec<(u64, PlannedFault)>,
+    pub fault_schedule: Vec<(u64, PlannedFault)>,
 }
 
 /// The duration of the fault injection phase.
@@ -130,58 +130,63 @@ impl RunPlan {
     /// Generates the plan for a seed.
     pub fn generate(seed: u64) -> Self {
         let mut rng = Rng::new(seed, "plan");
-        let nodes = [3, 3, 3, 5, 5, 7][rng.random_index(6)];
-        let shards = [1, 1, 2, 2, 3, 4][rng.random_index(6)];
+        let node_count = [3, 3, 3, 5, 5, 7][rng.random_index(6)];
+        let shard_count = [1, 1, 2, 2, 3, 4][rng.random_index(6)];
         // Swarm testing: each run injects some kinds of fault often and others never.
         let kinds: Vec<u64> = (0..14).filter(|_| rng.chance(450_000)).collect();
         let count = rng.between(2, 14);
-        let corrupting_node = rng.random_index(usize::try_from(nodes).unwrap_or(3));
+        let corrupting_node = rng.random_index(usize::try_from(node_count).unwrap_or(3));
         let mut faults = Vec::new();
         for _fault in 0..count {
             let at = rng.between(500, FAULT_PHASE_MS);
             let kind = if kinds.is_empty() { rng.below(14) } else { kinds[rng.random_index(kinds.len())] };
-            faults.push((at, random_fault(&mut rng, kind, nodes, shards, corrupting_node)));
+            faults.push((at, random_fault(&mut rng, kind, node_count, shard_count, corrupting_node)));
         }
         let corrupts = |fault: &PlannedFault| {
             matches!(fault, PlannedFault::SilentCorruption { .. } | PlannedFault::BitRot { .. })
         };
         let has_corruption = faults.iter().any(|(_, fault)| corrupts(fault));
-        faults.extend(membership_changes(seed, nodes, shards, has_corruption.then_some(corrupting_node)));
-        faults.extend(rolling_upgrade(seed, nodes));
+        faults.extend(membership_changes(
+            seed,
+            node_count,
+            shard_count,
+            has_corruption.then_some(corrupting_node),
+        ));
+        faults.extend(rolling_upgrade(seed, node_count));
         faults.extend(shard_split(seed));
-        faults.extend(slow_disk(seed, nodes));
-        faults.extend(full_disk(seed, nodes));
-        faults.extend(planned_backups(seed, shards));
-        faults.extend(disk_image_restore(seed, nodes));
+        faults.extend(slow_disk(seed, node_count));
+        faults.extend(full_disk(seed, node_count));
+        faults.extend(planned_backups(seed, shard_count));
+        faults.extend(disk_image_restore(seed, node_count));
         let mut business_rng = Rng::new(seed, "business");
         let lenders = [0, 0, 1, 1, 2][business_rng.random_index(5)];
         let payrolls = [0, 0, 1, 2][business_rng.random_index(4)];
-        let grants = if lenders + payrolls == 0 { grant_change_count(seed) } else { 0 };
-        faults.extend(stale_grant_faults(seed, grants));
+        let role_change_count = if lenders + payrolls == 0 { grant_change_count(seed) } else { 0 };
+        faults.extend(stale_grant_faults(seed, role_change_count));
         let mut trade_rng = Rng::new(seed, "trade");
-        let traders = if grants == 0 { [0, 0, 1, 1, 2][trade_rng.random_index(5)] } else { 0 };
+        let traders = if role_change_count == 0 { [0, 0, 1, 1, 2][trade_rng.random_index(5)] } else { 0 };
         faults.sort_by_key(|(at, _)| *at);
         Self {
-            nodes,
-            shards,
-            replicas: [3, 5][Rng::new(seed, "replicas").random_index(2)],
-            clients: rng.between(1, 6),
-            operations: rng.between(10, 60),
-            lenders: (lenders, business_rng.between(5, 25)),
-            payrolls: (payrolls, business_rng.between(1, 2)),
-            traders: (traders, trade_rng.between(10, 60)),
-            grants,
-            retained_entries: [1, 10, 1_000][rng.random_index(3)],
+            node_count,
+            shard_count,
+            replicas_per_shard: [3, 5][Rng::new(seed, "replicas").random_index(2)],
+            payment_client_count: rng.between(1, 6),
+            operations_per_client: rng.between(10, 60),
+            lending_clients_and_ops: (lenders, business_rng.between(5, 25)),
+            payroll_clients_and_files: (payrolls, business_rng.between(1, 2)),
+            trading_clients_and_ops: (traders, trade_rng.between(10, 60)),
+            role_change_count,
+            retained_log_entries: [1, 10, 1_000][rng.random_index(3)],
             corrupting_node: has_corruption.then_some(corrupting_node as u64 + 1),
-            balancer: random_balancer_config(seed),
-            cross_shard: random_cross_shard_config(seed),
-            faults,
+            balancer_config: random_balancer_config(seed),
+            cross_shard_config: random_cross_shard_config(seed),
+            fault_schedule: faults,
         }
     }
 
     /// Returns whether a node is restored from an older disk image.
     pub fn restores_disk_image(&self) -> bool {
-        self.faults.iter().any(|(_, fault)| matches!(fault, PlannedFault::RestoreDiskImage { .. }))
+        self.fault_schedule.iter().any(|(_, fault)| matches!(fault, PlannedFault::RestoreDiskImage { .. }))
     }
 }
 
@@ -250,10 +255,10 @@ fn random_balancer_config(seed: u64) -> BalancerConfig {
         return DISABLED_BALANCER_CONFIG;
     }
     BalancerConfig {
-        settle_seconds: rng.between(0, 3),
-        hold_seconds: rng.between(1, 10),
-        lost_seconds: rng.between(1, 12),
-        split_seconds: rng.between(1, 8),
+        stability_wait_seconds: rng.between(0, 3),
+        placement_hold_seconds: rng.between(1, 10),
+        node_lost_after_seconds: rng.between(1, 12),
+        split_node_timeout_seconds: rng.between(1, 8),
     }
 }
 
@@ -281,7 +286,7 @@ fn grant_change_count(seed: u64) -> u64 {
     let mut rng = Rng::new(seed, "grants");
     let changes = rng.between(3, 12);
     // Shards enforce grants from this behaviour version on.
-    if ReleaseVersions::CURRENT.behaviour >= 3 && rng.chance(700_000) { changes } else { 0 }
+    if ReleaseVersions::CURRENT.behaviour_version_max >= 3 && rng.chance(700_000) { changes } else { 0 }
 }
 
 /// While roles change, cuts off one node after another from the updates, so that payers can try revoked

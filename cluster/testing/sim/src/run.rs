@@ -34,15 +34,19 @@ pub struct RunOutcome {
     /// The seed.
     pub seed: u64,
     /// The hash of the run's trace.
-    pub hash: u64,
+    #[serde(rename = "hash")]
+    pub trace_hash: u64,
     /// The elapsed virtual time.
     pub virtual_ms: u64,
     /// The number of acknowledged transfers.
-    pub acknowledged: u64,
+    #[serde(rename = "acknowledged")]
+    pub acknowledged_transfers: u64,
     /// The number of injected faults, by kind.
-    pub faults: BTreeMap<String, u64>,
+    #[serde(rename = "faults")]
+    pub injected_fault_counts: BTreeMap<String, u64>,
     /// The coverage marks that were reached.
-    pub marks: BTreeMap<String, u64>,
+    #[serde(rename = "marks")]
+    pub coverage_counts: BTreeMap<String, u64>,
     /// The first failure that an oracle reported.
     pub failure: Option<String>,
 }
@@ -64,13 +68,13 @@ pub fn run(seed: u64, verbose: bool) -> RunOutcome {
         let trace = RunTrace::start(verbose);
         trace.log(&format!(
             "seed {seed}: {} nodes, {} shards, {} clients, {} lenders, {} payrolls, {} traders, {} faults",
-            plan.nodes,
-            plan.shards,
-            plan.clients,
-            plan.lenders.0,
-            plan.payrolls.0,
-            plan.traders.0,
-            plan.faults.len()
+            plan.node_count,
+            plan.shard_count,
+            plan.payment_client_count,
+            plan.lending_clients_and_ops.0,
+            plan.payroll_clients_and_files.0,
+            plan.trading_clients_and_ops.0,
+            plan.fault_schedule.len()
         ));
         let mut sim_run = SimRun::start_run(seed, plan, trace.clone()).await;
         sim_run.inject_faults().await;
@@ -80,13 +84,22 @@ pub fn run(seed: u64, verbose: bool) -> RunOutcome {
         if !trace.has_failed() {
             sim_run.check_oracles().await;
         }
-        let acknowledged = sim_run.client_context.history.lock().unwrap_or_else(PoisonError::into_inner);
-        let acknowledged =
-            acknowledged.transfers.iter().filter(|order| order.response.is_some()).count() as u64;
+        let acknowledged_transfers =
+            sim_run.client_context.history.lock().unwrap_or_else(PoisonError::into_inner);
+        let acknowledged_transfers =
+            acknowledged_transfers.transfers.iter().filter(|order| order.response.is_some()).count() as u64;
         let virtual_ms = trace.elapsed_ms();
-        let (failure, hash, faults, mut marks) = trace.summary();
-        marks.extend(marks::logged_coverage_counts());
-        RunOutcome { seed, hash, virtual_ms, acknowledged, faults, marks, failure }
+        let (failure, trace_hash, injected_fault_counts, mut coverage_counts) = trace.summary();
+        coverage_counts.extend(marks::logged_coverage_counts());
+        RunOutcome {
+            seed,
+            trace_hash,
+            virtual_ms,
+            acknowledged_transfers,
+            injected_fault_counts,
+            coverage_counts,
+            failure,
+        }
     })
 }
 
@@ -108,33 +121,33 @@ struct SimRun {
     sim_cluster: SimCluster,
     client_context: ClientContext,
     accounts: Vec<AccountId>,
-    clients: Vec<JoinHandle<()>>,
-    digests: ReplicaDigests,
+    client_tasks: Vec<JoinHandle<()>>,
+    replica_digests: ReplicaDigests,
     rng: Rng,
     /// The scheduled restart time of each stopped node.
     pending_restarts: BTreeMap<usize, Instant>,
     /// The scheduled ends of active faults.
-    fault_ends: Vec<(Instant, FaultToHeal)>,
-    terms: BTreeMap<u32, u64>,
+    scheduled_fault_ends: Vec<(Instant, FaultToHeal)>,
+    raft_term_by_group: BTreeMap<u32, u64>,
 }
 
 enum FaultToHeal {
     Partition(Vec<(u64, u64)>),
     DegradedNetwork,
-    Slow(usize),
+    SlowNode(usize),
     SlowDisk(usize),
     DiskFull(usize),
-    LongOutage(usize),
+    LongNodeOutage(usize),
 }
 
 /// Returns customer accounts, grouped by shard.
 pub(crate) fn accounts_by_shard(sim_cluster: &SimCluster) -> Vec<Vec<AccountId>> {
-    let Some(host) = sim_cluster.hosts.iter().find_map(|host| host.running.as_ref()) else {
+    let Some(host) = sim_cluster.hosts.iter().find_map(|host| host.running_node.as_ref()) else {
         return Vec::new();
     };
-    let directory = host.0.context().router.directory();
+    let directory = host.0.context().shard_router.directory();
     let mut accounts_by_shard: BTreeMap<u32, Vec<AccountId>> = BTreeMap::new();
-    for customer in 1..=u128::from(sim_cluster.shards) * 6 {
+    for customer in 1..=u128::from(sim_cluster.highest_shard_number) * 6 {
         let account = AccountId::new(customer << 64 | 7);
         if let Some(shard) = oracle::shard_of_account(&directory, account) {
             accounts_by_shard.entry(shard).or_default().push(account);
@@ -146,15 +159,16 @@ pub(crate) fn accounts_by_shard(sim_cluster: &SimCluster) -> Vec<Vec<AccountId>>
 impl SimRun {
     async fn start_run(seed: u64, plan: RunPlan, trace: RunTrace) -> Self {
         let limits = NodeResourceLimits {
-            cache_mb: 1,
-            replay_mb: 1,
-            segment_mb: 4,
-            kept_entries: plan.retained_entries,
+            log_cache_mb: 1,
+            checkpoint_after_log_mb: 1,
+            log_segment_mb: 4,
+            retained_log_entries: plan.retained_log_entries,
         };
-        let mut sim_cluster = SimCluster::build(seed, plan.nodes, plan.shards, limits, trace.clone());
-        sim_cluster.replicas = plan.replicas;
-        sim_cluster.balancer = plan.balancer.clone();
-        sim_cluster.cross_shard = plan.cross_shard;
+        let mut sim_cluster =
+            SimCluster::build(seed, plan.node_count, plan.shard_count, limits, trace.clone());
+        sim_cluster.replicas_per_shard = plan.replicas_per_shard;
+        sim_cluster.balancer_config = plan.balancer_config.clone();
+        sim_cluster.cross_shard_config = plan.cross_shard_config;
         sim_cluster.bootstrap().await;
         let accounts_by_shard = accounts_by_shard(&sim_cluster);
         let accounts =
@@ -169,35 +183,38 @@ impl SimRun {
         };
         SimClient::new(seed, 0, client_context.clone()).open_accounts().await;
         let client = |number| SimClient::new(seed, number, client_context.clone());
-        let officers = match plan.grants {
+        let officers = match plan.role_change_count {
             0 => None,
-            changes => Some(SecurityOfficers::set_up(client(300), plan.clients).await.run(changes)),
+            changes => {
+                Some(SecurityOfficers::set_up(client(300), plan.payment_client_count).await.run(changes))
+            }
         };
-        let name = |payer| (plan.grants > 0).then(|| officers::payer_principal(payer));
-        let payers = (1..=plan.clients)
-            .map(|number| tokio::spawn(client(number).with_principal(name(number)).run(plan.operations)));
-        let (lenders, loans) = plan.lenders;
+        let name = |payer| (plan.role_change_count > 0).then(|| officers::payer_principal(payer));
+        let payers = (1..=plan.payment_client_count).map(|number| {
+            tokio::spawn(client(number).with_principal(name(number)).run(plan.operations_per_client))
+        });
+        let (lenders, loans) = plan.lending_clients_and_ops;
         let lenders = (1..=lenders).map(|lender| tokio::spawn(Lender::new(client(100 + lender)).run(loans)));
-        let (payrolls, files) = plan.payrolls;
+        let (payrolls, files) = plan.payroll_clients_and_files;
         let payrolls =
             (1..=payrolls).map(|payroll| tokio::spawn(PayrollClient::new(client(200 + payroll)).run(files)));
-        let (traders, operations) = plan.traders;
+        let (traders, operations) = plan.trading_clients_and_ops;
         let traders = (1..=traders)
             .map(|trader| tokio::spawn(TradeFinanceClient::new(client(500 + trader)).run(operations)));
         let officers = officers.into_iter().map(tokio::spawn);
-        let clients = payers.chain(lenders).chain(payrolls).chain(traders).chain(officers).collect();
+        let client_tasks = payers.chain(lenders).chain(payrolls).chain(traders).chain(officers).collect();
         Self {
             seed,
             trace,
             sim_cluster,
             client_context,
             accounts,
-            clients,
-            digests: ReplicaDigests::default(),
+            client_tasks,
+            replica_digests: ReplicaDigests::default(),
             rng: Rng::new(seed, "town"),
             pending_restarts: BTreeMap::new(),
-            fault_ends: Vec::new(),
-            terms: BTreeMap::new(),
+            scheduled_fault_ends: Vec::new(),
+            raft_term_by_group: BTreeMap::new(),
             plan,
         }
     }
@@ -205,7 +222,7 @@ impl SimRun {
     /// Phase one: injects faults, during which no invariant may be violated.
     async fn inject_faults(&mut self) {
         let started = Instant::now();
-        for (at, fault) in self.plan.faults.clone() {
+        for (at, fault) in self.plan.fault_schedule.clone() {
             while started.elapsed() < Duration::from_millis(at) && !self.trace.has_failed() {
                 self.run_supervision_round().await;
             }
@@ -218,11 +235,11 @@ impl SimRun {
         tokio::time::sleep(SUPERVISION_INTERVAL).await;
         let now = Instant::now();
         for index in 0..self.sim_cluster.hosts.len() {
-            let Some((_, disk_session)) = &self.sim_cluster.hosts[index].running else { continue };
+            let Some((_, disk_session)) = &self.sim_cluster.hosts[index].running_node else { continue };
             if disk_session.has_ended() {
                 let downtime = self.rng.random_duration(0, 3_000);
                 self.stop(index, true, downtime).await;
-            } else if let Some((node, _)) = &self.sim_cluster.hosts[index].running
+            } else if let Some((node, _)) = &self.sim_cluster.hosts[index].running_node
                 && let Ok(reason) = tokio::time::timeout(Duration::ZERO, node.wait_for_fatal_error()).await
             {
                 self.trace.log(&format!("node {} stopped itself: {reason}", index + 1));
@@ -237,10 +254,11 @@ impl SimRun {
             self.pending_restarts.remove(&index);
             self.start(index).await;
         }
-        let (expired, active): (Vec<_>, Vec<_>) = self.fault_ends.drain(..).partition(|(at, _)| *at <= now);
-        self.fault_ends = active;
+        let (expired, active): (Vec<_>, Vec<_>) =
+            self.scheduled_fault_ends.drain(..).partition(|(at, _)| *at <= now);
+        self.scheduled_fault_ends = active;
         for (_, end) in expired {
-            if let FaultToHeal::LongOutage(lagging_node) = end {
+            if let FaultToHeal::LongNodeOutage(lagging_node) = end {
                 // The other nodes retain little log behind their snapshots, so this node cannot catch up from
                 // their logs.
                 for node in (0..self.sim_cluster.hosts.len()).filter(|node| *node != lagging_node) {
@@ -250,20 +268,20 @@ impl SimRun {
             self.end_fault(end);
         }
         if self.rng.chance(200_000) {
-            self.digests.inspect_replicas(&self.sim_cluster).await;
+            self.replica_digests.inspect_replicas(&self.sim_cluster).await;
         }
         self.record_raft_term_changes();
     }
 
     fn record_raft_term_changes(&mut self) {
         for host in &self.sim_cluster.hosts {
-            let Some((node, _)) = &host.running else { continue };
+            let Some((node, _)) = &host.running_node else { continue };
             for group in node.context().status().groups {
-                let known = self.terms.entry(group.group).or_insert(group.term);
+                let known = self.raft_term_by_group.entry(group.group).or_insert(group.term);
                 if group.term > *known {
                     *known = group.term;
                     self.trace.record_coverage("new Raft term");
-                    let shard_proposer = node.context().router.proposer(GroupId(group.group));
+                    let shard_proposer = node.context().shard_router.proposer(GroupId(group.group));
                     if shard_proposer.is_some_and(|proposer| proposer.open_cross_shard_transfers() > 0) {
                         self.trace.record_coverage("new leader found in-flight transfers");
                     }
@@ -278,10 +296,12 @@ impl SimRun {
             FaultToHeal::DegradedNetwork => {
                 self.sim_cluster.network.set_conditions(NetworkConditions::HEALTHY);
             }
-            FaultToHeal::Slow(index) => self.sim_cluster.hosts[index].latency.set_delay_ms_max(0),
-            FaultToHeal::SlowDisk(index) => self.sim_cluster.hosts[index].latency.set_disk_delay_ms_max(0),
+            FaultToHeal::SlowNode(index) => self.sim_cluster.hosts[index].job_latency.set_delay_ms_max(0),
+            FaultToHeal::SlowDisk(index) => {
+                self.sim_cluster.hosts[index].job_latency.set_disk_delay_ms_max(0);
+            }
             FaultToHeal::DiskFull(index) => self.sim_cluster.hosts[index].disk.set_capacity(None),
-            FaultToHeal::LongOutage(_) => {}
+            FaultToHeal::LongNodeOutage(_) => {}
         }
     }
 
@@ -294,7 +314,9 @@ impl SimRun {
     async fn start(&mut self, index: usize) {
         self.sim_cluster.start(index).await;
         self.update_client_endpoint(index);
-        if self.sim_cluster.hosts[index].running.is_none() && self.sim_cluster.hosts[index].lost.is_none() {
+        if self.sim_cluster.hosts[index].running_node.is_none()
+            && self.sim_cluster.hosts[index].abandon_reason.is_none()
+        {
             self.pending_restarts.insert(index, Instant::now() + Duration::from_millis(500));
         }
     }
@@ -305,7 +327,7 @@ impl SimRun {
     }
 
     fn schedule_fault_end(&mut self, milliseconds: u64, end: FaultToHeal) {
-        self.fault_ends.push((Instant::now() + Duration::from_millis(milliseconds), end));
+        self.scheduled_fault_ends.push((Instant::now() + Duration::from_millis(milliseconds), end));
     }
 
     /// Phase two: heals all faults, after which all outstanding work must complete.
@@ -313,29 +335,29 @@ impl SimRun {
         self.trace.log("all faults are healed");
         self.sim_cluster.network.unblock_all();
         self.sim_cluster.network.set_conditions(NetworkConditions::HEALTHY);
-        self.fault_ends.clear();
+        self.scheduled_fault_ends.clear();
         let has_next_release =
-            self.sim_cluster.hosts.iter().any(|host| host.release == ReleaseVersions::NEXT_RELEASE);
+            self.sim_cluster.hosts.iter().any(|host| host.installed_release == ReleaseVersions::NEXT_RELEASE);
         for index in 0..self.sim_cluster.hosts.len() {
             let host = &mut self.sim_cluster.hosts[index];
             if has_next_release {
-                host.release = ReleaseVersions::NEXT_RELEASE;
+                host.installed_release = ReleaseVersions::NEXT_RELEASE;
             }
             host.disk.clear_faults();
             host.disk.set_capacity(None);
-            host.latency.set_delay_ms_max(0);
-            host.latency.set_disk_delay_ms_max(0);
+            host.job_latency.set_delay_ms_max(0);
+            host.job_latency.set_disk_delay_ms_max(0);
             host.clock.set_skew_ms(0);
             // The operator restarts the node, whatever effect its disk faults had.
-            if host.running.is_some() {
+            if host.running_node.is_some() {
                 self.stop(index, false, Duration::ZERO).await;
             }
         }
         let deadline = Instant::now() + RECOVERY_TIMEOUT;
         self.wait_for_clients(deadline).await;
-        if self.plan.traders.0 > 0 && !self.trace.has_failed() {
+        if self.plan.trading_clients_and_ops.0 > 0 && !self.trace.has_failed() {
             let client = SimClient::new(self.seed, 600, self.client_context.clone());
-            self.clients.push(tokio::spawn(TradeFinanceClient::finish(client)));
+            self.client_tasks.push(tokio::spawn(TradeFinanceClient::finish(client)));
             self.wait_for_clients(deadline).await;
         }
         if self.trace.has_failed() {
@@ -362,17 +384,17 @@ impl SimRun {
             }
             self.run_supervision_round().await;
         }
-        self.digests.inspect_replicas(&self.sim_cluster).await;
+        self.replica_digests.inspect_replicas(&self.sim_cluster).await;
     }
 
     /// Waits until all clients have received their responses.
     async fn wait_for_clients(&mut self, deadline: Instant) {
-        while !self.clients.iter().all(JoinHandle::is_finished) {
+        while !self.client_tasks.iter().all(JoinHandle::is_finished) {
             if self.trace.has_failed() {
                 return;
             }
             if Instant::now() > deadline {
-                let waiting = self.clients.iter().filter(|client| !client.is_finished()).count();
+                let waiting = self.client_tasks.iter().filter(|client| !client.is_finished()).count();
                 return self
                     .trace
                     .record_failure(&format!("{waiting} clients are still waiting for a response"));
@@ -384,7 +406,7 @@ impl SimRun {
     /// Returns whether the cluster matches the directory's desired state: products in every catalog, days
     /// closed and replicas in place.
     async fn is_reconciled(&self) -> bool {
-        let Some(host) = self.sim_cluster.hosts.iter().find_map(|host| host.running.as_ref()) else {
+        let Some(host) = self.sim_cluster.hosts.iter().find_map(|host| host.running_node.as_ref()) else {
             return false;
         };
         let plan = host.0.context().remaining_plan_steps(Instant::now() + Duration::from_secs(1)).await;
@@ -394,14 +416,18 @@ impl SimRun {
     /// Describes a cross-shard transfer or log entry that is still in flight, if there is one.
     async fn describe_in_flight_work(&self) -> Option<String> {
         for host in &self.sim_cluster.hosts {
-            let Some((node, _)) = &host.running else { continue };
-            for shard in 1..=self.sim_cluster.shards {
-                let Some(proposer) = node.context().router.proposer(GroupId(shard)) else { continue };
+            let Some((node, _)) = &host.running_node else { continue };
+            for shard in 1..=self.sim_cluster.highest_shard_number {
+                let Some(proposer) = node.context().shard_router.proposer(GroupId(shard)) else { continue };
                 let group = proposer.group();
                 let open =
                     group.read_local(|machine| machine.books().cross_shard_transfers().by_id().next()).await;
                 if let Ok(Some(open)) = open {
-                    return Some(format!("node {}, shard {shard}: {:?}, {open:?}", host.id, open.stage()));
+                    return Some(format!(
+                        "node {}, shard {shard}: {:?}, {open:?}",
+                        host.node_id,
+                        open.stage()
+                    ));
                 }
             }
         }
@@ -412,14 +438,15 @@ impl SimRun {
     /// correct.
     fn missing_shard_count(&self) -> usize {
         let mut missing = 0;
-        let is_late = self.sim_cluster.last_start.elapsed() > SHARD_START_TIMEOUT;
+        let is_late = self.sim_cluster.last_node_start_at.elapsed() > SHARD_START_TIMEOUT;
         for host in &self.sim_cluster.hosts {
-            let Some((node, _)) = &host.running else { continue };
-            let router = &node.context().router;
+            let Some((node, _)) = &host.running_node else { continue };
+            let router = &node.context().shard_router;
             let directory = router.directory();
-            let assigned = directory.shards.iter().filter(|shard| shard.holders.contains(&host.id));
+            let assigned =
+                directory.shards.iter().filter(|shard| shard.replica_nodes.contains(&host.node_id));
             let absent = assigned.filter(|shard| router.proposer(GroupId(shard.group)).is_none()).count();
-            if host.disk_corrupted && is_late && absent > 0 {
+            if host.is_disk_corrupted && is_late && absent > 0 {
                 self.trace.record_coverage("shard stopped on silent disk corruption");
             } else {
                 missing += absent;
@@ -431,10 +458,14 @@ impl SimRun {
     /// Returns whether the running replicas of each shard have applied the same entries, including all of the
     /// leader's.
     fn replicas_agree(&self) -> bool {
-        let all_up = self.sim_cluster.hosts.iter().all(|host| host.running.is_some() || host.lost.is_some());
+        let all_up = self
+            .sim_cluster
+            .hosts
+            .iter()
+            .all(|host| host.running_node.is_some() || host.abandon_reason.is_some());
         let mut applied: BTreeMap<u32, Vec<(u64, u64)>> = BTreeMap::new();
         for host in &self.sim_cluster.hosts {
-            let Some((node, _)) = &host.running else { continue };
+            let Some((node, _)) = &host.running_node else { continue };
             for group in node.context().status().groups {
                 applied.entry(group.group).or_default().push((group.applied_index, group.last_index));
             }
@@ -457,7 +488,7 @@ impl SimRun {
             std::mem::take(&mut *history)
         };
         let trail = oracle::trail::reconstruct_history(&self.sim_cluster, &history).await;
-        let models = if self.sim_cluster.has_split {
+        let models = if self.sim_cluster.has_split_shards {
             BTreeMap::new()
         } else {
             oracle::responses::check_responses(&self.sim_cluster, &trail, &history, &self.accounts)
@@ -475,27 +506,28 @@ impl SimRun {
             }
             self.run_supervision_round().await;
         }
-        self.digests.inspect_replicas(&self.sim_cluster).await;
+        self.replica_digests.inspect_replicas(&self.sim_cluster).await;
         oracle::check_stored_transfers(&self.sim_cluster, &history, &trail).await;
         oracle::check_clearing_sums_to_zero(&self.sim_cluster).await;
         oracle::check_replicas(&self.sim_cluster, &models, &self.accounts).await;
-        let replay = |shard| (shard, self.sim_cluster.log_record.replay_shard_log(shard, &self.digests));
+        let replay =
+            |shard| (shard, self.sim_cluster.log_recorder.replay_shard_log(shard, &self.replica_digests));
         let shards = self.cluster_directory().map(|directory| directory.shards.clone()).unwrap_or_default();
         let replays: BTreeMap<_, _> = shards.iter().map(|shard| shard.group).map(replay).collect();
         if replays.is_empty() {
             self.trace.record_failure("no running node has the cluster directory");
         }
-        if !self.sim_cluster.has_split {
+        if !self.sim_cluster.has_split_shards {
             let mut rng = Rng::new(self.seed, "moment");
             oracle::backups::check_restored_ledgers(
-                self.sim_cluster.log_record.restore_at_random_time(&mut rng),
+                self.sim_cluster.log_recorder.restore_at_random_time(&mut rng),
                 &self.trace,
             );
             self.trace.record_coverage("consistent cut taken across all logs");
         }
         oracle::loans::check_loans(&self.trace, &history, &replays);
         oracle::receivables::check_receivables(&self.sim_cluster, &history).await;
-        if let Some(directory) = self.cluster_directory().filter(|_| !self.sim_cluster.has_split) {
+        if let Some(directory) = self.cluster_directory().filter(|_| !self.sim_cluster.has_split_shards) {
             for (shard, replayed) in &replays {
                 oracle::receivables::check_spending_rules(
                     &self.trace,

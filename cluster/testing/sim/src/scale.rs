@@ -27,7 +27,7 @@ const WORKLOADS: [(&str, u64); 3] = [("local", 0), ("10 % cross-shard", 100_000)
 #[allow(clippy::cast_precision_loss, reason = "the counts are far below 2^52")]
 fn total_messages_and_bytes(sent: &BTreeMap<u64, PeerTraffic>) -> [f64; 2] {
     let total = |part: fn(&PeerTraffic) -> u64| sent.values().map(part).sum::<u64>() as f64;
-    [total(|node| node.messages), total(|node| node.bytes)]
+    [total(|node| node.message_count), total(|node| node.bytes)]
 }
 
 /// Sends the load to every shard. Returns the time until the last response, or the nominal time if that is longer.
@@ -37,13 +37,14 @@ async fn send_load(
     cross_shard_ppm: u64,
 ) -> Result<Duration, String> {
     let (started, mut clients) = (Instant::now(), JoinSet::new());
-    for (shard, shard_index) in (1..).zip(0..cluster.accounts.len()) {
-        let (gateway, accounts) = (cluster.leader_gateway(shard)?, cluster.accounts.clone());
+    for (shard, payer_shard_index) in (1..).zip(0..cluster.accounts_by_shard.len()) {
+        let (gateway, accounts_by_shard) =
+            (cluster.leader_gateway(shard)?, cluster.accounts_by_shard.clone());
         let first = started + BATCH_INTERVAL / 100 * u32::try_from(rng.below(100)).unwrap_or(0);
         let mut payer = SingleShardPaymentClient {
             gateway,
-            accounts,
-            shard_index,
+            accounts_by_shard,
+            payer_shard_index,
             rng: Rng::new(rng.next_u64(), "payer"),
         };
         clients.spawn(async move {
@@ -61,7 +62,7 @@ async fn send_load(
 
 async fn measure_peer_traffic(seed: u64, nodes: u64, shards: u32) -> Result<(), String> {
     let cluster = PaymentCluster::start(seed, (nodes, shards), DISABLED_BALANCER_CONFIG).await?;
-    let (network, mut rng) = (&cluster.simulated.network, Rng::new(seed, "load"));
+    let (network, mut rng) = (&cluster.sim_cluster.network, Rng::new(seed, "load"));
     tokio::time::sleep(SETTLING_TIME).await;
     network.take_traffic();
     tokio::time::sleep(Duration::from_secs(1)).await;

@@ -43,11 +43,11 @@ const SKIPPED_SCRIPTS: &[(&str, &str)] = &[
 /// A simulated cluster as the ledger under test.
 struct ClusterUnderTest {
     runtime: Runtime,
-    simulated: SimCluster,
+    sim_cluster: SimCluster,
     rng: Rng,
-    clock: Timestamp,
+    frozen_time: Timestamp,
     /// The node that was killed and not yet restarted.
-    down: Option<usize>,
+    killed_node_index: Option<usize>,
 }
 
 /// A gateway response. No script request is rejected as a whole.
@@ -58,26 +58,37 @@ impl ClusterUnderTest {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
         let runtime = runtime.expect("building the runtime cannot fail");
         let simulated = runtime.block_on(async {
-            let limits = NodeResourceLimits { cache_mb: 1, replay_mb: 1, segment_mb: 4, kept_entries: 1 };
+            let limits = NodeResourceLimits {
+                log_cache_mb: 1,
+                checkpoint_after_log_mb: 1,
+                log_segment_mb: 4,
+                retained_log_entries: 1,
+            };
             let mut sim_cluster = SimCluster::build(seed, 3, 1, limits, RunTrace::start(false));
             sim_cluster.hosts.iter().for_each(|host| host.clock.freeze_at(start.get()));
             sim_cluster.bootstrap().await;
             sim_cluster
         });
-        Self { runtime, simulated, rng: Rng::new(seed, "scripts"), clock: start, down: None }
+        Self {
+            runtime,
+            sim_cluster: simulated,
+            rng: Rng::new(seed, "scripts"),
+            frozen_time: start,
+            killed_node_index: None,
+        }
     }
 
     fn freeze_clocks(&mut self, clock: u64) {
-        self.clock = Timestamp::new(clock);
-        self.simulated.hosts.iter().for_each(|host| host.clock.freeze_at(clock));
+        self.frozen_time = Timestamp::new(clock);
+        self.sim_cluster.hosts.iter().for_each(|host| host.clock.freeze_at(clock));
     }
 
     /// Retries a call on random nodes until one responds.
     fn call_with_retry<T, F: Future<Output = ScriptResult<T>>>(&mut self, call: impl Fn(Gateway) -> F) -> T {
-        let Self { runtime, simulated, rng, .. } = self;
+        let Self { runtime, sim_cluster, rng, .. } = self;
         runtime.block_on(async {
             loop {
-                let endpoint = simulated.client_endpoint(rng.random_index(simulated.hosts.len()));
+                let endpoint = sim_cluster.client_endpoint(rng.random_index(sim_cluster.hosts.len()));
                 if let Some(endpoint) = endpoint {
                     match call(endpoint.gateway).await {
                         Ok(response) => return response.into_inner(),
@@ -101,13 +112,12 @@ impl ClusterUnderTest {
     ) -> T {
         // The leader applies all acknowledged writes before it responds to this lookup.
         self.lookup_accounts(&[AccountId::new(1)]);
-        let Self { runtime, simulated, .. } = self;
+        let Self { runtime, sim_cluster, .. } = self;
         runtime.block_on(async {
             loop {
-                let mut proposers = simulated
-                    .hosts
-                    .iter()
-                    .filter_map(|host| host.running.as_ref()?.0.context().router.proposer(ONLY_SHARD));
+                let mut proposers = sim_cluster.hosts.iter().filter_map(|host| {
+                    host.running_node.as_ref()?.0.context().shard_router.proposer(ONLY_SHARD)
+                });
                 let leader = proposers.find(|proposer| proposer.group().status().is_leader);
                 if let Some(leader) = leader
                     && let Ok(value) = leader.group().read_local(query.clone()).await
@@ -233,27 +243,28 @@ const VALID_RESPONSE_EXPECT_MESSAGE: &str = "the cluster's response is valid for
 
 impl Subject for ClusterUnderTest {
     fn between_lines(&mut self) {
-        let Self { runtime, simulated, rng, .. } = self;
-        let down = &mut self.down;
+        let Self { runtime, sim_cluster, rng, .. } = self;
+        let down = &mut self.killed_node_index;
         runtime.block_on(async {
             if let Some(index) = down.take() {
-                simulated.start(index).await;
+                sim_cluster.start(index).await;
             } else if rng.chance(300_000) {
                 let is_leader = |host: &SimHost| {
-                    let running = host.running.as_ref();
-                    let proposer = running.and_then(|(node, _)| node.context().router.proposer(ONLY_SHARD));
+                    let running = host.running_node.as_ref();
+                    let proposer =
+                        running.and_then(|(node, _)| node.context().shard_router.proposer(ONLY_SHARD));
                     proposer.is_some_and(|proposer| proposer.group().status().is_leader)
                 };
-                let Some(leader) = simulated.hosts.iter().position(is_leader) else { return };
-                simulated.stop(leader, rng.chance(500_000)).await;
-                simulated.trace.record_coverage(LEADER_KILLED_COVERAGE_POINT);
+                let Some(leader) = sim_cluster.hosts.iter().position(is_leader) else { return };
+                sim_cluster.stop(leader, rng.chance(500_000)).await;
+                sim_cluster.trace.record_coverage(LEADER_KILLED_COVERAGE_POINT);
                 *down = Some(leader);
             }
         });
     }
 
     fn apply(&mut self, command: &Command<'_>) -> Reply {
-        self.freeze_clocks(self.clock.get() + command.timestamp_count() as u64);
+        self.freeze_clocks(self.frozen_time.get() + command.timestamp_count() as u64);
         match command {
             Command::CreateAccounts(events) => {
                 let results = self.submit_records(wire::RecordKind::Accounts, records::pack_accounts(events));
@@ -288,11 +299,11 @@ impl Subject for ClusterUnderTest {
     }
 
     fn tick(&mut self, nanoseconds: u64) {
-        self.freeze_clocks(self.clock.get() + nanoseconds);
+        self.freeze_clocks(self.frozen_time.get() + nanoseconds);
     }
 
     fn clock(&self) -> Timestamp {
-        self.clock
+        self.frozen_time
     }
 
     fn lookup_accounts(&mut self, ids: &[AccountId]) -> Vec<Option<Account>> {
@@ -406,10 +417,10 @@ pub fn run(seed: u64) -> ExitCode {
         let mut trace = None;
         let open = |start| {
             let cluster = ClusterUnderTest::bootstrap(start, seed);
-            trace = Some(cluster.simulated.trace.clone());
+            trace = Some(cluster.sim_cluster.trace.clone());
             Box::new(cluster) as Box<dyn Subject>
         };
-        if let Err(error) = golden::run_script(path, MismatchAction::Check, open) {
+        if let Err(error) = golden::run_script(path, MismatchAction::ReportError, open) {
             println!("seed {seed}: {error}");
             failed += 1;
         }

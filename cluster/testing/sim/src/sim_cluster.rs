@@ -26,10 +26,10 @@ use tokio::time::Instant;
 
 /// Grace periods that outlast every run, so that the scenario decides where replicas are.
 pub(crate) const DISABLED_BALANCER_CONFIG: BalancerConfig = BalancerConfig {
-    settle_seconds: u64::MAX,
-    hold_seconds: u64::MAX,
-    lost_seconds: u64::MAX,
-    split_seconds: u64::MAX,
+    stability_wait_seconds: u64::MAX,
+    placement_hold_seconds: u64::MAX,
+    node_lost_after_seconds: u64::MAX,
+    split_node_timeout_seconds: u64::MAX,
 };
 
 /// The ledger's start date, 2 March 2026, in nanoseconds since 1970.
@@ -46,14 +46,14 @@ pub struct NodeClock {
     started_at: Instant,
     skew_ms: AtomicI64,
     /// The frozen time, or zero if the clock is running.
-    frozen_at: AtomicU64,
+    frozen_time_ns: AtomicU64,
     rng: Mutex<Rng>,
 }
 
 impl NodeClock {
     /// Freezes the clock at this time until the next call.
     pub fn freeze_at(&self, nanoseconds: u64) {
-        self.frozen_at.store(nanoseconds, Ordering::SeqCst);
+        self.frozen_time_ns.store(nanoseconds, Ordering::SeqCst);
     }
 
     /// Sets the clock's skew, ahead or behind.
@@ -64,7 +64,7 @@ impl NodeClock {
 
 impl ProposalClock for NodeClock {
     fn now(&self) -> u64 {
-        let frozen_at = self.frozen_at.load(Ordering::SeqCst);
+        let frozen_at = self.frozen_time_ns.load(Ordering::SeqCst);
         if frozen_at != 0 {
             return frozen_at;
         }
@@ -75,21 +75,21 @@ impl ProposalClock for NodeClock {
     }
 
     fn may_jump(&self) -> bool {
-        self.frozen_at.load(Ordering::SeqCst) != 0
+        self.frozen_time_ns.load(Ordering::SeqCst) != 0
     }
 }
 
 /// The simulated job latency of a node.
 pub struct NodeLatency {
     rng: Mutex<Rng>,
-    delay_ms_max: AtomicU64,
+    job_delay_ms_max: AtomicU64,
     disk_delay_ms_max: AtomicU64,
 }
 
 impl NodeLatency {
     /// Sets the maximum delay of any job.
     pub fn set_delay_ms_max(&self, milliseconds: u64) {
-        self.delay_ms_max.store(milliseconds, Ordering::SeqCst);
+        self.job_delay_ms_max.store(milliseconds, Ordering::SeqCst);
     }
 
     /// Sets the maximum delay of disk jobs.
@@ -105,7 +105,7 @@ impl LatencyModel for NodeLatency {
     fn job_delay(&self, worker: &str) -> Duration {
         let disk_delay_max =
             DISK_WORKERS.contains(&worker).then(|| self.disk_delay_ms_max.load(Ordering::SeqCst));
-        let delay_max = self.delay_ms_max.load(Ordering::SeqCst).max(disk_delay_max.unwrap_or(0));
+        let delay_max = self.job_delay_ms_max.load(Ordering::SeqCst).max(disk_delay_max.unwrap_or(0));
         if delay_max == 0 {
             return Duration::ZERO;
         }
@@ -122,25 +122,25 @@ impl LatencyModel for NodeLatency {
 /// A simulated machine that can run a node.
 pub struct SimHost {
     /// The node's id.
-    pub id: u64,
+    pub node_id: u64,
     /// The host's disk.
     pub disk: MemoryDisk,
     /// The host's clock.
     pub clock: Arc<NodeClock>,
     /// The host's job latency.
-    pub latency: Arc<NodeLatency>,
+    pub job_latency: Arc<NodeLatency>,
     /// The running node and its disk session, if the node is up.
-    pub running: Option<(Node, DiskSession)>,
+    pub running_node: Option<(Node, DiskSession)>,
     /// The reason why the node was abandoned, such as a corrupt disk.
-    pub lost: Option<String>,
+    pub abandon_reason: Option<String>,
     /// Whether silent corruption was injected into its disk, so that declining to start is correct.
-    pub disk_corrupted: bool,
+    pub is_disk_corrupted: bool,
     /// The installed release.
-    pub release: ReleaseVersions,
+    pub installed_release: ReleaseVersions,
     /// An image of the disk, and the node's start count when it was taken.
-    pub image: Option<(MemoryDisk, u64)>,
+    pub saved_disk_image: Option<(MemoryDisk, u64)>,
     /// The number of times the node was started.
-    pub starts: u64,
+    pub start_count: u64,
 }
 
 /// A simulated cluster of hosts on one network.
@@ -150,31 +150,31 @@ pub struct SimCluster {
     /// The trace of the run.
     pub trace: RunTrace,
     /// The record of the shards' log entries.
-    pub log_record: Arc<LogRecorder>,
+    pub log_recorder: Arc<LogRecorder>,
     /// All hosts.
     pub hosts: Vec<SimHost>,
     /// The highest shard number.
-    pub shards: u32,
+    pub highest_shard_number: u32,
     /// The desired number of replicas per shard. Zero means three.
-    pub replicas: u32,
+    pub replicas_per_shard: u32,
     /// Whether shards were added since the start, so that customers have moved.
-    pub has_split: bool,
+    pub has_split_shards: bool,
     /// The time of the most recent node start.
-    pub last_start: Instant,
+    pub last_node_start_at: Instant,
     /// The cluster id, in hex.
     pub cluster_id: String,
     /// The log archives, in a two-site run.
-    pub archives: SiteArchives,
+    pub log_archives: SiteArchives,
     /// Whether this site is permanently lost.
-    pub is_lost: bool,
+    pub is_site_lost: bool,
     /// The limits of every node.
-    pub limits: NodeResourceLimits,
+    pub node_resource_limits: NodeResourceLimits,
     /// The Raft timing of every node.
-    pub timing: TimingConfig,
+    pub raft_timing: TimingConfig,
     /// The balancer's grace periods on every node.
-    pub balancer: BalancerConfig,
+    pub balancer_config: BalancerConfig,
     /// The pacing of cross-shard transfers on every node.
-    pub cross_shard: CrossShardConfig,
+    pub cross_shard_config: CrossShardConfig,
     seed: u64,
     started_at: Instant,
 }
@@ -183,9 +183,9 @@ pub struct SimCluster {
 #[derive(Clone, Default)]
 pub struct SiteArchives {
     /// The site's own archive.
-    pub own: Option<MemoryDisk>,
+    pub own_archive: Option<MemoryDisk>,
     /// The local copy of the other site's archive.
-    pub followed: Option<MemoryDisk>,
+    pub other_site_archive_copy: Option<MemoryDisk>,
 }
 
 fn share_disk(disk: &MemoryDisk) -> Arc<dyn Disk> {
@@ -209,25 +209,31 @@ pub fn node_peer_address(id: u64) -> SocketAddr {
 
 impl SimCluster {
     /// Creates the hosts without starting any node.
-    pub fn build(seed: u64, nodes: u64, shards: u32, limits: NodeResourceLimits, trace: RunTrace) -> Self {
+    pub fn build(
+        seed: u64,
+        nodes: u64,
+        highest_shard_number: u32,
+        node_resource_limits: NodeResourceLimits,
+        trace: RunTrace,
+    ) -> Self {
         let network = SimNetwork::new(seed, trace.clone());
-        let log_record = Arc::new(LogRecorder::new(trace.clone()));
+        let log_recorder = Arc::new(LogRecorder::new(trace.clone()));
         let mut sim_cluster = Self {
             network,
             trace,
-            log_record,
+            log_recorder,
             hosts: Vec::new(),
-            shards,
-            replicas: 0,
-            has_split: false,
-            last_start: Instant::now(),
+            highest_shard_number,
+            replicas_per_shard: 0,
+            has_split_shards: false,
+            last_node_start_at: Instant::now(),
             cluster_id: "f0e1".to_owned(),
-            archives: SiteArchives::default(),
-            is_lost: false,
-            limits,
-            timing: TimingConfig::default(),
-            balancer: DISABLED_BALANCER_CONFIG,
-            cross_shard: CrossShardConfig::default(),
+            log_archives: SiteArchives::default(),
+            is_site_lost: false,
+            node_resource_limits,
+            raft_timing: TimingConfig::default(),
+            balancer_config: DISABLED_BALANCER_CONFIG,
+            cross_shard_config: CrossShardConfig::default(),
             seed,
             started_at: Instant::now(),
         };
@@ -239,28 +245,33 @@ impl SimCluster {
 
     /// Adds a host for a node with the next id, and returns its index.
     pub fn add_host(&mut self) -> usize {
-        let (seed, id) = (self.seed, self.hosts.len() as u64 + 1);
-        let has_next_release = self.hosts.iter().any(|host| host.release == ReleaseVersions::NEXT_RELEASE);
+        let (seed, node_id) = (self.seed, self.hosts.len() as u64 + 1);
+        let has_next_release =
+            self.hosts.iter().any(|host| host.installed_release == ReleaseVersions::NEXT_RELEASE);
         self.hosts.push(SimHost {
-            id,
+            node_id,
             disk: MemoryDisk::new(),
             clock: Arc::new(NodeClock {
                 started_at: self.started_at,
                 skew_ms: AtomicI64::new(0),
-                frozen_at: AtomicU64::new(0),
-                rng: Mutex::new(Rng::new(seed ^ id, "clock")),
+                frozen_time_ns: AtomicU64::new(0),
+                rng: Mutex::new(Rng::new(seed ^ node_id, "clock")),
             }),
-            latency: Arc::new(NodeLatency {
-                rng: Mutex::new(Rng::new(seed ^ id, "pace")),
-                delay_ms_max: AtomicU64::new(0),
+            job_latency: Arc::new(NodeLatency {
+                rng: Mutex::new(Rng::new(seed ^ node_id, "pace")),
+                job_delay_ms_max: AtomicU64::new(0),
                 disk_delay_ms_max: AtomicU64::new(0),
             }),
-            running: None,
-            lost: None,
-            disk_corrupted: false,
-            release: if has_next_release { ReleaseVersions::NEXT_RELEASE } else { ReleaseVersions::CURRENT },
-            image: None,
-            starts: 0,
+            running_node: None,
+            abandon_reason: None,
+            is_disk_corrupted: false,
+            installed_release: if has_next_release {
+                ReleaseVersions::NEXT_RELEASE
+            } else {
+                ReleaseVersions::CURRENT
+            },
+            saved_disk_image: None,
+            start_count: 0,
         });
         self.hosts.len() - 1
     }
@@ -271,17 +282,17 @@ impl SimCluster {
             self.start(index).await;
         }
         let nodes = self.hosts.iter().map(|host| fen_api::wire::Node {
-            id: host.id,
-            peer_address: node_peer_address(host.id).to_string(),
-            client_address: node_peer_address(host.id).to_string(),
+            id: host.node_id,
+            peer_address: node_peer_address(host.node_id).to_string(),
+            client_address: node_peer_address(host.node_id).to_string(),
         });
         let request = fen_api::wire::InitRequest {
             nodes: nodes.collect(),
-            shards: self.shards,
-            replicas: self.replicas,
+            shards: self.highest_shard_number,
+            replicas: self.replicas_per_shard,
         };
         loop {
-            let Some((node, _)) = &self.hosts[0].running else { return };
+            let Some((node, _)) = &self.hosts[0].running_node else { return };
             let deadline = Instant::now() + Duration::from_secs(10);
             match node.context().bootstrap(request.clone(), deadline).await {
                 Ok(()) => return self.trace.log("the cluster is bootstrapped"),
@@ -294,24 +305,24 @@ impl SimCluster {
     /// Returns a node's configuration.
     pub fn node_config(&self, index: usize) -> Config {
         let archive =
-            ArchiveConfig { every_seconds: 1, ..ArchiveConfig::for_directory(Path::new("archive")) };
+            ArchiveConfig { interval_seconds: 1, ..ArchiveConfig::for_directory(Path::new("archive")) };
         Config {
-            cluster: self.cluster_id.clone(),
-            node: self.hosts[index].id,
-            data: PathBuf::new(),
-            peer_address: node_peer_address(self.hosts[index].id),
-            client_address: node_peer_address(self.hosts[index].id),
-            watch_address: None,
+            cluster_id: self.cluster_id.clone(),
+            node_id: self.hosts[index].node_id,
+            data_dir: PathBuf::new(),
+            peer_address: node_peer_address(self.hosts[index].node_id),
+            client_address: node_peer_address(self.hosts[index].node_id),
+            monitoring_address: None,
             security: SecurityConfig { plaintext: true, ..SecurityConfig::default() },
-            limits: self.limits.clone(),
-            tempo: self.timing.clone(),
+            limits: self.node_resource_limits.clone(),
+            raft_timing: self.raft_timing.clone(),
             advertise: AdvertiseConfig::default(),
-            clients: ClientLimits::default(),
-            archive: self.archives.own.as_ref().map(|_| archive),
+            client_limits: ClientLimits::default(),
+            archive: self.log_archives.own_archive.as_ref().map(|_| archive),
             audit: AuditConfig::default(),
             zone: None,
-            balancer: self.balancer.clone(),
-            cross_shard: self.cross_shard,
+            balancer: self.balancer_config.clone(),
+            cross_shard: self.cross_shard_config,
         }
     }
 
@@ -320,12 +331,12 @@ impl SimCluster {
         let config = self.node_config(index);
         let (network, trace) = (self.network.clone(), self.trace.clone());
         let host = &mut self.hosts[index];
-        if host.running.is_some() || host.lost.is_some() {
+        if host.running_node.is_some() || host.abandon_reason.is_some() {
             return;
         }
-        host.starts += 1;
-        self.last_start = Instant::now();
-        let id = host.id;
+        host.start_count += 1;
+        self.last_node_start_at = Instant::now();
+        let id = host.node_id;
         network.reset_stale_connections(id);
         let network_handle = network.clone();
         let disk_session = DiskSession::begin(host.disk.clone(), trace.clone(), move || {
@@ -333,29 +344,29 @@ impl SimCluster {
         });
         let environment = NodeEnvironment {
             disk: Arc::new(disk_session.clone()),
-            wire: network.transport_for_node(id),
-            executor: Executor::Tasks(host.latency.clone()),
+            peer_transport: network.transport_for_node(id),
+            executor: Executor::AsyncRuntimeTasks(host.job_latency.clone()),
             clock: host.clock.clone(),
-            listener: ClientListenerMode::InProcess,
-            indexes: None,
-            archive: self.archives.own.as_ref().map(share_disk),
-            followed_archive: self.archives.followed.as_ref().map(share_disk),
-            observer: Some(self.log_record.clone()),
-            release: host.release,
+            client_listener_mode: ClientListenerMode::InProcess,
+            secondary_index_dir: None,
+            log_archive_disk: self.log_archives.own_archive.as_ref().map(share_disk),
+            primary_site_archive: self.log_archives.other_site_archive_copy.as_ref().map(share_disk),
+            apply_observer: Some(self.log_recorder.clone()),
+            supported_versions: host.installed_release,
         };
         match Node::start_in_environment(environment, config).await {
             Ok(node) => {
                 trace.log(&format!("node {id} started"));
-                host.running = Some((node, disk_session));
+                host.running_node = Some((node, disk_session));
                 // Waiting for its peers may have taken seconds and timed out.
-                self.last_start = Instant::now();
+                self.last_node_start_at = Instant::now();
             }
             Err(fault) => {
                 disk_session.end();
-                if host.disk_corrupted {
+                if host.is_disk_corrupted {
                     trace.record_coverage("node stopped on silent disk corruption");
                     trace.log(&format!("node {id} is abandoned: {fault}"));
-                    host.lost = Some(fault.to_string());
+                    host.abandon_reason = Some(fault.to_string());
                 } else {
                     trace.log(&format!("node {id} failed to start: {fault}"));
                 }
@@ -365,14 +376,14 @@ impl SimCluster {
 
     /// Stops a node. On power loss, its disk keeps a random subset of the writes that were not yet durable.
     pub async fn stop(&mut self, index: usize, power_loss: bool) {
-        let seed = self.seed ^ self.hosts[index].starts << 8 ^ self.hosts[index].id;
+        let seed = self.seed ^ self.hosts[index].start_count << 8 ^ self.hosts[index].node_id;
         let host = &mut self.hosts[index];
-        let Some((node, disk_session)) = host.running.take() else { return };
+        let Some((node, disk_session)) = host.running_node.take() else { return };
         disk_session.end();
         if power_loss {
             host.disk.simulate_power_loss(seed);
         } else {
-            self.network.disconnect_node(host.id, true);
+            self.network.disconnect_node(host.node_id, true);
             host.disk.simulate_process_kill();
         }
         // The rest of the node shuts down in the background. It can no longer reach the disk or the network.
@@ -382,7 +393,7 @@ impl SimCluster {
 
     /// Returns a node's client endpoint, if the node is running.
     pub fn client_endpoint(&self, index: usize) -> Option<ClientEndpoint> {
-        let (node, disk_session) = self.hosts[index].running.as_ref()?;
+        let (node, disk_session) = self.hosts[index].running_node.as_ref()?;
         Some(ClientEndpoint { gateway: node.gateway().clone(), disk_session: disk_session.clone() })
     }
 }

@@ -53,12 +53,12 @@ struct TwoSiteRun {
     sites: Vec<SimCluster>,
     client_context: ClientContext,
     /// The primary's archive, and the standby's copy of it.
-    archive: MemoryDisk,
-    copy: MemoryDisk,
+    primary_archive: MemoryDisk,
+    standby_archive_copy: MemoryDisk,
     /// The time until which the link is down.
     link_down_until: Instant,
     /// Whether the link occasionally drops files, which then arrive with the next copy.
-    loses_files: bool,
+    link_drops_files: bool,
     /// The scheduled node restarts.
     pending_restarts: Vec<(Instant, usize, usize)>,
     /// The time at which network conditions return to normal.
@@ -66,9 +66,9 @@ struct TwoSiteRun {
     /// The recovery point that the standby reported: writes acknowledged by then are not lost.
     recovery_point_ms: u64,
     /// The standby's most recently reported lag.
-    lag_ms: u64,
+    standby_lag_ms: u64,
     /// The last shard that the operator has added, or 0.
-    added_shard: u32,
+    last_added_shard: u32,
 }
 
 /// Returns a real directory for a run's backup and restore.
@@ -119,13 +119,18 @@ impl TwoSiteRun {
     async fn bootstrap(seed: u64, trace: RunTrace) -> Self {
         let mut rng = Rng::new(seed, "two sites");
         let retained_entries = [1, 10, 1_000][rng.random_index(3)];
-        let limits =
-            NodeResourceLimits { cache_mb: 1, replay_mb: 1, segment_mb: 4, kept_entries: retained_entries };
+        let limits = NodeResourceLimits {
+            log_cache_mb: 1,
+            checkpoint_after_log_mb: 1,
+            log_segment_mb: 4,
+            retained_log_entries: retained_entries,
+        };
         let shards = u32::try_from(rng.between(2, 4)).unwrap_or(2);
-        let (archive, copy) = (MemoryDisk::new(), MemoryDisk::new());
+        let (primary_archive, standby_archive_copy) = (MemoryDisk::new(), MemoryDisk::new());
         let mut primary = SimCluster::build(seed, NODES_PER_SITE as u64, shards, limits, trace.clone());
-        primary.archives = SiteArchives { own: Some(archive.clone()), followed: None };
-        primary.timing = SLOW_RAFT_TIMING;
+        primary.log_archives =
+            SiteArchives { own_archive: Some(primary_archive.clone()), other_site_archive_copy: None };
+        primary.raft_timing = SLOW_RAFT_TIMING;
         primary.bootstrap().await;
         let endpoints = (0..NODES_PER_SITE).map(|index| primary.client_endpoint(index)).collect();
         let client_context = ClientContext {
@@ -141,15 +146,15 @@ impl TwoSiteRun {
             trace,
             sites: vec![primary],
             client_context,
-            archive,
-            copy,
+            primary_archive,
+            standby_archive_copy,
             link_down_until: Instant::now(),
-            loses_files: true,
+            link_drops_files: true,
             pending_restarts: Vec::new(),
             network_heals_at: None,
             recovery_point_ms: 0,
-            lag_ms: 0,
-            added_shard: 0,
+            standby_lag_ms: 0,
+            last_added_shard: 0,
         }
     }
 
@@ -180,7 +185,7 @@ impl TwoSiteRun {
                 Some(endpoint) => {
                     backup::take_backup(&endpoint.gateway, &backups, true, &|_progress| {}).await.map(drop)
                 }
-                None => Err(backup::BackupError::Rejected("no node is running".to_owned())),
+                None => Err(backup::BackupError::InvalidRequest("no node is running".to_owned())),
             };
             match result {
                 Ok(()) => break,
@@ -197,14 +202,18 @@ impl TwoSiteRun {
         restore: impl FnOnce(&Path, &[Config]) -> Result<backup::RestoreOutcome, backup::BackupError>,
     ) -> Result<SimCluster, String> {
         let primary = &self.sites[0];
-        let (limits, shards, trace) = (primary.limits.clone(), primary.shards, self.trace.clone());
+        let (limits, shards, trace) =
+            (primary.node_resource_limits.clone(), primary.highest_shard_number, self.trace.clone());
         let mut standby_site = SimCluster::build(!self.seed, NODES_PER_SITE as u64, shards, limits, trace);
         "beef".clone_into(&mut standby_site.cluster_id);
-        standby_site.archives = SiteArchives { own: None, followed: Some(self.copy.clone()) };
-        standby_site.timing = SLOW_RAFT_TIMING;
+        standby_site.log_archives = SiteArchives {
+            own_archive: None,
+            other_site_archive_copy: Some(self.standby_archive_copy.clone()),
+        };
+        standby_site.raft_timing = SLOW_RAFT_TIMING;
         let configs: Vec<Config> = (0..NODES_PER_SITE)
             .map(|index| Config {
-                data: directory.join(index.to_string()),
+                data_dir: directory.join(index.to_string()),
                 ..standby_site.node_config(index)
             })
             .collect();
@@ -213,7 +222,7 @@ impl TwoSiteRun {
         for (index, config) in configs.iter().enumerate() {
             // The standby's clock started later.
             standby_site.hosts[index].clock.set_skew_ms(primary_uptime_ms);
-            import_directory(&config.data, &standby_site.hosts[index].disk, Path::new(""))
+            import_directory(&config.data_dir, &standby_site.hosts[index].disk, Path::new(""))
                 .map_err(|error| error.to_string())?;
         }
         Ok(standby_site)
@@ -237,27 +246,27 @@ impl TwoSiteRun {
         }
         self.link_down_until = Instant::now() + self.rng.random_duration(200, 1_000);
         let mut paths = Vec::new();
-        collect_files(&self.archive, Path::new(""), &mut paths);
-        let count = if self.loses_files && self.rng.chance(300_000) {
+        collect_files(&self.primary_archive, Path::new(""), &mut paths);
+        let count = if self.link_drops_files && self.rng.chance(300_000) {
             self.rng.random_index(paths.len() + 1)
         } else {
             paths.len()
         };
         for _file in 0..count {
             let path = paths.swap_remove(self.rng.random_index(paths.len()));
-            copy_file(&self.archive, &path, &self.copy);
+            copy_file(&self.primary_archive, &path, &self.standby_archive_copy);
         }
     }
 
     /// Returns the status of a standby node, including its lag and whether it has taken over.
     fn standby_status(&self) -> Option<wire::StatusReply> {
         let standby_site = self.sites.get(1)?;
-        standby_site.hosts.iter().find_map(|host| Some(host.running.as_ref()?.0.context().status()))
+        standby_site.hosts.iter().find_map(|host| Some(host.running_node.as_ref()?.0.context().status()))
     }
 
     /// Whether the standby rejects a promotion that does not accept data loss.
     fn standby_reports_data_loss(&self) -> bool {
-        let running = self.sites[1].hosts.iter().filter_map(|host| host.running.as_ref());
+        let running = self.sites[1].hosts.iter().filter_map(|host| host.running_node.as_ref());
         running
             .filter_map(|(node, _)| node.context().status().standby)
             .any(|standby| !standby.data_loss.is_empty())
@@ -268,14 +277,16 @@ impl TwoSiteRun {
         tokio::time::sleep(SUPERVISION_INTERVAL).await;
         self.copy_archive();
         if let Some(standby) = self.standby_status().and_then(|status| status.standby) {
-            self.lag_ms = standby.behind_ms;
+            self.standby_lag_ms = standby.behind_ms;
             let recovery_point = self.now_ms().saturating_sub(standby.behind_ms + CLOCK_TOLERANCE_MS);
             self.recovery_point_ms = self.recovery_point_ms.max(recovery_point);
         }
         let now = Instant::now();
         for site in 0..self.sites.len() {
             for index in 0..NODES_PER_SITE {
-                let Some((node, disk_session)) = &self.sites[site].hosts[index].running else { continue };
+                let Some((node, disk_session)) = &self.sites[site].hosts[index].running_node else {
+                    continue;
+                };
                 let has_failed =
                     tokio::time::timeout(Duration::ZERO, node.wait_for_fatal_error()).await.is_ok();
                 if disk_session.has_ended() || has_failed {
@@ -287,7 +298,7 @@ impl TwoSiteRun {
         self.pending_restarts = later;
         for (_, site, index) in Vec::<(Instant, usize, usize)>::from_iter(due) {
             self.sites[site].start(index).await;
-            if self.sites[site].hosts[index].running.is_none() {
+            if self.sites[site].hosts[index].running_node.is_none() {
                 self.pending_restarts.push((now + Duration::from_millis(500), site, index));
             }
             self.update_client_endpoints();
@@ -307,7 +318,7 @@ impl TwoSiteRun {
     /// Points clients to the primary site for as long as it exists.
     fn update_client_endpoints(&self) {
         let mut endpoints = self.client_context.endpoints.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(serving) = self.sites.iter().find(|site| !site.is_lost) {
+        if let Some(serving) = self.sites.iter().find(|site| !site.is_site_lost) {
             *endpoints = (0..NODES_PER_SITE).map(|index| serving.client_endpoint(index)).collect();
         }
     }
@@ -326,7 +337,7 @@ impl TwoSiteRun {
             0..=2 => {
                 self.trace
                     .record_fault("Power", &format!("site {site}, node {}, for {duration_ms} ms", index + 1));
-                if self.sites[site].hosts[index].running.is_some() {
+                if self.sites[site].hosts[index].running_node.is_some() {
                     self.stop(site, index, duration_ms).await;
                 }
             }
@@ -347,7 +358,7 @@ impl TwoSiteRun {
             }
             _image => {
                 let host = &mut self.sites[site].hosts[index];
-                host.image = Some((host.disk.durable_copy(), host.starts));
+                host.saved_disk_image = Some((host.disk.durable_copy(), host.start_count));
             }
         }
     }
@@ -365,12 +376,12 @@ impl TwoSiteRun {
     /// nothing.
     async fn restore_standby_disk_image(&mut self) {
         let index = self.rng.random_index(NODES_PER_SITE);
-        let Some((image, _)) = self.sites[1].hosts[index].image.take() else { return };
+        let Some((image, _)) = self.sites[1].hosts[index].saved_disk_image.take() else { return };
         self.trace.record_fault("OldDisk", &format!("standby node {}", index + 1));
         self.sites[1].stop(index, true).await;
         self.sites[1].hosts[index].disk = image;
         self.sites[1].start(index).await;
-        let is_rejected = match &self.sites[1].hosts[index].running {
+        let is_rejected = match &self.sites[1].hosts[index].running_node {
             Some((node, _)) => {
                 tokio::time::timeout(Duration::from_secs(3), node.wait_for_fatal_error()).await.is_ok()
             }
@@ -379,7 +390,7 @@ impl TwoSiteRun {
         if is_rejected {
             self.trace.record_coverage("standby node with a stale disk rejected");
             self.sites[1].stop(index, true).await;
-            self.sites[1].hosts[index].lost = Some("its disk is a stale copy".to_owned());
+            self.sites[1].hosts[index].abandon_reason = Some("its disk is a stale copy".to_owned());
         }
     }
 
@@ -387,7 +398,7 @@ impl TwoSiteRun {
     async fn fail_over(&mut self) -> Result<wire::TakeoverStatus, String> {
         self.trace.record_fault("SiteLost", &format!("recovery point at {} ms", self.recovery_point_ms));
         let lost_at = Instant::now();
-        self.sites[0].is_lost = true;
+        self.sites[0].is_site_lost = true;
         self.pending_restarts.retain(|(_, site, _)| *site != 0);
         for index in 0..NODES_PER_SITE {
             self.sites[0].stop(index, true).await;
@@ -449,14 +460,17 @@ async fn run_scenario(seed: u64, trace: &RunTrace) -> Result<u64, String> {
         sim.trace.log("all faults are healed");
         sim.network_heals_at = Some(Instant::now());
         sim.link_down_until = Instant::now();
-        sim.loses_files = false;
+        sim.link_drops_files = false;
         sim.supervise_for(FAULT_FREE_PERIOD).await;
         if sim.rng.chance(600_000) {
             sim.restore_standby_disk_image().await;
             sim.supervise_for(FAULT_FREE_PERIOD).await;
         }
-        if sim.lag_ms > DATA_LOSS_MS_MAX {
-            return Err(format!("the standby is {} ms behind although no fault is active", sim.lag_ms));
+        if sim.standby_lag_ms > DATA_LOSS_MS_MAX {
+            return Err(format!(
+                "the standby is {} ms behind although no fault is active",
+                sim.standby_lag_ms
+            ));
         }
     }
     let failover = sim.fail_over().await?;
@@ -495,8 +509,16 @@ fn simulate_scenario(
             trace.record_failure(reason);
         }
         let virtual_ms = trace.elapsed_ms();
-        let (failure, hash, faults, mut marks) = trace.summary();
-        marks.extend(marks::logged_coverage_counts());
-        RunOutcome { seed, hash, virtual_ms, acknowledged: result.unwrap_or(0), faults, marks, failure }
+        let (failure, trace_hash, injected_fault_counts, mut coverage_counts) = trace.summary();
+        coverage_counts.extend(marks::logged_coverage_counts());
+        RunOutcome {
+            seed,
+            trace_hash,
+            virtual_ms,
+            acknowledged_transfers: result.unwrap_or(0),
+            injected_fault_counts,
+            coverage_counts,
+            failure,
+        }
     })
 }

@@ -9,7 +9,7 @@ const FRAME_LENGTH_OFFSET: usize = 12;
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct PeerTraffic {
     /// The number of frames.
-    pub messages: u64,
+    pub message_count: u64,
     /// Their size, including headers.
     pub bytes: u64,
 }
@@ -17,7 +17,7 @@ pub struct PeerTraffic {
 /// Finds the frame boundaries in one direction of a connection.
 #[derive(Default)]
 pub(crate) struct FrameCounter {
-    header: Vec<u8>,
+    partial_header_bytes: Vec<u8>,
     body_bytes_left: usize,
 }
 
@@ -29,16 +29,17 @@ impl FrameCounter {
             let skipped = self.body_bytes_left.min(chunk.len());
             self.body_bytes_left -= skipped;
             let rest = &chunk[skipped..];
-            let (header, rest) = rest.split_at(rest.len().min(HEADER_BYTES - self.header.len()));
-            self.header.extend_from_slice(header);
+            let (header, rest) =
+                rest.split_at(rest.len().min(HEADER_BYTES - self.partial_header_bytes.len()));
+            self.partial_header_bytes.extend_from_slice(header);
             chunk = rest;
-            if self.header.len() == HEADER_BYTES {
-                let length = self.header[FRAME_LENGTH_OFFSET..]
+            if self.partial_header_bytes.len() == HEADER_BYTES {
+                let length = self.partial_header_bytes[FRAME_LENGTH_OFFSET..]
                     .first_chunk()
                     .map_or(0, |bytes| u32::from_le_bytes(*bytes));
                 self.body_bytes_left = length as usize;
-                self.header.clear();
-                traffic.messages += 1;
+                self.partial_header_bytes.clear();
+                traffic.message_count += 1;
             }
         }
     }

@@ -48,7 +48,7 @@ impl NetworkConditions {
 /// The simulated network. Clones share the same state.
 #[derive(Clone)]
 pub struct SimNetwork {
-    state: Arc<Mutex<NetworkState>>,
+    shared_network_state: Arc<Mutex<NetworkState>>,
     trace: RunTrace,
 }
 
@@ -57,37 +57,42 @@ struct NetworkState {
     conditions: NetworkConditions,
     listeners: BTreeMap<SocketAddr, (u64, mpsc::UnboundedSender<BoxedStream>)>,
     /// The number of active blocks on each directed route.
-    blocked: BTreeMap<(u64, u64), u64>,
+    block_count_by_route: BTreeMap<(u64, u64), u64>,
     connections: Vec<Weak<Mutex<SimConnection>>>,
     /// The traffic that each node has sent.
-    sent: BTreeMap<u64, PeerTraffic>,
+    sent_traffic_by_node: BTreeMap<u64, PeerTraffic>,
 }
 
 /// Both directions between endpoints 0 and 1.
 struct SimConnection {
-    nodes: [u64; 2],
-    directions: [PipeDirection; 2],
+    endpoint_node_ids: [u64; 2],
+    pipes_by_direction: [PipeDirection; 2],
     /// Endpoints that have vanished without notifying the peer.
-    vanished: [bool; 2],
-    reset: bool,
+    has_endpoint_vanished: [bool; 2],
+    is_reset: bool,
 }
 
 /// Data that endpoint `i` has written and the other has not yet read.
 #[derive(Default)]
 struct PipeDirection {
-    chunks: VecDeque<(Instant, Bytes)>,
-    bytes: usize,
-    last: Option<Instant>,
-    closed: bool,
-    frames: FrameCounter,
-    reader: Option<Waker>,
-    writer: Option<Waker>,
+    queued_chunks: VecDeque<(Instant, Bytes)>,
+    queued_bytes: usize,
+    last_delivery_time: Option<Instant>,
+    is_closed: bool,
+    frame_counter: FrameCounter,
+    reader_waker: Option<Waker>,
+    writer_waker: Option<Waker>,
 }
 
 impl SimConnection {
     fn wake_both_directions(&mut self) {
-        for direction in &mut self.directions {
-            direction.reader.take().into_iter().chain(direction.writer.take()).for_each(Waker::wake);
+        for direction in &mut self.pipes_by_direction {
+            direction
+                .reader_waker
+                .take()
+                .into_iter()
+                .chain(direction.writer_waker.take())
+                .for_each(Waker::wake);
         }
     }
 }
@@ -103,11 +108,11 @@ impl SimNetwork {
             rng: Rng::new(seed, "network"),
             conditions: NetworkConditions::HEALTHY,
             listeners: BTreeMap::new(),
-            blocked: BTreeMap::new(),
+            block_count_by_route: BTreeMap::new(),
             connections: Vec::new(),
-            sent: BTreeMap::new(),
+            sent_traffic_by_node: BTreeMap::new(),
         };
-        Self { state: Arc::new(Mutex::new(state)), trace }
+        Self { shared_network_state: Arc::new(Mutex::new(state)), trace }
     }
 
     /// Returns one node's interface to the network.
@@ -117,36 +122,36 @@ impl SimNetwork {
 
     /// Returns the traffic that each node has sent since the last call.
     pub fn take_traffic(&self) -> BTreeMap<u64, PeerTraffic> {
-        std::mem::take(&mut lock_ignoring_poison(&self.state).sent)
+        std::mem::take(&mut lock_ignoring_poison(&self.shared_network_state).sent_traffic_by_node)
     }
 
     /// Changes the network conditions.
     pub fn set_conditions(&self, conditions: NetworkConditions) {
-        lock_ignoring_poison(&self.state).conditions = conditions;
+        lock_ignoring_poison(&self.shared_network_state).conditions = conditions;
     }
 
     /// Blocks each of the given directed routes.
     pub fn block_routes(&self, routes: &[(u64, u64)]) {
-        let mut state = lock_ignoring_poison(&self.state);
+        let mut state = lock_ignoring_poison(&self.shared_network_state);
         for route in routes {
-            *state.blocked.entry(*route).or_default() += 1;
+            *state.block_count_by_route.entry(*route).or_default() += 1;
         }
     }
 
     /// Removes one [block](Self::block_routes) from each route. Overlapping blocks stay in effect.
     pub fn unblock_routes(&self, routes: &[(u64, u64)]) {
-        let mut state = lock_ignoring_poison(&self.state);
+        let mut state = lock_ignoring_poison(&self.shared_network_state);
         for route in routes {
-            state.blocked.entry(*route).and_modify(|count| *count -= 1);
+            state.block_count_by_route.entry(*route).and_modify(|count| *count -= 1);
         }
-        state.blocked.retain(|_, count| *count > 0);
+        state.block_count_by_route.retain(|_, count| *count > 0);
         drop(state);
         self.wake_connections();
     }
 
     /// Removes all blocks.
     pub fn unblock_all(&self) {
-        lock_ignoring_poison(&self.state).blocked.clear();
+        lock_ignoring_poison(&self.shared_network_state).block_count_by_route.clear();
         self.wake_connections();
     }
 
@@ -157,7 +162,7 @@ impl SimNetwork {
     }
 
     fn live_connections(&self) -> Vec<Arc<Mutex<SimConnection>>> {
-        let mut state = lock_ignoring_poison(&self.state);
+        let mut state = lock_ignoring_poison(&self.shared_network_state);
         state.connections.retain(|connection| connection.strong_count() > 0);
         state.connections.iter().filter_map(Weak::upgrade).collect()
     }
@@ -165,13 +170,13 @@ impl SimNetwork {
     /// Disconnects a node: its own endpoints fail immediately. Peers see a reset now or, after a power loss,
     /// when the node restarts.
     pub fn disconnect_node(&self, node: u64, sends_reset: bool) {
-        lock_ignoring_poison(&self.state).listeners.retain(|_, (owner, _)| *owner != node);
+        lock_ignoring_poison(&self.shared_network_state).listeners.retain(|_, (owner, _)| *owner != node);
         for connection in self.live_connections() {
             let mut connection = lock_ignoring_poison(&connection);
             for end in 0..2 {
-                if connection.nodes[end] == node {
-                    connection.vanished[end] = true;
-                    connection.reset |= sends_reset;
+                if connection.endpoint_node_ids[end] == node {
+                    connection.has_endpoint_vanished[end] = true;
+                    connection.is_reset |= sends_reset;
                 }
             }
             connection.wake_both_directions();
@@ -182,35 +187,42 @@ impl SimNetwork {
     pub fn reset_stale_connections(&self, node: u64) {
         for connection in self.live_connections() {
             let mut connection = lock_ignoring_poison(&connection);
-            if (0..2).any(|end| connection.nodes[end] == node && connection.vanished[end]) {
-                connection.reset = true;
+            if (0..2)
+                .any(|end| connection.endpoint_node_ids[end] == node && connection.has_endpoint_vanished[end])
+            {
+                connection.is_reset = true;
                 connection.wake_both_directions();
             }
         }
     }
 
     fn is_reachable(&self, from: u64, to: u64) -> bool {
-        !lock_ignoring_poison(&self.state).blocked.contains_key(&(from, to))
+        !lock_ignoring_poison(&self.shared_network_state).block_count_by_route.contains_key(&(from, to))
     }
 
     fn random_delay(&self) -> Duration {
-        let mut state = lock_ignoring_poison(&self.state);
+        let mut state = lock_ignoring_poison(&self.shared_network_state);
         let conditions = state.conditions;
         state.rng.random_duration(conditions.delay_ms_min, conditions.delay_ms_max)
     }
 
     fn connect(&self, from: u64, to: SocketAddr) -> io::Result<BoxedStream> {
-        let mut state = lock_ignoring_poison(&self.state);
+        let mut state = lock_ignoring_poison(&self.shared_network_state);
         let (owner, listener_tx) =
             state.listeners.get(&to).cloned().ok_or(io::ErrorKind::ConnectionRefused)?;
         let connection = Arc::new(Mutex::new(SimConnection {
-            nodes: [from, owner],
-            directions: [PipeDirection::default(), PipeDirection::default()],
-            vanished: [false; 2],
-            reset: false,
+            endpoint_node_ids: [from, owner],
+            pipes_by_direction: [PipeDirection::default(), PipeDirection::default()],
+            has_endpoint_vanished: [false; 2],
+            is_reset: false,
         }));
         state.connections.push(Arc::downgrade(&connection));
-        let end = |side| PipeEnd { network: self.clone(), connection: connection.clone(), side, due: None };
+        let end = |endpoint_index| PipeEnd {
+            network: self.clone(),
+            connection: connection.clone(),
+            endpoint_index,
+            delivery_timer: None,
+        };
         listener_tx.send(Box::new(end(1))).map_err(|_| io::ErrorKind::ConnectionRefused)?;
         Ok(Box::new(end(0)))
     }
@@ -220,7 +232,7 @@ impl SimNetwork {
         self.trace.mix_into_hash(
             from << 56 | to << 48 | (chunk.len() as u64) << 32 | u64::from(crc32c::crc32c(chunk)),
         );
-        let mut state = lock_ignoring_poison(&self.state);
+        let mut state = lock_ignoring_poison(&self.shared_network_state);
         let conditions = state.conditions;
         if state.rng.chance(conditions.resets_ppm) {
             return None;
@@ -246,13 +258,13 @@ struct NodeTransport {
 impl Transport for NodeTransport {
     fn listen(&self, at: SocketAddr) -> TransportFuture<'_, Box<dyn Acceptor>> {
         Box::pin(async move {
-            let (listener_tx, incoming) = mpsc::unbounded_channel();
-            let mut state = lock_ignoring_poison(&self.network.state);
+            let (listener_tx, incoming_connections) = mpsc::unbounded_channel();
+            let mut state = lock_ignoring_poison(&self.network.shared_network_state);
             if state.listeners.contains_key(&at) {
                 return Err(io::ErrorKind::AddrInUse.into());
             }
             state.listeners.insert(at, (self.node, listener_tx));
-            Ok(Box::new(NodeListener { address: at, incoming }) as Box<dyn Acceptor>)
+            Ok(Box::new(NodeListener { address: at, incoming_connections }) as Box<dyn Acceptor>)
         })
     }
 
@@ -261,8 +273,10 @@ impl Transport for NodeTransport {
             let to: SocketAddr = to.parse().map_err(|_| io::Error::other("no such host"))?;
             loop {
                 tokio::time::sleep(self.network.random_delay()).await;
-                let owner =
-                    lock_ignoring_poison(&self.network.state).listeners.get(&to).map(|(owner, _)| *owner);
+                let owner = lock_ignoring_poison(&self.network.shared_network_state)
+                    .listeners
+                    .get(&to)
+                    .map(|(owner, _)| *owner);
                 let owner = owner.ok_or(io::ErrorKind::ConnectionRefused)?;
                 if self.network.is_reachable(self.node, owner) && self.network.is_reachable(owner, self.node)
                 {
@@ -276,7 +290,7 @@ impl Transport for NodeTransport {
 
 struct NodeListener {
     address: SocketAddr,
-    incoming: mpsc::UnboundedReceiver<BoxedStream>,
+    incoming_connections: mpsc::UnboundedReceiver<BoxedStream>,
 }
 
 impl Acceptor for NodeListener {
@@ -286,7 +300,7 @@ impl Acceptor for NodeListener {
 
     fn accept(&mut self) -> TransportFuture<'_, (BoxedStream, SocketAddr)> {
         Box::pin(async move {
-            let pipe = self.incoming.recv().await.ok_or(io::ErrorKind::NotConnected)?;
+            let pipe = self.incoming_connections.recv().await.ok_or(io::ErrorKind::NotConnected)?;
             Ok((pipe, self.address))
         })
     }
@@ -296,13 +310,17 @@ impl Acceptor for NodeListener {
 struct PipeEnd {
     network: SimNetwork,
     connection: Arc<Mutex<SimConnection>>,
-    side: usize,
-    due: Option<Pin<Box<Sleep>>>,
+    endpoint_index: usize,
+    delivery_timer: Option<Pin<Box<Sleep>>>,
 }
 
 impl SimConnection {
     fn check_not_reset(&self, end: usize) -> io::Result<()> {
-        if self.reset || self.vanished[end] { Err(io::ErrorKind::ConnectionReset.into()) } else { Ok(()) }
+        if self.is_reset || self.has_endpoint_vanished[end] {
+            Err(io::ErrorKind::ConnectionReset.into())
+        } else {
+            Ok(())
+        }
     }
 }
 
@@ -315,21 +333,26 @@ impl AsyncRead for PipeEnd {
         let this = &mut *self;
         loop {
             let mut connection = lock_ignoring_poison(&this.connection);
-            connection.check_not_reset(this.side)?;
-            let (from, to) = (connection.nodes[1 - this.side], connection.nodes[this.side]);
-            let is_stalled = connection.vanished[1 - this.side] || !this.network.is_reachable(from, to);
-            let direction = &mut connection.directions[1 - this.side];
-            direction.reader = Some(context.waker().clone());
+            connection.check_not_reset(this.endpoint_index)?;
+            let (from, to) = (
+                connection.endpoint_node_ids[1 - this.endpoint_index],
+                connection.endpoint_node_ids[this.endpoint_index],
+            );
+            let is_stalled = connection.has_endpoint_vanished[1 - this.endpoint_index]
+                || !this.network.is_reachable(from, to);
+            let direction = &mut connection.pipes_by_direction[1 - this.endpoint_index];
+            direction.reader_waker = Some(context.waker().clone());
             if is_stalled {
                 return Poll::Pending;
             }
-            let Some((due, chunk)) = direction.chunks.front_mut() else {
-                return if direction.closed { Poll::Ready(Ok(())) } else { Poll::Pending };
+            let Some((due, chunk)) = direction.queued_chunks.front_mut() else {
+                return if direction.is_closed { Poll::Ready(Ok(())) } else { Poll::Pending };
             };
             if *due > Instant::now() {
                 let due = *due;
                 drop(connection);
-                let sleep = this.due.get_or_insert_with(|| Box::pin(tokio::time::sleep_until(due)));
+                let sleep =
+                    this.delivery_timer.get_or_insert_with(|| Box::pin(tokio::time::sleep_until(due)));
                 sleep.as_mut().reset(due);
                 if sleep.as_mut().poll(context).is_pending() {
                     return Poll::Pending;
@@ -340,10 +363,10 @@ impl AsyncRead for PipeEnd {
             buffer.put_slice(&chunk[..bytes]);
             chunk.advance(bytes);
             if chunk.is_empty() {
-                direction.chunks.pop_front();
+                direction.queued_chunks.pop_front();
             }
-            direction.bytes -= bytes;
-            if let Some(writer) = direction.writer.take() {
+            direction.queued_bytes -= bytes;
+            if let Some(writer) = direction.writer_waker.take() {
                 writer.wake();
             }
             return Poll::Ready(Ok(()));
@@ -354,30 +377,36 @@ impl AsyncRead for PipeEnd {
 impl AsyncWrite for PipeEnd {
     fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &[u8]) -> Poll<io::Result<usize>> {
         let mut connection = lock_ignoring_poison(&self.connection);
-        connection.check_not_reset(self.side)?;
-        let (from, to) = (connection.nodes[self.side], connection.nodes[1 - self.side]);
-        if connection.directions[self.side].bytes >= WINDOW_BYTES {
-            connection.directions[self.side].writer = Some(context.waker().clone());
+        connection.check_not_reset(self.endpoint_index)?;
+        let (from, to) = (
+            connection.endpoint_node_ids[self.endpoint_index],
+            connection.endpoint_node_ids[1 - self.endpoint_index],
+        );
+        if connection.pipes_by_direction[self.endpoint_index].queued_bytes >= WINDOW_BYTES {
+            connection.pipes_by_direction[self.endpoint_index].writer_waker = Some(context.waker().clone());
             return Poll::Pending;
         }
         let chunk = &buffer[..buffer.len().min(WINDOW_BYTES)];
-        connection.directions[self.side].frames.count_stream_bytes(
+        connection.pipes_by_direction[self.endpoint_index].frame_counter.count_stream_bytes(
             chunk,
-            lock_ignoring_poison(&self.network.state).sent.entry(from).or_default(),
+            lock_ignoring_poison(&self.network.shared_network_state)
+                .sent_traffic_by_node
+                .entry(from)
+                .or_default(),
         );
         let Some((delay, chunk)) = self.network.send(from, to, chunk) else {
             self.network.trace.record_coverage("connection broken");
-            connection.reset = true;
+            connection.is_reset = true;
             connection.wake_both_directions();
             return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
         };
         let written = chunk.len();
-        let direction = &mut connection.directions[self.side];
-        let due = direction.last.unwrap_or_else(Instant::now).max(Instant::now() + delay);
-        direction.last = Some(due);
-        direction.bytes += written;
-        direction.chunks.push_back((due, chunk));
-        if let Some(reader) = direction.reader.take() {
+        let direction = &mut connection.pipes_by_direction[self.endpoint_index];
+        let due = direction.last_delivery_time.unwrap_or_else(Instant::now).max(Instant::now() + delay);
+        direction.last_delivery_time = Some(due);
+        direction.queued_bytes += written;
+        direction.queued_chunks.push_back((due, chunk));
+        if let Some(reader) = direction.reader_waker.take() {
             reader.wake();
         }
         Poll::Ready(Ok(written))
@@ -388,25 +417,25 @@ impl AsyncWrite for PipeEnd {
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, _context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        close(&self.connection, self.side);
+        close(&self.connection, self.endpoint_index);
         Poll::Ready(Ok(()))
     }
 }
 
 fn close(connection: &Mutex<SimConnection>, end: usize) {
     let mut connection = lock_ignoring_poison(connection);
-    connection.directions[end].closed = true;
+    connection.pipes_by_direction[end].is_closed = true;
     connection.wake_both_directions();
 }
 
 impl Drop for PipeEnd {
     fn drop(&mut self) {
-        close(&self.connection, self.side);
+        close(&self.connection, self.endpoint_index);
         let mut connection = lock_ignoring_poison(&self.connection);
         // The writer sees a reset when its peer is gone, unless the peer vanished silently.
-        if !connection.vanished[self.side] {
-            let unread = !connection.directions[1 - self.side].chunks.is_empty();
-            connection.reset |= unread;
+        if !connection.has_endpoint_vanished[self.endpoint_index] {
+            let unread = !connection.pipes_by_direction[1 - self.endpoint_index].queued_chunks.is_empty();
+            connection.is_reset |= unread;
             connection.wake_both_directions();
         }
     }

@@ -24,8 +24,8 @@ const SHARDS: [usize; 3] = [SOURCE_SHARD, TARGET_SHARD, SPLIT_CHILD_SHARD];
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 enum Stage {
-    Out,
-    Reserved,
+    AwaitingTargetDecision,
+    ReservedOnBothShards,
     Posting,
     Voiding,
 }
@@ -33,7 +33,7 @@ enum Stage {
 /// The record under the leg's id.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 enum Leg {
-    Burned,
+    RejectedWithIdConsumed,
     Pending,
     Posted,
     Voided,
@@ -49,32 +49,32 @@ enum CompetingTransferState {
 /// The replicated state of a shard.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash, Debug)]
 struct Shard {
-    row: Option<Stage>,
-    is_id_used: bool,
-    is_reserved: bool,
-    debits: u8,
-    leg: Option<Leg>,
-    credits: u8,
-    id_holder: Option<CompetingTransferState>,
+    outgoing_transfer_stage: Option<Stage>,
+    is_transfer_id_used: bool,
+    is_amount_reserved: bool,
+    posted_debit_count: u8,
+    credit_leg: Option<Leg>,
+    posted_credit_count: u8,
+    competing_transfer: Option<CompetingTransferState>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 enum Command {
-    In,
-    Abandon,
-    Decide { accepted: bool },
-    End { posts: bool },
-    Ended,
+    CreditPayee,
+    AbandonTransfer,
+    RecordDecision { accepted: bool },
+    PostOrVoidOnTarget { posts: bool },
+    CloseOnSource,
 }
 
 const COMMANDS: [Command; 7] = [
-    Command::In,
-    Command::Abandon,
-    Command::Decide { accepted: false },
-    Command::Decide { accepted: true },
-    Command::End { posts: false },
-    Command::End { posts: true },
-    Command::Ended,
+    Command::CreditPayee,
+    Command::AbandonTransfer,
+    Command::RecordDecision { accepted: false },
+    Command::RecordDecision { accepted: true },
+    Command::PostOrVoidOnTarget { posts: false },
+    Command::PostOrVoidOnTarget { posts: true },
+    Command::CloseOnSource,
 ];
 
 /// The response of a shard that does not serve the payee.
@@ -84,17 +84,17 @@ struct ShardNotServingPayee;
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash, Debug)]
 struct Driver {
     /// The stage that the last scan found.
-    scanned: Option<Stage>,
+    last_scanned_stage: Option<Stage>,
     /// The command that it retries until there is a response.
-    current: Option<Command>,
+    in_flight_command: Option<Command>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 enum SplitPhase {
     NotStarted,
     /// The moving customer is frozen, and the child has a copy.
-    Released,
-    TakenOver,
+    FrozenAndCopied,
+    ChildTookOver,
     /// The parent has closed, and the directory names the child.
     Complete,
     Abandoned,
@@ -103,37 +103,37 @@ enum SplitPhase {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 struct State {
     shards: [Shard; 3],
-    drivers: [Driver; 3],
+    transfer_drivers: [Driver; 3],
     /// For each shard, which of [`COMMANDS`] were ever sent to it.
-    sent: [[bool; COMMANDS.len()]; 3],
-    split: SplitPhase,
+    commands_sent_by_shard: [[bool; COMMANDS.len()]; 3],
+    split_phase: SplitPhase,
     /// Whether a shard has ever rejected the transfer, and whether one has ever accepted it.
-    decisions: [bool; 2],
+    ever_rejected_or_accepted: [bool; 2],
 }
 
 #[derive(Clone, Copy, PartialEq, Debug)]
 enum Action {
-    Submit,
-    Resolve {
+    SubmitTransfer,
+    PostOrVoidReservation {
         posts: bool,
     },
-    Expire,
-    Scan(usize),
+    ExpireReservation,
+    ScanOpenTransfers(usize),
     /// A driver sends its command and receives the response. The payee's account accepts credits or not.
-    Exchange {
+    SendAndReceiveResponse {
         shard: usize,
         accepts: bool,
     },
     /// A driver sends its command, which is delayed or lost.
-    Send(usize),
+    SendWithoutResponse(usize),
     /// A delayed or duplicated command arrives, and its response is lost.
-    Deliver {
+    DeliverDelayedCommand {
         shard: usize,
         command: Command,
         accepts: bool,
     },
     /// The payment keeps failing an assertion on the target.
-    GiveUp(usize),
+    AbandonFailingTransfer(usize),
     ReplaceLeader(usize),
     AdvanceSplit,
     AbandonSplit,
@@ -142,7 +142,7 @@ enum Action {
 /// A rule that is removed from the protocol.
 #[derive(Clone, Copy, PartialEq, Debug)]
 enum Mutation {
-    RejectionDoesNotBurnId,
+    RejectionDoesNotConsumeId,
     DuplicateIsCredited,
     AbandonIgnoresCredit,
     DecisionIgnoresStage,
@@ -156,23 +156,27 @@ enum Mutation {
 struct Protocol {
     is_reservation: bool,
     /// The shard whose customer moves to the child.
-    parent: usize,
-    mutation: Option<Mutation>,
+    split_parent_shard: usize,
+    injected_mutation: Option<Mutation>,
 }
 
 impl Protocol {
     fn has_mutation(self, mutation: Mutation) -> bool {
-        self.mutation == Some(mutation)
+        self.injected_mutation == Some(mutation)
     }
 
     /// Returns the shard that the directory names for the customer who started on `origin`.
     fn route(self, state: &State, origin: usize) -> usize {
-        if origin == self.parent && state.split == SplitPhase::Complete { SPLIT_CHILD_SHARD } else { origin }
+        if origin == self.split_parent_shard && state.split_phase == SplitPhase::Complete {
+            SPLIT_CHILD_SHARD
+        } else {
+            origin
+        }
     }
 
     /// Returns the shard with the authoritative state of the customer who started on `origin`.
     fn owner(self, state: &State, origin: usize) -> usize {
-        if origin == self.parent && state.split == SplitPhase::TakenOver {
+        if origin == self.split_parent_shard && state.split_phase == SplitPhase::ChildTookOver {
             SPLIT_CHILD_SHARD
         } else {
             self.route(state, origin)
@@ -180,7 +184,7 @@ impl Protocol {
     }
 
     fn accepts_writes(self, state: &State, shard: usize, origin: usize) -> bool {
-        let is_frozen = origin == self.parent && state.split == SplitPhase::Released;
+        let is_frozen = origin == self.split_parent_shard && state.split_phase == SplitPhase::FrozenAndCopied;
         shard == self.owner(state, origin) && (!is_frozen || self.has_mutation(Mutation::SplitDoesNotFreeze))
     }
 
@@ -196,31 +200,36 @@ impl Protocol {
         let serves_payee = self.accepts_writes(state, shard, TARGET_SHARD);
         let ledger = &mut state.shards[shard];
         match command {
-            Command::In | Command::Abandon | Command::End { .. } if !serves_payee => {
+            Command::CreditPayee | Command::AbandonTransfer | Command::PostOrVoidOnTarget { .. }
+                if !serves_payee =>
+            {
                 Err(ShardNotServingPayee)
             }
-            Command::In | Command::Abandon => {
+            Command::CreditPayee | Command::AbandonTransfer => {
                 let accepted = self.decide_credit_leg(ledger, command, accepts);
-                state.decisions[usize::from(accepted)] = true;
-                Ok(Some(Command::Decide { accepted }))
+                state.ever_rejected_or_accepted[usize::from(accepted)] = true;
+                Ok(Some(Command::RecordDecision { accepted }))
             }
-            Command::End { posts } => {
-                if ledger.leg == Some(Leg::Pending) {
-                    ledger.leg = Some(if posts { Leg::Posted } else { Leg::Voided });
-                    ledger.credits += u8::from(posts);
+            Command::PostOrVoidOnTarget { posts } => {
+                if ledger.credit_leg == Some(Leg::Pending) {
+                    ledger.credit_leg = Some(if posts { Leg::Posted } else { Leg::Voided });
+                    ledger.posted_credit_count += u8::from(posts);
                 }
-                Ok(Some(Command::Ended))
+                Ok(Some(Command::CloseOnSource))
             }
-            Command::Decide { accepted } => {
-                let is_undecided = ledger.row == Some(Stage::Out)
-                    || (ledger.row.is_some() && self.has_mutation(Mutation::DecisionIgnoresStage));
+            Command::RecordDecision { accepted } => {
+                let is_undecided = ledger.outgoing_transfer_stage == Some(Stage::AwaitingTargetDecision)
+                    || (ledger.outgoing_transfer_stage.is_some()
+                        && self.has_mutation(Mutation::DecisionIgnoresStage));
                 if serves_payer && is_undecided {
                     self.record_decision(ledger, accepted);
                 }
                 Ok(None)
             }
-            Command::Ended => {
-                ledger.row = ledger.row.filter(|stage| !matches!(stage, Stage::Posting | Stage::Voiding));
+            Command::CloseOnSource => {
+                ledger.outgoing_transfer_stage = ledger
+                    .outgoing_transfer_stage
+                    .filter(|stage| !matches!(stage, Stage::Posting | Stage::Voiding));
                 Ok(None)
             }
         }
@@ -228,75 +237,83 @@ impl Protocol {
 
     /// Returns whether the target accepts the transfer.
     fn decide_credit_leg(self, ledger: &mut Shard, command: Command, accepts: bool) -> bool {
-        if ledger.id_holder.is_some() {
-            ledger.id_holder = Some(CompetingTransferState::Contested);
+        if ledger.competing_transfer.is_some() {
+            ledger.competing_transfer = Some(CompetingTransferState::Contested);
             return false;
         }
-        let is_in = command == Command::In;
-        if let Some(leg) = ledger.leg {
-            ledger.credits +=
-                u8::from(is_in && ledger.credits == 1 && self.has_mutation(Mutation::DuplicateIsCredited));
-            return leg != Leg::Burned && (is_in || !self.has_mutation(Mutation::AbandonIgnoresCredit));
+        let is_in = command == Command::CreditPayee;
+        if let Some(leg) = ledger.credit_leg {
+            ledger.posted_credit_count += u8::from(
+                is_in && ledger.posted_credit_count == 1 && self.has_mutation(Mutation::DuplicateIsCredited),
+            );
+            return leg != Leg::RejectedWithIdConsumed
+                && (is_in || !self.has_mutation(Mutation::AbandonIgnoresCredit));
         }
         if is_in && accepts {
-            ledger.leg = Some(if self.is_reservation { Leg::Pending } else { Leg::Posted });
-            ledger.credits += u8::from(!self.is_reservation);
-        } else if !self.has_mutation(Mutation::RejectionDoesNotBurnId) {
-            ledger.leg = Some(Leg::Burned);
+            ledger.credit_leg = Some(if self.is_reservation { Leg::Pending } else { Leg::Posted });
+            ledger.posted_credit_count += u8::from(!self.is_reservation);
+        } else if !self.has_mutation(Mutation::RejectionDoesNotConsumeId) {
+            ledger.credit_leg = Some(Leg::RejectedWithIdConsumed);
         }
         is_in && accepts
     }
 
     fn record_decision(self, ledger: &mut Shard, accepted: bool) {
         if accepted && self.is_reservation {
-            ledger.row = Some(if ledger.is_reserved { Stage::Reserved } else { Stage::Voiding });
+            ledger.outgoing_transfer_stage =
+                Some(if ledger.is_amount_reserved { Stage::ReservedOnBothShards } else { Stage::Voiding });
         } else {
-            ledger.debits += u8::from(accepted);
-            (ledger.row, ledger.is_reserved) = (None, false);
+            ledger.posted_debit_count += u8::from(accepted);
+            (ledger.outgoing_transfer_stage, ledger.is_amount_reserved) = (None, false);
         }
     }
 
     /// Sends a driver's command, and returns it with its destination.
     fn send(self, state: &mut State, shard: usize) -> Option<(usize, Command)> {
-        let command = state.drivers[shard].current?;
-        let is_local = matches!(command, Command::Decide { .. } | Command::Ended);
+        let command = state.transfer_drivers[shard].in_flight_command?;
+        let is_local = matches!(command, Command::RecordDecision { .. } | Command::CloseOnSource);
         let destination = if is_local { shard } else { self.route(state, TARGET_SHARD) };
-        state.sent[destination][COMMANDS.iter().position(|known| *known == command)?] = true;
+        state.commands_sent_by_shard[destination][COMMANDS.iter().position(|known| *known == command)?] =
+            true;
         Some((destination, command))
     }
 
     fn scan(self, state: &mut State, shard: usize) {
-        let (row, driver) = (state.shards[shard].row, state.drivers[shard]);
-        if driver.current.is_some() || driver.scanned == row {
+        let (row, driver) = (state.shards[shard].outgoing_transfer_stage, state.transfer_drivers[shard]);
+        if driver.in_flight_command.is_some() || driver.last_scanned_stage == row {
             return;
         }
-        let current = row.and_then(|stage| match stage {
-            Stage::Out => Some(Command::In),
-            Stage::Reserved => None,
-            Stage::Posting | Stage::Voiding => Some(Command::End { posts: stage == Stage::Posting }),
+        let in_flight_command = row.and_then(|stage| match stage {
+            Stage::AwaitingTargetDecision => Some(Command::CreditPayee),
+            Stage::ReservedOnBothShards => None,
+            Stage::Posting | Stage::Voiding => {
+                Some(Command::PostOrVoidOnTarget { posts: stage == Stage::Posting })
+            }
         });
-        let current = current.filter(|_| self.accepts_writes(state, shard, SOURCE_SHARD));
-        state.drivers[shard] = Driver { scanned: row, current };
+        let in_flight_command = in_flight_command.filter(|_| self.accepts_writes(state, shard, SOURCE_SHARD));
+        state.transfer_drivers[shard] = Driver { last_scanned_stage: row, in_flight_command };
     }
 
     fn advance_split(self, state: &mut State) {
-        match state.split {
+        match state.split_phase {
             SplitPhase::NotStarted => {
-                state.shards[SPLIT_CHILD_SHARD] = state.shards[self.parent];
-                state.split = SplitPhase::Released;
+                state.shards[SPLIT_CHILD_SHARD] = state.shards[self.split_parent_shard];
+                state.split_phase = SplitPhase::FrozenAndCopied;
             }
-            SplitPhase::Released => {
+            SplitPhase::FrozenAndCopied => {
                 // The other customer stays with the parent, so the child drops their payment.
                 let child = &mut state.shards[SPLIT_CHILD_SHARD];
-                if child.id_holder.take() == Some(CompetingTransferState::Contested)
+                if child.competing_transfer.take() == Some(CompetingTransferState::Contested)
                     && !self.has_mutation(Mutation::SplitFreesContestedId)
                 {
-                    child.leg = Some(Leg::Burned);
+                    child.credit_leg = Some(Leg::RejectedWithIdConsumed);
                 }
-                (state.split, state.drivers[SPLIT_CHILD_SHARD]) = (SplitPhase::TakenOver, Driver::default());
+                (state.split_phase, state.transfer_drivers[SPLIT_CHILD_SHARD]) =
+                    (SplitPhase::ChildTookOver, Driver::default());
             }
-            SplitPhase::TakenOver => {
-                (state.split, state.shards[self.parent].row) = (SplitPhase::Complete, None);
+            SplitPhase::ChildTookOver => {
+                (state.split_phase, state.shards[self.split_parent_shard].outgoing_transfer_stage) =
+                    (SplitPhase::Complete, None);
             }
             SplitPhase::Complete | SplitPhase::Abandoned => {}
         }
@@ -304,7 +321,7 @@ impl Protocol {
 
     /// Applies a client's command or an expiry on the payer's shard.
     fn apply_on_source(self, state: &mut State, action: Action) {
-        let shard = if action == Action::Expire {
+        let shard = if action == Action::ExpireReservation {
             self.owner(state, SOURCE_SHARD)
         } else {
             self.route(state, SOURCE_SHARD)
@@ -313,46 +330,55 @@ impl Protocol {
             return;
         }
         let ledger = &mut state.shards[shard];
-        let is_reserved_on_both_sides = ledger.row == Some(Stage::Reserved);
-        if action == Action::Submit && !ledger.is_id_used {
-            (ledger.row, ledger.is_id_used, ledger.is_reserved) = (Some(Stage::Out), true, true);
-        } else if action == Action::Expire && self.is_reservation {
-            ledger.is_reserved = false;
-            ledger.row = if is_reserved_on_both_sides { Some(Stage::Voiding) } else { ledger.row };
-        } else if let Action::Resolve { posts } = action
+        let is_reserved_on_both_sides = ledger.outgoing_transfer_stage == Some(Stage::ReservedOnBothShards);
+        if action == Action::SubmitTransfer && !ledger.is_transfer_id_used {
+            (ledger.outgoing_transfer_stage, ledger.is_transfer_id_used, ledger.is_amount_reserved) =
+                (Some(Stage::AwaitingTargetDecision), true, true);
+        } else if action == Action::ExpireReservation && self.is_reservation {
+            ledger.is_amount_reserved = false;
+            ledger.outgoing_transfer_stage =
+                if is_reserved_on_both_sides { Some(Stage::Voiding) } else { ledger.outgoing_transfer_stage };
+        } else if let Action::PostOrVoidReservation { posts } = action
             && is_reserved_on_both_sides
         {
-            ledger.debits += u8::from(posts);
-            (ledger.row, ledger.is_reserved) =
+            ledger.posted_debit_count += u8::from(posts);
+            (ledger.outgoing_transfer_stage, ledger.is_amount_reserved) =
                 (Some(if posts { Stage::Posting } else { Stage::Voiding }), false);
         }
     }
 
     fn step(self, state: &mut State, action: Action) {
         match action {
-            Action::Submit | Action::Resolve { .. } | Action::Expire => self.apply_on_source(state, action),
-            Action::Scan(shard) => self.scan(state, shard),
-            Action::Exchange { shard, accepts } => {
+            Action::SubmitTransfer | Action::PostOrVoidReservation { .. } | Action::ExpireReservation => {
+                self.apply_on_source(state, action);
+            }
+            Action::ScanOpenTransfers(shard) => self.scan(state, shard),
+            Action::SendAndReceiveResponse { shard, accepts } => {
                 if let Some((destination, command)) = self.send(state, shard)
                     && let Ok(next) = self.apply(state, destination, command, accepts)
                 {
-                    state.drivers[shard].current = next;
+                    state.transfer_drivers[shard].in_flight_command = next;
                 }
             }
-            Action::Send(shard) => _ = self.send(state, shard),
-            Action::Deliver { shard, command, accepts } => _ = self.apply(state, shard, command, accepts),
-            Action::GiveUp(shard) => state.drivers[shard].current = Some(Command::Abandon),
+            Action::SendWithoutResponse(shard) => _ = self.send(state, shard),
+            Action::DeliverDelayedCommand { shard, command, accepts } => {
+                _ = self.apply(state, shard, command, accepts);
+            }
+            Action::AbandonFailingTransfer(shard) => {
+                state.transfer_drivers[shard].in_flight_command = Some(Command::AbandonTransfer);
+            }
             Action::ReplaceLeader(shard) => {
-                let scanned = state.drivers[shard]
-                    .scanned
+                let last_scanned_stage = state.transfer_drivers[shard]
+                    .last_scanned_stage
                     .filter(|_| self.has_mutation(Mutation::NewLeaderDoesNotRescan));
-                state.drivers[shard] = Driver { scanned, current: None };
+                state.transfer_drivers[shard] = Driver { last_scanned_stage, in_flight_command: None };
             }
             Action::AdvanceSplit => self.advance_split(state),
             Action::AbandonSplit => {
-                (state.split, state.shards[SPLIT_CHILD_SHARD]) = (SplitPhase::Abandoned, Shard::default());
+                (state.split_phase, state.shards[SPLIT_CHILD_SHARD]) =
+                    (SplitPhase::Abandoned, Shard::default());
                 if !self.has_mutation(Mutation::AbandonedSplitDoesNotRescan) {
-                    state.drivers[self.parent].scanned = None;
+                    state.transfer_drivers[self.split_parent_shard].last_scanned_stage = None;
                 }
             }
         }
@@ -367,23 +393,29 @@ impl Protocol {
     /// two sides of a closed transfer agree.
     fn conserves_money(self, state: &State) -> bool {
         let (payer, payee) = self.payer_and_payee_shards(state);
-        let is_pending = payee.leg == Some(Leg::Pending);
-        payee.credits <= payer.debits + u8::from(payer.is_reserved)
-            && payer.debits <= payee.credits + u8::from(is_pending)
-            && (payer.row.is_some() || (payer.debits == payee.credits && !payer.is_reserved && !is_pending))
+        let is_pending = payee.credit_leg == Some(Leg::Pending);
+        payee.posted_credit_count <= payer.posted_debit_count + u8::from(payer.is_amount_reserved)
+            && payer.posted_debit_count <= payee.posted_credit_count + u8::from(is_pending)
+            && (payer.outgoing_transfer_stage.is_some()
+                || (payer.posted_debit_count == payee.posted_credit_count
+                    && !payer.is_amount_reserved
+                    && !is_pending))
     }
 
     /// Returns whether a run without faults closes the transfer.
     fn terminates(self, mut state: State) -> bool {
-        while matches!(state.split, SplitPhase::Released | SplitPhase::TakenOver) {
+        while matches!(state.split_phase, SplitPhase::FrozenAndCopied | SplitPhase::ChildTookOver) {
             self.advance_split(&mut state);
         }
         let shard = self.owner(&state, SOURCE_SHARD);
-        let round =
-            [Action::Scan(shard), Action::Exchange { shard, accepts: true }, Action::Resolve { posts: true }];
+        let round = [
+            Action::ScanOpenTransfers(shard),
+            Action::SendAndReceiveResponse { shard, accepts: true },
+            Action::PostOrVoidReservation { posts: true },
+        ];
         round.into_iter().cycle().take(8 * round.len()).any(|action| {
             self.step(&mut state, action);
-            state.shards[shard].row.is_none()
+            state.shards[shard].outgoing_transfer_stage.is_none()
         })
     }
 }
@@ -393,30 +425,42 @@ impl Model for Protocol {
     type Action = Action;
 
     fn init_states(&self) -> Vec<State> {
-        let (shards, drivers, sent, decisions) = Default::default();
-        let empty = State { shards, drivers, sent, split: SplitPhase::NotStarted, decisions };
+        let (shards, transfer_drivers, commands_sent_by_shard, ever_rejected_or_accepted) =
+            Default::default();
+        let empty = State {
+            shards,
+            transfer_drivers,
+            commands_sent_by_shard,
+            split_phase: SplitPhase::NotStarted,
+            ever_rejected_or_accepted,
+        };
         let mut with_held_id = empty;
-        with_held_id.shards[TARGET_SHARD].id_holder = Some(CompetingTransferState::Uncontested);
+        with_held_id.shards[TARGET_SHARD].competing_transfer = Some(CompetingTransferState::Uncontested);
         // A reservation's leg has a derived id.
         if self.is_reservation { vec![empty] } else { vec![empty, with_held_id] }
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
-        actions.extend([Action::Submit, Action::Expire, Action::AdvanceSplit]);
-        actions.extend([false, true].map(|posts| Action::Resolve { posts }));
-        if state.split == SplitPhase::Released {
+        actions.extend([Action::SubmitTransfer, Action::ExpireReservation, Action::AdvanceSplit]);
+        actions.extend([false, true].map(|posts| Action::PostOrVoidReservation { posts }));
+        if state.split_phase == SplitPhase::FrozenAndCopied {
             actions.push(Action::AbandonSplit);
         }
         for shard in SHARDS {
-            actions.extend([Action::Scan(shard), Action::ReplaceLeader(shard)]);
-            if let Some(command) = state.drivers[shard].current {
-                actions.push(Action::Send(shard));
-                actions.extend([false, true].map(|accepts| Action::Exchange { shard, accepts }));
-                actions.extend((command == Command::In).then_some(Action::GiveUp(shard)));
+            actions.extend([Action::ScanOpenTransfers(shard), Action::ReplaceLeader(shard)]);
+            if let Some(command) = state.transfer_drivers[shard].in_flight_command {
+                actions.push(Action::SendWithoutResponse(shard));
+                actions
+                    .extend([false, true].map(|accepts| Action::SendAndReceiveResponse { shard, accepts }));
+                actions.extend(
+                    (command == Command::CreditPayee).then_some(Action::AbandonFailingTransfer(shard)),
+                );
             }
-            for (command, _) in COMMANDS.into_iter().zip(state.sent[shard]).filter(|(_, is_sent)| *is_sent) {
-                actions.push(Action::Deliver { shard, command, accepts: true });
-                actions.extend((command == Command::In).then_some(Action::Deliver {
+            for (command, _) in
+                COMMANDS.into_iter().zip(state.commands_sent_by_shard[shard]).filter(|(_, is_sent)| *is_sent)
+            {
+                actions.push(Action::DeliverDelayedCommand { shard, command, accepts: true });
+                actions.extend((command == Command::CreditPayee).then_some(Action::DeliverDelayedCommand {
                     shard,
                     command,
                     accepts: false,
@@ -433,7 +477,7 @@ impl Model for Protocol {
 
     /// Stops exploring once a mutation has posted twice.
     fn within_boundary(&self, state: &State) -> bool {
-        state.shards.iter().all(|shard| shard.debits.max(shard.credits) <= 2)
+        state.shards.iter().all(|shard| shard.posted_debit_count.max(shard.posted_credit_count) <= 2)
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
@@ -441,16 +485,21 @@ impl Model for Protocol {
             Property::<Self>::always("conservation", |model, state| model.conserves_money(state)),
             Property::<Self>::always("at most once", |model, state| {
                 let (payer, payee) = model.payer_and_payee_shards(state);
-                payer.debits <= 1 && payee.credits <= 1
+                payer.posted_debit_count <= 1 && payee.posted_credit_count <= 1
             }),
-            Property::<Self>::always("final decisions", |_, state| state.decisions != [true, true]),
+            Property::<Self>::always("final decisions", |_, state| {
+                state.ever_rejected_or_accepted != [true, true]
+            }),
             Property::<Self>::always("termination", |model, state| model.terminates(*state)),
             Property::<Self>::sometimes("posted by the child", |model, state| {
                 let (payer, payee) = model.payer_and_payee_shards(state);
-                state.sent[SPLIT_CHILD_SHARD].contains(&true) && payer.row.is_none() && payee.credits == 1
+                state.commands_sent_by_shard[SPLIT_CHILD_SHARD].contains(&true)
+                    && payer.outgoing_transfer_stage.is_none()
+                    && payee.posted_credit_count == 1
             }),
             Property::<Self>::sometimes("rejected", |model, state| {
-                state.decisions[0] && model.payer_and_payee_shards(state).0.row.is_none()
+                state.ever_rejected_or_accepted[0]
+                    && model.payer_and_payee_shards(state).0.outgoing_transfer_stage.is_none()
             }),
         ]
     }
@@ -458,19 +507,25 @@ impl Model for Protocol {
 
 #[test]
 fn protocol_is_safe_and_terminates() {
-    for (is_reservation, parent) in
+    for (is_reservation, split_parent_shard) in
         [(false, SOURCE_SHARD), (false, TARGET_SHARD), (true, SOURCE_SHARD), (true, TARGET_SHARD)]
     {
-        let checker = Protocol { is_reservation, parent, mutation: None }.checker().spawn_bfs().join();
-        println!("reservation: {is_reservation}, parent: {parent}, states: {}", checker.unique_state_count());
+        let checker = Protocol { is_reservation, split_parent_shard, injected_mutation: None }
+            .checker()
+            .spawn_bfs()
+            .join();
+        println!(
+            "reservation: {is_reservation}, parent: {split_parent_shard}, states: {}",
+            checker.unique_state_count()
+        );
         checker.assert_properties();
     }
 }
 
 #[test]
 fn checker_finds_each_mutation() {
-    for (mutation, is_reservation, parent, violated) in [
-        (Mutation::RejectionDoesNotBurnId, false, TARGET_SHARD, "conservation"),
+    for (mutation, is_reservation, split_parent_shard, violated) in [
+        (Mutation::RejectionDoesNotConsumeId, false, TARGET_SHARD, "conservation"),
         (Mutation::DuplicateIsCredited, false, TARGET_SHARD, "at most once"),
         (Mutation::AbandonIgnoresCredit, false, TARGET_SHARD, "final decisions"),
         (Mutation::DecisionIgnoresStage, true, TARGET_SHARD, "conservation"),
@@ -479,8 +534,10 @@ fn checker_finds_each_mutation() {
         (Mutation::SplitDoesNotFreeze, false, TARGET_SHARD, "conservation"),
         (Mutation::SplitFreesContestedId, false, TARGET_SHARD, "conservation"),
     ] {
-        let checker =
-            Protocol { is_reservation, parent, mutation: Some(mutation) }.checker().spawn_bfs().join();
+        let checker = Protocol { is_reservation, split_parent_shard, injected_mutation: Some(mutation) }
+            .checker()
+            .spawn_bfs()
+            .join();
         assert!(checker.discovery(violated).is_some(), "{mutation:?} must violate {violated}");
     }
 }

@@ -18,7 +18,7 @@ type ConnectionResult<T> = Result<T, ConnectionError>;
 
 impl Connection for Ledger {
     fn submit(&self, command: Body) -> ConnectionResult<PendingReply> {
-        Ok(PendingReply::Ledger(Ledger::submit(self, command)?))
+        Ok(PendingReply::Embedded(Ledger::submit(self, command)?))
     }
 
     fn read(&self, query: Query) -> ConnectionResult<QueryResponse> {
@@ -113,7 +113,7 @@ fn read_statement_page(
     after: Option<String>,
 ) -> ConnectionResult<Option<(Statement, Option<String>)>> {
     let cursor = after.map(|after| after.parse::<Cursor>());
-    let after = cursor.transpose().map_err(|error| ConnectionError::Cursor(error.to_string()))?;
+    let after = cursor.transpose().map_err(|error| ConnectionError::InvalidCursor(error.to_string()))?;
     let page = ledger.statement(&StatementQuery { after, ..request })?;
     Ok(page.map(|statement| {
         let next = statement.next.map(|next| next.to_string());
@@ -129,7 +129,7 @@ fn range_after_cursor(
 ) -> ConnectionResult<Bounds<Timestamp>> {
     let Some(after) = after else { return Ok(booked.clone()) };
     let timestamp: u64 = after.parse().map_err(|_| {
-        ConnectionError::Cursor(format!(
+        ConnectionError::InvalidCursor(format!(
             "invalid search cursor {after:?}: a local ledger expects a timestamp"
         ))
     })?;
@@ -184,12 +184,12 @@ fn export_page(
     let (from, below) = match after {
         None => (RecordNumber::default(), None),
         Some(text) => parse_cursor(text)
-            .ok_or_else(|| ConnectionError::Cursor(format!("invalid export cursor {text:?}")))?,
+            .ok_or_else(|| ConnectionError::InvalidCursor(format!("invalid export cursor {text:?}")))?,
     };
     let page = export::page(ledger, request, ExportPageRequest { from, below, lines_max: LINES_MAX })?;
     Ok(ExportResponse {
         lines: page.lines.into_iter().map(|line| (0, line)).collect(),
-        next: page.next.map(|next| format!("{}-{}", next.get(), page.below.get())),
+        next_cursor: page.next.map(|next| format!("{}-{}", next.get(), page.below.get())),
         errors: page.faults.iter().map(ToString::to_string).collect(),
     })
 }

@@ -19,7 +19,7 @@ pub enum ErrorCode {
     /// The request is stored as a proposal that awaits maker-checker approval.
     AwaitingApproval {
         /// The proposal's id.
-        proposal: u64,
+        proposal_id: u64,
     },
     /// The path or record does not exist.
     NotFound,
@@ -34,7 +34,7 @@ pub enum ErrorCode {
     /// One shard had no leader or no quorum within the timeout. The outcome is unknown.
     ShardUnavailable {
         /// The shard's number.
-        shard: u32,
+        shard_number: u32,
     },
 }
 
@@ -70,19 +70,19 @@ impl ErrorCode {
             Self::Unavailable,
         ];
         (without_fields.into_iter())
-            .chain(proposal.map(|proposal| Self::AwaitingApproval { proposal }))
-            .chain(shard.map(|shard| Self::ShardUnavailable { shard }))
+            .chain(proposal.map(|proposal| Self::AwaitingApproval { proposal_id: proposal }))
+            .chain(shard.map(|shard| Self::ShardUnavailable { shard_number: shard }))
             .find(|code| code.name() == name)
     }
 
     /// Returns the id of the proposal that the request was stored as.
     pub const fn proposal(self) -> Option<u64> {
-        if let Self::AwaitingApproval { proposal } = self { Some(proposal) } else { None }
+        if let Self::AwaitingApproval { proposal_id: proposal } = self { Some(proposal) } else { None }
     }
 
     /// Returns the number of the unavailable shard.
     pub const fn shard(self) -> Option<u32> {
-        if let Self::ShardUnavailable { shard } = self { Some(shard) } else { None }
+        if let Self::ShardUnavailable { shard_number: shard } = self { Some(shard) } else { None }
     }
 
     /// Returns the code's field, if it has one, as a JSON name and a value.

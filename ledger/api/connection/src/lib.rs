@@ -92,10 +92,10 @@ pub enum ConnectionError {
     Rejected(RejectedRequest),
     /// The cursor is not valid for this query.
     #[error("{0}")]
-    Cursor(String),
+    InvalidCursor(String),
     /// An address, certificate or other setting is invalid.
     #[error("{0}")]
-    Config(String),
+    InvalidConfig(String),
     /// There was no response, or it was malformed. Retry with the same ids.
     #[error("{0}")]
     Unreachable(String),
@@ -107,11 +107,11 @@ pub enum ConnectionError {
         /// The nodes that were tried, the time spent, and the cause.
         message: String,
         /// The addresses of the nodes that were tried.
-        nodes: String,
+        tried_addresses: String,
         /// The time spent trying.
-        seconds: u64,
+        elapsed_seconds: u64,
         /// The error from the last node tried.
-        cause: String,
+        last_error: String,
     },
     /// A disk of the cluster is full. The request had no effect and can be retried once space is freed.
     #[error("{0}")]
@@ -132,8 +132,8 @@ impl ConnectionError {
         match self {
             Self::Rejected(RejectedRequest { code, .. }) | Self::Unavailable { code, .. } => *code,
             Self::DiskFull(_) | Self::Ledger(LedgerError::DiskFull(_)) => ErrorCode::DiskFull,
-            Self::Cursor(_)
-            | Self::Config(_)
+            Self::InvalidCursor(_)
+            | Self::InvalidConfig(_)
             | Self::Ledger(
                 LedgerError::Cursor(_)
                 | LedgerError::TooManyEvents { .. }
@@ -153,7 +153,7 @@ impl ConnectionError {
 /// A handle to the reply to an in-flight command.
 pub enum PendingReply {
     /// A reply from an embedded ledger.
-    Ledger(Ticket),
+    Embedded(Ticket),
     /// A reply from a remote ledger.
     Remote(Box<dyn RemoteReplyHandle>),
 }
@@ -175,7 +175,7 @@ impl PendingReply {
     /// See [`Connection::execute`].
     pub fn wait(self) -> Result<Reply, ConnectionError> {
         match self {
-            Self::Ledger(ticket) => Ok(ticket.wait()?),
+            Self::Embedded(ticket) => Ok(ticket.wait()?),
             Self::Remote(remote) => remote.wait_until(None)?.ok_or_else(lost_reply_error),
         }
     }
@@ -187,7 +187,7 @@ impl PendingReply {
     /// See [`Connection::execute`].
     pub fn wait_until(&self, deadline: Instant) -> Result<Option<Reply>, ConnectionError> {
         match self {
-            Self::Ledger(ticket) => Ok(ticket.wait_until(deadline)?),
+            Self::Embedded(ticket) => Ok(ticket.wait_until(deadline)?),
             Self::Remote(remote) => remote.wait_until(Some(deadline)),
         }
     }

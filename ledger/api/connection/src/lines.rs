@@ -20,7 +20,7 @@ pub fn execute_command(ledger: &Ledger, command: ExecCommand) -> Result<String, 
     let op = command.op();
     match command {
         ExecCommand::CreateAccounts(events) => execute_write(ledger, op, Body::Accounts(events)),
-        ExecCommand::OpenAccounts(events) => execute_write(ledger, op, Body::Openings(events)),
+        ExecCommand::CreateAccountsWithOpening(events) => execute_write(ledger, op, Body::Openings(events)),
         ExecCommand::CreateTransfers(events) => execute_write(ledger, op, Body::Transfers(events)),
         ExecCommand::CreateTransfersWithBalances(events) => {
             execute_write(ledger, op, Body::TransfersWithBalances(events))
@@ -30,7 +30,7 @@ pub fn execute_command(ledger: &Ledger, command: ExecCommand) -> Result<String, 
             execute_write(ledger, op, Body::ChainEnds(events))
         }
         ExecCommand::PutProducts(products) => put_products(ledger, op, products),
-        ExecCommand::Loans(_, events) => execute_loan_events(ledger, op, events),
+        ExecCommand::LoanEvents(_, events) => execute_loan_events(ledger, op, events),
         ExecCommand::PutDepositProducts(products) => put_deposit_products(ledger, op, products),
         ExecCommand::Agreements(_, operations) => {
             execute_write(ledger, op, Body::Agreements(AgreementCommand::Orders(operations).encode()))
@@ -48,7 +48,7 @@ pub fn execute_command(ledger: &Ledger, command: ExecCommand) -> Result<String, 
         ExecCommand::AccountBalances(filter) => Ok(format_response(op, &ledger.account_balances(&filter)?)),
         ExecCommand::QueryAccounts(filter) => Ok(format_response(op, &ledger.query_accounts(&filter)?)),
         ExecCommand::QueryTransfers(filter) => Ok(format_response(op, &ledger.query_transfers(&filter)?)),
-        ExecCommand::Tick(nanoseconds) => {
+        ExecCommand::AdvanceClock(nanoseconds) => {
             let headroom = TIMESTAMP_MAX.get().saturating_sub(ledger.clock().get());
             Ok(format_response(op, &[ledger.tick(headroom.min(nanoseconds))?]))
         }

@@ -12,7 +12,7 @@ pub struct StoredProduct {
     /// The product, or `None` if a cluster returned terms that this release does not support.
     pub product: Option<Product>,
     /// Its version and terms, with the field names of `lookup_products`.
-    pub fields: Value,
+    pub version_and_terms_json: Value,
 }
 
 impl StoredProduct {
@@ -26,7 +26,8 @@ impl StoredProduct {
     pub fn parse_response(line: &str) -> Option<Vec<Option<Self>>> {
         let response: Value = serde_json::from_str(line).ok()?;
         let stored = |fields: &Value| {
-            (!fields.is_null()).then(|| Self { product: parse_product(fields), fields: fields.clone() })
+            (!fields.is_null())
+                .then(|| Self { product: parse_product(fields), version_and_terms_json: fields.clone() })
         };
         Some(response.get("results")?.as_array()?.iter().map(stored).collect())
     }
@@ -34,7 +35,7 @@ impl StoredProduct {
 
 impl From<ProductResponse> for StoredProduct {
     fn from(response: ProductResponse) -> Self {
-        Self { fields: response.to_json_object(), product: Some(response.product) }
+        Self { version_and_terms_json: response.to_json_object(), product: Some(response.product) }
     }
 }
 

@@ -113,7 +113,7 @@ pub struct ExportResponse {
     /// The exported lines, each with the shard that booked it. A local ledger is shard 0.
     pub lines: Vec<(u32, ExportLine)>,
     /// The cursor of the next page, or `None` on the last page.
-    pub next: Option<String>,
+    pub next_cursor: Option<String>,
     /// An error message for each part of history that could not be read.
     pub errors: Vec<String>,
 }

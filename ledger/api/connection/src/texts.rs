@@ -10,15 +10,15 @@ use std::fmt::Debug;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RemittanceChunk {
     /// The key that identifies the payment file.
-    pub key: u128,
+    pub payment_file_key: u128,
     /// Whether the file disburses or repays loans.
-    pub has_loans: bool,
+    pub is_loan_file: bool,
     /// The byte offset of the chunk.
     pub offset: u64,
     /// The chunk's bytes.
     pub content: Vec<u8>,
     /// The total size of the file's texts.
-    pub size: u64,
+    pub total_bytes: u64,
 }
 
 /// The text storage interface of a cluster's nodes.

@@ -30,7 +30,7 @@ pub enum ExecCommand {
     /// `create_accounts`
     CreateAccounts(Vec<Account>),
     /// `create_accounts`, when an event has a limit or an opening balance
-    OpenAccounts(Vec<AccountOpening>),
+    CreateAccountsWithOpening(Vec<AccountOpening>),
     /// `create_transfers`
     CreateTransfers(Vec<Transfer>),
     /// `create_transfers` with `"balances": true`
@@ -44,7 +44,7 @@ pub enum ExecCommand {
     /// `put_product`
     PutProducts(Vec<Product>),
     /// Loan events, with their op
-    Loans(&'static str, Vec<LoanEventRequest>),
+    LoanEvents(&'static str, Vec<LoanEventRequest>),
     /// `put_deposit_product`
     PutDepositProducts(Vec<DepositProduct>),
     /// Agreements on accounts, with their op
@@ -70,7 +70,7 @@ pub enum ExecCommand {
     /// `query_transfers`
     QueryTransfers(QueryFilter),
     /// `tick`
-    Tick(u64),
+    AdvanceClock(u64),
 }
 
 /// All ops except those of [`WriteOperation`] and [`Report`]. They are listed in the error for an unknown op.
@@ -98,13 +98,13 @@ impl ExecCommand {
     /// Returns the op of the command, which its reply repeats.
     pub fn op(&self) -> &'static str {
         match self {
-            Self::CreateAccounts(_) | Self::OpenAccounts(_) => "create_accounts",
+            Self::CreateAccounts(_) | Self::CreateAccountsWithOpening(_) => "create_accounts",
             Self::CreateTransfers(_) | Self::CreateTransfersWithBalances(_) => "create_transfers",
             Self::SetLimits(_) => "set_limits",
             Self::PostPendingChains(_) => "post_pending_chains",
             Self::VoidPendingChains(_) => "void_pending_chains",
             Self::PutProducts(_) => "put_product",
-            Self::Loans(op, _) | Self::Agreements(op, _) => op,
+            Self::LoanEvents(op, _) | Self::Agreements(op, _) => op,
             Self::DayEnd(_) => "day_end",
             Self::PutDepositProducts(_) => "put_deposit_product",
             Self::Report(report) => report.op(),
@@ -116,7 +116,7 @@ impl ExecCommand {
             Self::AccountBalances(_) => "get_account_balances",
             Self::QueryAccounts(_) => "query_accounts",
             Self::QueryTransfers(_) => "query_transfers",
-            Self::Tick(_) => "tick",
+            Self::AdvanceClock(_) => "tick",
         }
     }
 }
@@ -163,7 +163,7 @@ pub fn parse_command(json: &Json) -> Result<ExecCommand, FieldError> {
             }
             if let Some(operation) = WriteOperation::from_name(op) {
                 return if operation.spec().area == OperationArea::Loans {
-                    Ok(ExecCommand::Loans(operation.name(), parse_loan_events(op, json, fields)?))
+                    Ok(ExecCommand::LoanEvents(operation.name(), parse_loan_events(op, json, fields)?))
                 } else {
                     Ok(ExecCommand::Agreements(
                         operation.name(),
@@ -194,7 +194,7 @@ fn parse_create_accounts(fields: &[JsonField]) -> Result<ExecCommand, FieldError
     let events = parse_batch_field(fields, "events", EVENTS_MAX, parse_account_event)?;
     let plain = |event: &CreateAccountEvent| match event {
         CreateAccountEvent::Plain(account) => Some(*account),
-        CreateAccountEvent::Opening(_) => None,
+        CreateAccountEvent::WithLimitOrBalance(_) => None,
     };
     if let Some(accounts) = events.iter().map(plain).collect() {
         return Ok(ExecCommand::CreateAccounts(accounts));
@@ -207,7 +207,9 @@ fn parse_create_accounts(fields: &[JsonField]) -> Result<ExecCommand, FieldError
         );
         return Err(FieldPath::Root.field("events").field_error(reason));
     }
-    Ok(ExecCommand::OpenAccounts(events.into_iter().map(CreateAccountEvent::into_opening).collect()))
+    Ok(ExecCommand::CreateAccountsWithOpening(
+        events.into_iter().map(CreateAccountEvent::into_opening).collect(),
+    ))
 }
 
 fn parse_create_transfers(fields: &[JsonField]) -> Result<ExecCommand, FieldError> {
@@ -234,7 +236,7 @@ fn parse_clock_advance(fields: &[JsonField]) -> Result<ExecCommand, FieldError> 
     if nanoseconds > TIMESTAMP_MAX.get() {
         return Err(path.field_error(format!("exceeds the maximum of {TIMESTAMP_MAX}")));
     }
-    Ok(ExecCommand::Tick(nanoseconds))
+    Ok(ExecCommand::AdvanceClock(nanoseconds))
 }
 
 #[cfg(test)]
@@ -286,7 +288,7 @@ mod tests {
             let command = parse_test_line(example).unwrap_or_else(|error| panic!("{example}: {error:?}"));
             assert_eq!(command.op(), name);
             let mut feed = String::new();
-            if let ExecCommand::Loans(_, events) = command {
+            if let ExecCommand::LoanEvents(_, events) = command {
                 let order = events[0].clone().into_command();
                 assert_eq!(order.act.operation(), operation);
                 assert_eq!(LOAN_OPS[usize::from(order.act.number()) - 1], name);
@@ -396,7 +398,7 @@ mod tests {
     fn account_accepts_limit_and_opening_balance() {
         let line = r#"{"op":"create_accounts","events":[{"id":1,"ledger":1,"code":1},{"id":2,"limit":"500",
             "opening_balance":{"side":"credit","amount":"70","contra_account_id":9,"transfer_id":"0x77"}}]}"#;
-        let ExecCommand::OpenAccounts(openings) = parse_test_line(line).unwrap() else {
+        let ExecCommand::CreateAccountsWithOpening(openings) = parse_test_line(line).unwrap() else {
             panic!("unexpected command")
         };
         assert!(!openings[0].has_balance());

@@ -19,7 +19,7 @@ pub struct PayoffQuoteRequest {
     /// The loan.
     pub loan_id: LoanId,
     /// The settlement date. Defaults to the business date.
-    pub on: Option<Day>,
+    pub settlement_date: Option<Day>,
 }
 
 /// A request for a loan as a rescheduling would leave it.
@@ -89,12 +89,12 @@ impl ReportRequest for PayoffQuoteRequest {
         let fields = ObjectFields::from_json(&json, &FieldPath::Root, &["op", "loan_id", "on"])?;
         Ok(Self {
             loan_id: fields.parse_required("loan_id", id)?,
-            on: fields.parse_optional("on", parse_date)?,
+            settlement_date: fields.parse_optional("on", parse_date)?,
         })
     }
 
     fn to_json_fields(&self) -> String {
-        format!(",\"loan_id\":\"{}\"{}", self.loan_id, format_optional_date_field("on", self.on))
+        format!(",\"loan_id\":\"{}\"{}", self.loan_id, format_optional_date_field("on", self.settlement_date))
     }
 
     fn requested_ids(&self) -> Vec<String> {
@@ -107,13 +107,13 @@ impl PayoffQuoteRequest {
     pub fn compute_quote(&self, book: &Book) -> Option<LoanQuoteResponse> {
         let [id, product_id, account_id] = loan_authorization_ids(book, self.loan_id)?;
         let today = book.loans().business_date().and_then(|date| Day::from_number(date.get()));
-        let result = book.loans().quote_payoff(self.loan_id, self.on, book.accounts());
+        let result = book.loans().quote_payoff(self.loan_id, self.settlement_date, book.accounts());
         let quote = result.ok();
         Some(LoanQuoteResponse {
             id,
             product_id,
             account_id,
-            on: self.on.or(today)?.to_string(),
+            on: self.settlement_date.or(today)?.to_string(),
             status: status_name_of_result(&result),
             payoff: MinorUnits(quote.map_or(0, |quote| quote.payoff.get())),
             owed: quote.map(|quote| quote.owed).unwrap_or_default().to_response(),

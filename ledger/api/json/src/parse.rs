@@ -56,9 +56,9 @@ pub fn parse(text: &str) -> Result<Json<'_>, SyntaxError> {
     parse_document(TextCursor {
         text,
         offset: 0,
-        list_max: usize::MAX,
-        values_left: usize::MAX,
-        last_field_count: 0,
+        list_length_max: usize::MAX,
+        value_budget: usize::MAX,
+        last_object_field_count: 0,
     })
 }
 
@@ -68,9 +68,9 @@ pub fn parse_request(text: &str) -> Result<Json<'_>, SyntaxError> {
     parse_document(TextCursor {
         text,
         offset: 0,
-        list_max: REQUEST_LIST_LENGTH_MAX,
-        values_left: REQUEST_JSON_VALUES_MAX,
-        last_field_count: 0,
+        list_length_max: REQUEST_LIST_LENGTH_MAX,
+        value_budget: REQUEST_JSON_VALUES_MAX,
+        last_object_field_count: 0,
     })
 }
 
@@ -88,10 +88,10 @@ fn parse_document(mut cursor: TextCursor<'_>) -> Result<Json<'_>, SyntaxError> {
 struct TextCursor<'a> {
     text: &'a str,
     offset: usize,
-    list_max: usize,
-    values_left: usize,
+    list_length_max: usize,
+    value_budget: usize,
     /// The size of the last complete object, unless a later one has used it. The records of a batch have equal sizes.
-    last_field_count: usize,
+    last_object_field_count: usize,
 }
 
 impl<'a> TextCursor<'a> {
@@ -122,10 +122,10 @@ impl<'a> TextCursor<'a> {
         if depth > JSON_DEPTH_MAX {
             return Err(self.syntax_error("nested too deeply"));
         }
-        if self.values_left == 0 {
+        if self.value_budget == 0 {
             return Err(self.syntax_error("more than 1048576 values: send several requests"));
         }
-        self.values_left -= 1;
+        self.value_budget -= 1;
         match self.peek() {
             None => Err(self.syntax_error("unexpected end of input, expected a value")),
             Some(b'{') => self.parse_object(depth),
@@ -174,7 +174,7 @@ impl<'a> TextCursor<'a> {
 
     fn parse_object(&mut self, depth: usize) -> Result<Json<'a>, SyntaxError> {
         self.offset += 1;
-        let mut fields = Vec::with_capacity(std::mem::take(&mut self.last_field_count));
+        let mut fields = Vec::with_capacity(std::mem::take(&mut self.last_object_field_count));
         self.skip_whitespace();
         if self.consume_if_next(b'}') {
             return Ok(Json::Object(fields));
@@ -199,7 +199,7 @@ impl<'a> TextCursor<'a> {
             fields.push((name, self.parse_value(depth + 1)?));
             self.skip_whitespace();
             if self.consume_if_next(b'}') {
-                self.last_field_count = fields.len();
+                self.last_object_field_count = fields.len();
                 return Ok(Json::Object(fields));
             }
             if !self.consume_if_next(b',') {
@@ -220,7 +220,7 @@ impl<'a> TextCursor<'a> {
             if self.peek() == Some(b']') {
                 return Err(self.syntax_error("trailing comma before ]: remove it"));
             }
-            if values.len() == self.list_max {
+            if values.len() == self.list_length_max {
                 return Err(self.syntax_error("the list is too long: a command accepts at most 8189 events"));
             }
             values.push(self.parse_value(depth + 1)?);

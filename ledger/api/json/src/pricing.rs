@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 /// Parses the pricing rules among a product's fields.
 pub(crate) fn parse_pricing(fields: &ObjectFields) -> Result<ProductPricingRules, FieldError> {
     Ok(ProductPricingRules {
-        floating: fields.parse_optional("floating", parse_floating_rate)?,
+        floating_rate: fields.parse_optional("floating", parse_floating_rate)?,
         repricing: fields.parse_optional("repricing", parse_repricing)?,
         amortises_fee: fields.parse_optional("amortise_disbursement_fee", parse_boolean)?.unwrap_or_default(),
     })
@@ -44,7 +44,7 @@ fn parse_repricing(json: &Json, path: &FieldPath) -> Result<Repricing, FieldErro
 
 /// Returns the pricing rules under their names in `put_product`. An unset rule is `None`.
 pub(crate) fn pricing_rule_fields(pricing: &ProductPricingRules) -> [(&'static str, Option<Value>); 3] {
-    let floating = pricing.floating.map(|FloatingRate { reference, from, margin }| {
+    let floating = pricing.floating_rate.map(|FloatingRate { reference, from, margin }| {
         let mut value = json!({"reference": reference.to_string(), "from": from.to_string()});
         if let Some(margin) = margin {
             value["margin"] = json!(margin.to_string());

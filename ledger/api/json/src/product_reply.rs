@@ -36,7 +36,7 @@ pub enum TermSource {
     Default,
     /// Each loan specifies the value. The term's value is the default for loans that omit it; without a
     /// value, the loan must specify it.
-    Loan,
+    SetPerLoan,
 }
 
 /// A term of a product.
@@ -69,7 +69,7 @@ impl ProductResponse {
         let mut fields = product_definition_fields(&self.product);
         fields.insert("product_version".to_owned(), json!(self.version));
         fields.insert("defaults".to_owned(), json!(names(TermSource::Default)));
-        fields.insert("left_to_loans".to_owned(), json!(names(TermSource::Loan)));
+        fields.insert("left_to_loans".to_owned(), json!(names(TermSource::SetPerLoan)));
         Value::Object(fields)
     }
 }
@@ -84,7 +84,7 @@ impl JsonResponse for ProductResponse {
 pub fn product_definition_fields(product: &Product) -> Map<String, Value> {
     let identity = [("id", json!(product.id.to_string())), ("ledger", json!(product.ledger.get()))];
     let product_terms =
-        list_product_terms(product).into_iter().filter(|term| term.source != TermSource::Loan);
+        list_product_terms(product).into_iter().filter(|term| term.source != TermSource::SetPerLoan);
     let product_terms = product_terms.filter_map(|term| Some((term.name, term.value?)));
     identity.into_iter().chain(product_terms).map(|(name, value)| (name.to_owned(), value)).collect()
 }
@@ -146,7 +146,7 @@ fn list_schedule_terms(terms: &SpecifiedTerms) -> Vec<ProductTerm> {
     let terms = specified.into_iter().filter_map(|(name, value, default)| match (value, default) {
         (Some(value), _) => Some(ProductTerm { name, value: Some(value), source: TermSource::Product }),
         (None, None) if !is_required(name) => None,
-        (None, default) => Some(ProductTerm { name, value: default, source: TermSource::Loan }),
+        (None, default) => Some(ProductTerm { name, value: default, source: TermSource::SetPerLoan }),
     });
     terms.collect()
 }
@@ -354,13 +354,13 @@ mod tests {
         );
         assert_eq!(
             term_value_and_source(&product, "interest"),
-            Some((Some(json!("declining")), TermSource::Loan))
+            Some((Some(json!("declining")), TermSource::SetPerLoan))
         );
         assert_eq!(
             term_value_and_source(&product, "annual_rate"),
-            Some((Some(json!("0")), TermSource::Loan))
+            Some((Some(json!("0")), TermSource::SetPerLoan))
         );
-        assert_eq!(term_value_and_source(&product, "periods"), Some((None, TermSource::Loan)));
+        assert_eq!(term_value_and_source(&product, "periods"), Some((None, TermSource::SetPerLoan)));
         assert_eq!(
             term_value_and_source(&product, "penalty_multiple"),
             Some((Some(json!("1.5")), TermSource::Default))

@@ -18,7 +18,7 @@ pub enum RangeError {
     },
     /// The upper bound is below the lower bound.
     #[error("{text}: the range ends before it starts; put the lower bound first")]
-    Reversed {
+    EndBeforeStart {
         /// The rejected range.
         text: String,
     },
@@ -26,12 +26,12 @@ pub enum RangeError {
 
 /// A name that is not one of a field's flags.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("unknown flag {name:?}; expected one of {}", known.join(", "))]
+#[error("unknown flag {name:?}; expected one of {}", valid_names.join(", "))]
 pub struct UnknownFlagError {
     /// The rejected name.
     pub name: String,
     /// The valid names.
-    pub known: Vec<&'static str>,
+    pub valid_names: Vec<&'static str>,
 }
 
 /// An integer type with a maximum value.
@@ -59,7 +59,7 @@ fn parse_inclusive_range<T: PartialOrd + Copy>(
     let low = if low.is_empty() { min } else { parse_bound(low)? };
     let high = if high.is_empty() { max } else { parse_bound(high)? };
     if high < low {
-        return Err(RangeError::Reversed { text: text.to_owned() });
+        return Err(RangeError::EndBeforeStart { text: text.to_owned() });
     }
     Ok((low..=high).into())
 }
@@ -99,7 +99,7 @@ pub fn parse_flag_names<'a, T: Copy>(
         let flag = known.iter().find(|(known, _)| *known == name).map(|(_, flag)| *flag);
         flag.map(|flag| combine(combined, flag)).ok_or_else(|| UnknownFlagError {
             name: name.to_owned(),
-            known: known.iter().map(|(name, _)| *name).collect(),
+            valid_names: known.iter().map(|(name, _)| *name).collect(),
         })
     })
 }

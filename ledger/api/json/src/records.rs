@@ -15,7 +15,7 @@ pub enum CreateAccountEvent {
     /// An account without a limit or an opening balance.
     Plain(Account),
     /// An account with a limit, an opening balance, or both.
-    Opening(AccountOpening),
+    WithLimitOrBalance(AccountOpening),
 }
 
 impl CreateAccountEvent {
@@ -24,7 +24,7 @@ impl CreateAccountEvent {
     pub fn into_opening(self) -> AccountOpening {
         match self {
             Self::Plain(account) => AccountOpening { account, ..AccountOpening::default() },
-            Self::Opening(opening) => opening,
+            Self::WithLimitOrBalance(opening) => opening,
         }
     }
 }
@@ -59,7 +59,7 @@ pub fn parse_account_event(json: &Json, path: &FieldPath) -> Result<CreateAccoun
     Ok(if is_plain {
         CreateAccountEvent::Plain(opening.account)
     } else {
-        CreateAccountEvent::Opening(opening)
+        CreateAccountEvent::WithLimitOrBalance(opening)
     })
 }
 

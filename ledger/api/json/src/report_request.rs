@@ -8,11 +8,11 @@ use fen_book::AccountId;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ReportParameters {
     /// No parameters.
-    Nothing,
+    NoParameters,
     /// `ids`. Each id has one result, which may be absent.
     Ids,
     /// `account_id`.
-    Account,
+    AccountId,
     /// Optional fields, which REST takes from the query string, and `loan_id` if the path has a parameter.
     /// There is one result, which may be absent. REST sends every value except a `bool` as a string.
     Query(&'static [QueryParameter]),
@@ -24,14 +24,18 @@ pub struct QueryParameter {
     /// The name of the field.
     pub name: &'static str,
     /// The type in the REST schemas, such as `date`, `decimal`, `u16` or `bool`.
-    pub kind: &'static str,
+    pub schema_type: &'static str,
     /// The description.
     pub description: &'static str,
 }
 
 impl QueryParameter {
-    pub(crate) const fn new(name: &'static str, kind: &'static str, description: &'static str) -> Self {
-        Self { name, kind, description }
+    pub(crate) const fn new(
+        name: &'static str,
+        schema_type: &'static str,
+        description: &'static str,
+    ) -> Self {
+        Self { name, schema_type, description }
     }
 }
 

@@ -22,9 +22,9 @@ static SHOW_IDS_INSTEAD_OF_TEXT: LazyLock<bool> =
 
 /// One area in one language.
 pub(crate) struct CatalogueFile {
-    pub(crate) tag: &'static str,
-    pub(crate) area: &'static str,
-    pub(crate) source: &'static str,
+    pub(crate) language_tag: &'static str,
+    pub(crate) feature_area: &'static str,
+    pub(crate) fluent_source: &'static str,
     parsed: OnceLock<ParsedFile>,
 }
 
@@ -32,7 +32,7 @@ struct ParsedFile {
     resource: Arc<FluentResource>,
     bundle: FluentBundle<Arc<FluentResource>>,
     /// The messages without arguments, by id. An attribute's key is `id.attribute`.
-    texts: HashMap<String, String>,
+    plain_messages_by_id: HashMap<String, String>,
 }
 
 include!(concat!(env!("OUT_DIR"), "/files.rs"));
@@ -43,20 +43,24 @@ pub(crate) fn catalogue_files() -> &'static [CatalogueFile] {
 }
 
 impl CatalogueFile {
-    const fn new(tag: &'static str, area: &'static str, source: &'static str) -> Self {
-        Self { tag, area, source, parsed: OnceLock::new() }
+    const fn new(
+        language_tag: &'static str,
+        feature_area: &'static str,
+        fluent_source: &'static str,
+    ) -> Self {
+        Self { language_tag, feature_area, fluent_source, parsed: OnceLock::new() }
     }
 
     fn parsed(&self) -> &ParsedFile {
         self.parsed.get_or_init(|| {
-            let resource = FluentResource::try_new(self.source.to_owned());
+            let resource = FluentResource::try_new(self.fluent_source.to_owned());
             let resource = Arc::new(resource.unwrap_or_else(|(valid_entries, _)| valid_entries));
-            let locale: LanguageIdentifier = self.tag.parse().unwrap_or_default();
+            let locale: LanguageIdentifier = self.language_tag.parse().unwrap_or_default();
             let mut bundle = FluentBundle::new_concurrent(vec![locale]);
             bundle.set_use_isolating(false);
             bundle.add_function("COUNT", fluent_count_function).expect("the bundle is empty");
             bundle.add_resource_overriding(Arc::clone(&resource));
-            let texts = fluent_patterns_by_id(&resource)
+            let plain_messages_by_id = fluent_patterns_by_id(&resource)
                 .into_iter()
                 .filter(|(_, pattern)| pattern_variables(pattern).is_empty())
                 .map(|(id, pattern)| {
@@ -68,7 +72,7 @@ impl CatalogueFile {
                     (id, text)
                 })
                 .collect();
-            ParsedFile { resource, bundle, texts }
+            ParsedFile { resource, bundle, plain_messages_by_id }
         })
     }
 
@@ -138,9 +142,10 @@ fn inline_expression_variables<'s>(inline: &InlineExpression<&'s str>) -> Vec<&'
 /// Returns the file whose area is the longest prefix of the id.
 pub(crate) fn file_for_message(language: Language, id: &str) -> Option<&'static CatalogueFile> {
     let has_id = |file: &&CatalogueFile| {
-        file.tag == language.tag() && id.strip_prefix(file.area).is_some_and(|rest| rest.starts_with('-'))
+        file.language_tag == language.tag()
+            && id.strip_prefix(file.feature_area).is_some_and(|rest| rest.starts_with('-'))
     };
-    FILES.iter().filter(has_id).max_by_key(|file| file.area.len())
+    FILES.iter().filter(has_id).max_by_key(|file| file.feature_area.len())
 }
 
 /// Returns the id of the message for a code. Characters that an id cannot contain become hyphens.
@@ -151,7 +156,7 @@ pub(crate) fn message_id_for_code(area: &str, code: &str) -> String {
 
 /// Returns the ids of an area in a language, in file order. An attribute's id is `id.attribute`.
 pub fn message_ids(language: Language, area: &str) -> Vec<String> {
-    let files = FILES.iter().filter(|file| file.tag == language.tag() && file.area == area);
+    let files = FILES.iter().filter(|file| file.language_tag == language.tag() && file.feature_area == area);
     files.flat_map(CatalogueFile::patterns).map(|(id, _)| id).collect()
 }
 
@@ -165,7 +170,7 @@ pub fn message_argument_names(id: &str) -> Vec<&'static str> {
 impl Language {
     /// Returns a message without arguments, or an attribute (`id.attribute`), if this language has it.
     pub fn find_message(self, id: &str) -> Option<&'static str> {
-        file_for_message(self, id)?.parsed().texts.get(id).map(String::as_str)
+        file_for_message(self, id)?.parsed().plain_messages_by_id.get(id).map(String::as_str)
     }
 
     /// Returns the message of an area for a code, such as a status, if this language has one.

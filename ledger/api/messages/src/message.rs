@@ -12,7 +12,7 @@ use std::ops::Deref;
 #[derive(Clone, Debug)]
 pub struct LocalizableMessage {
     english: Box<str>,
-    source: Option<Box<MessageIdAndArguments>>,
+    id_and_arguments: Option<Box<MessageIdAndArguments>>,
 }
 
 #[derive(Clone, Debug)]
@@ -48,7 +48,7 @@ impl LocalizableMessage {
         let arguments = arguments.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
         let source = MessageIdAndArguments { id, arguments };
         let english = source.format(Language::English, Self::to_string).into();
-        Self { english, source: Some(Box::new(source)) }
+        Self { english, id_and_arguments: Some(Box::new(source)) }
     }
 
     /// Returns the English text.
@@ -58,13 +58,13 @@ impl LocalizableMessage {
 
     /// Returns the English text of the argument with this name, if the message has one.
     pub fn argument(&self, name: &str) -> Option<&str> {
-        let (_, value) = self.source.as_ref()?.arguments.iter().find(|(key, _)| key == name)?;
+        let (_, value) = self.id_and_arguments.as_ref()?.arguments.iter().find(|(key, _)| key == name)?;
         Some(value.as_str())
     }
 
     /// Returns the text in a language. `without_id` renders a message or an argument that has no id.
     pub fn render(&self, language: Language, without_id: fn(&str) -> String) -> String {
-        match &self.source {
+        match &self.id_and_arguments {
             Some(source) => source.format(language, |argument| argument.render(language, without_id)),
             None => without_id(&self.english),
         }
@@ -73,13 +73,13 @@ impl LocalizableMessage {
 
 impl From<String> for LocalizableMessage {
     fn from(text: String) -> Self {
-        Self { english: text.into(), source: None }
+        Self { english: text.into(), id_and_arguments: None }
     }
 }
 
 impl From<&str> for LocalizableMessage {
     fn from(text: &str) -> Self {
-        Self { english: text.into(), source: None }
+        Self { english: text.into(), id_and_arguments: None }
     }
 }
 

@@ -45,7 +45,7 @@ fn source_string_literals() -> BTreeSet<&'static str> {
 }
 
 fn files_for_language(language: Language) -> impl Iterator<Item = &'static CatalogueFile> {
-    catalogue_files().iter().filter(move |file| file.tag == language.tag())
+    catalogue_files().iter().filter(move |file| file.language_tag == language.tag())
 }
 
 /// Returns the crate directory that reads an area through a generated struct.
@@ -105,16 +105,17 @@ fn find_macro_calls(name: &str) -> Vec<(&'static str, &'static str, BTreeSet<&'s
 #[test]
 fn files_are_valid_and_ids_are_unique_and_in_their_area() {
     for file in catalogue_files() {
-        let name = format!("{}/{}", file.tag, file.area);
-        let language = Language::ALL.into_iter().find(|language| language.tag() == file.tag).expect(&name);
-        if let Err((_, errors)) = FluentResource::try_new(file.source.to_owned()) {
+        let name = format!("{}/{}", file.language_tag, file.feature_area);
+        let language =
+            Language::ALL.into_iter().find(|language| language.tag() == file.language_tag).expect(&name);
+        if let Err((_, errors)) = FluentResource::try_new(file.fluent_source.to_owned()) {
             panic!("{name}: {errors:?}");
         }
         let mut known = BTreeSet::new();
         for (id, _) in file.patterns() {
             assert_eq!(
-                file_for_message(language, &id).map(|file| file.area),
-                Some(file.area),
+                file_for_message(language, &id).map(|file| file.feature_area),
+                Some(file.feature_area),
                 "{name}: {id}"
             );
             assert!(known.insert(id.clone()), "{name}: {id} is duplicated");
@@ -126,16 +127,17 @@ fn files_are_valid_and_ids_are_unique_and_in_their_area() {
 fn every_language_has_every_id_with_the_same_arguments() {
     // Each message's arguments: all of them, and those that it prints.
     let messages = |language, area: &str| -> BTreeMap<String, [BTreeSet<&str>; 2]> {
-        let patterns =
-            files_for_language(language).filter(|file| file.area == area).flat_map(CatalogueFile::patterns);
+        let patterns = files_for_language(language)
+            .filter(|file| file.feature_area == area)
+            .flat_map(CatalogueFile::patterns);
         patterns
             .map(|(id, pattern)| {
                 (id, [pattern_variables(pattern).into_iter().collect(), interpolated_arguments(pattern)])
             })
             .collect()
     };
-    for area in catalogue_files().iter().map(|file| file.area).collect::<BTreeSet<_>>() {
-        let has_english = files_for_language(Language::English).any(|file| file.area == area);
+    for area in catalogue_files().iter().map(|file| file.feature_area).collect::<BTreeSet<_>>() {
+        let has_english = files_for_language(Language::English).any(|file| file.feature_area == area);
         let languages = &Language::ALL[usize::from(!has_english)..];
         let expected = messages(languages[0], area);
         for language in languages {
@@ -169,9 +171,9 @@ fn every_id_in_the_source_exists_and_receives_its_arguments() {
     for (path, template, names) in find_macro_calls("fill") {
         // A template in a variable is checked by a debug assertion when it is formatted.
         let Some((_, field)) = template.rsplit_once('.') else { continue };
-        let areas =
-            files_for_language(Language::English).filter(|file| consumer_source_dir(file.area).is_some());
-        let mut candidates = areas.map(|file| format!("{}-{}", file.area, field.replace('_', "-")));
+        let areas = files_for_language(Language::English)
+            .filter(|file| consumer_source_dir(file.feature_area).is_some());
+        let mut candidates = areas.map(|file| format!("{}-{}", file.feature_area, field.replace('_', "-")));
         assert!(
             candidates.any(|id| names == message_argument_names(&id).into_iter().collect()),
             "{path}: {template}"
@@ -189,19 +191,19 @@ fn no_id_is_unused() {
     let is_name_character = |character: char| character.is_alphanumeric() || character == '_';
     let mut unused = Vec::new();
     for file in files_for_language(Language::Chinese) {
-        let reader = consumer_source_dir(file.area);
+        let reader = consumer_source_dir(file.feature_area);
         let readers = SOURCES.iter().filter(|(path, _)| reader.is_some_and(|reader| path.contains(reader)));
         let fields = readers.flat_map(|(_, text)| text.split('.').skip(1));
         let fields: BTreeSet<_> =
             fields.filter_map(|text| text.split(|next| !is_name_character(next)).next()).collect();
-        for id in message_ids(Language::Chinese, file.area) {
-            let key = &id[file.area.len()..];
+        for id in message_ids(Language::Chinese, file.feature_area) {
+            let key = &id[file.feature_area.len()..];
             let is_used = if reader.is_some() {
                 fields.contains(key[1..].replace('-', "_").as_str())
-            } else if AREAS_LOOKED_UP_BY_CODE.contains(&file.area) {
+            } else if AREAS_LOOKED_UP_BY_CODE.contains(&file.feature_area) {
                 codes.contains(&key.replace('_', "-"))
             } else {
-                let is_checked_by_fen = ["cli-clap", "help", "terms-remedy"].contains(&file.area);
+                let is_checked_by_fen = ["cli-clap", "help", "terms-remedy"].contains(&file.feature_area);
                 is_checked_by_fen || quoted.contains(id.as_str())
             };
             if !is_used {

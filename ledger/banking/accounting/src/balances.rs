@@ -19,9 +19,9 @@ use fen_terms::Day;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum ChartMappingKey {
     /// The account's code.
-    Code(u16),
+    AccountCode(u16),
     /// A loan control account.
-    Loans {
+    LoanControlAccount {
         /// The control account's role.
         role: Role,
         /// The part of the account id that identifies the product; `None` for all products combined.
@@ -37,7 +37,7 @@ impl ChartMappingKey {
             internal::control_account_offset_by(account).unwrap_or((account.id, account.code.get()));
         Self::from_control_id(id)
             .filter(|_| Self::control_role_for_code(code).is_some())
-            .unwrap_or(Self::Code(code))
+            .unwrap_or(Self::AccountCode(code))
     }
 
     /// Returns the key for an id that has the form of a control account id.
@@ -46,7 +46,7 @@ impl ChartMappingKey {
         let role = Role::ALL.iter().find(|candidate| candidate.number() == role)?;
         let is_internal = id.get() >> 64 == u128::from(u64::MAX);
         let product = product.iter().rev().fold(0, |bits: u64, byte| bits << 8 | u64::from(*byte));
-        is_internal.then_some(Self::Loans { role: *role, product: Some(product) })
+        is_internal.then_some(Self::LoanControlAccount { role: *role, product: Some(product) })
     }
 
     /// Returns the role of control accounts with this code.
@@ -62,13 +62,13 @@ pub struct MappingKeyBalance {
     /// The numeric code of the currency or other asset.
     pub ledger: u32,
     /// The mapping key.
-    pub source: ChartMappingKey,
+    pub mapping_key: ChartMappingKey,
     /// The number of accounts.
-    pub accounts: u64,
+    pub account_count: u64,
     /// Total debits and credits.
-    pub sum: DebitsAndCredits,
+    pub turnover: DebitsAndCredits,
     /// The sum of all net debit balances and the sum of all net credit balances.
-    pub balances: DebitsAndCredits,
+    pub net_balances: DebitsAndCredits,
 }
 
 /// Returns all balances at the end of a business date, or the current balances. `splits` selects the roles
@@ -85,29 +85,35 @@ pub fn balances_by_mapping_key(
     for line in books.trial_balance(as_of)? {
         let role = ChartMappingKey::control_role_for_code(line.code).filter(|_| line.role.is_some());
         if role.is_none_or(|role| !splits(role)) && line.code != internal::YEAR_END_CLOSING_CODE {
-            let source = role.map_or(ChartMappingKey::Code(line.code), |role| ChartMappingKey::Loans {
-                role,
-                product: None,
+            let mapping_key = role.map_or(ChartMappingKey::AccountCode(line.code), |role| {
+                ChartMappingKey::LoanControlAccount { role, product: None }
             });
-            let sum = DebitsAndCredits { debits: line.debits, credits: line.credits };
-            let balances = DebitsAndCredits { debits: line.debit_balances, credits: line.credit_balances };
+            let turnover = DebitsAndCredits { debits: line.debits, credits: line.credits };
+            let net_balances =
+                DebitsAndCredits { debits: line.debit_balances, credits: line.credit_balances };
             all.push(MappingKeyBalance {
                 ledger: line.ledger,
-                source,
-                accounts: line.accounts,
-                sum,
-                balances,
+                mapping_key,
+                account_count: line.accounts,
+                turnover,
+                net_balances,
             });
             continue;
         }
         for account in accounts_with_code(books, line.ledger, line.code)? {
-            let balances = match as_of {
+            let net_balances = match as_of {
                 Some(date) => opening_and_closing_balances(books, account.id, None, date)?.1,
                 None => account_balances(&account),
             };
-            let source = ChartMappingKey::from_account(&account);
-            let sum = posted_debits_and_credits(&balances);
-            all.push(MappingKeyBalance { ledger: line.ledger, source, accounts: 1, sum, balances: sum });
+            let mapping_key = ChartMappingKey::from_account(&account);
+            let turnover = posted_debits_and_credits(&net_balances);
+            all.push(MappingKeyBalance {
+                ledger: line.ledger,
+                mapping_key,
+                account_count: 1,
+                turnover,
+                net_balances: turnover,
+            });
         }
     }
     Ok(all)
@@ -211,7 +217,7 @@ mod tests {
     fn accounts_are_mapped_by_role_or_code() {
         let account = |id, code| Account { id, code: Code::new(code), ..Account::default() };
         let control = account(control_account(101, Role::FeeIncome), CONTROL_CODE + 5);
-        let fee_source = ChartMappingKey::Loans {
+        let fee_source = ChartMappingKey::LoanControlAccount {
             role: Role::FeeIncome,
             product: Some(control_account_product_bits(101)),
         };
@@ -224,15 +230,15 @@ mod tests {
         let deposit_control = account(AccountId::new(u128::from(u64::MAX) << 64 | 0x65f0), 9_050);
         assert_eq!(
             ChartMappingKey::from_account(&internal::closing_account(&deposit_control)),
-            ChartMappingKey::Code(9_050)
+            ChartMappingKey::AccountCode(9_050)
         );
         assert_eq!(
             ChartMappingKey::from_account(&account(AccountId::new(7), CONTROL_CODE + 5)),
-            ChartMappingKey::Code(9_005)
+            ChartMappingKey::AccountCode(9_005)
         );
         assert_eq!(
             ChartMappingKey::from_account(&internal::position_account(840)),
-            ChartMappingKey::Code(internal::POSITION_ACCOUNT_CODE)
+            ChartMappingKey::AccountCode(internal::POSITION_ACCOUNT_CODE)
         );
     }
 }

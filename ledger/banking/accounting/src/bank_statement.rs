@@ -28,7 +28,7 @@ pub struct BankStatementEntry {
     /// Narrative text.
     pub text: String,
     /// The individual payments, if the other bank booked several as one batch entry.
-    pub parts: Vec<BankStatementEntry>,
+    pub batched_payments: Vec<BankStatementEntry>,
 }
 
 /// The reason why an item in the file does not count as booked.
@@ -57,9 +57,9 @@ pub struct BankStatement {
     /// The account's currency.
     pub currency: Option<Currency>,
     /// Opening balance and its date.
-    pub opening: Option<(Day, i128)>,
+    pub opening_balance: Option<(Day, i128)>,
     /// Closing balance and its date.
-    pub closing: Option<(Day, i128)>,
+    pub closing_balance: Option<(Day, i128)>,
     /// Whether another page follows, in which case the closing balance is intermediate.
     pub has_next_page: bool,
     /// The page number, if the file gives one.
@@ -69,14 +69,16 @@ pub struct BankStatement {
     /// Booked entries, in file order.
     pub entries: Vec<BankStatementEntry>,
     /// Items in the file that the other bank has not booked.
-    pub skipped: Vec<(UnbookedReason, BankStatementEntry)>,
+    pub unbooked_entries: Vec<(UnbookedReason, BankStatementEntry)>,
 }
 
 impl BankStatement {
     /// Returns whether the opening balance plus the entries equals the closing balance. A truncated or
     /// altered statement fails this check.
     fn entries_match_balances(&self) -> bool {
-        let (Some((_, opening)), Some((_, closing))) = (self.opening, self.closing) else { return true };
+        let (Some((_, opening)), Some((_, closing))) = (self.opening_balance, self.closing_balance) else {
+            return true;
+        };
         self.entries.iter().try_fold(opening, |sum, entry| sum.checked_add(entry.amount)) == Some(closing)
     }
 
@@ -92,24 +94,29 @@ impl BankStatement {
     fn can_follow_page(&self, previous: &Self) -> bool {
         let by_number =
             previous.page.zip(self.page).map(|(previous, page)| page.checked_sub(1) == Some(previous));
-        let by_balance = previous.closing.zip(self.opening).map(|(closing, opening)| closing.1 == opening.1);
-        let is_earlier =
-            previous.closing.zip(self.closing).is_some_and(|(previous, closing)| closing.0 < previous.0);
-        let is_linked = by_number.or(by_balance).unwrap_or(self.opening.is_none());
+        let by_balance = previous
+            .closing_balance
+            .zip(self.opening_balance)
+            .map(|(closing, opening)| closing.1 == opening.1);
+        let is_earlier = previous
+            .closing_balance
+            .zip(self.closing_balance)
+            .is_some_and(|(previous, closing)| closing.0 < previous.0);
+        let is_linked = by_number.or(by_balance).unwrap_or(self.opening_balance.is_none());
         is_linked && by_balance != Some(false) && !is_earlier
     }
 
     /// Returns the last date that the statement mentions.
     fn last_day(&self) -> Option<Day> {
-        let balances = [self.opening, self.closing].into_iter().flatten().map(|(day, _)| day);
+        let balances = [self.opening_balance, self.closing_balance].into_iter().flatten().map(|(day, _)| day);
         balances.chain(self.entries.iter().map(|entry| entry.booked_on)).max()
     }
 
     /// Returns whether this is only an interim report, with no booked entries.
     fn is_interim(&self) -> bool {
         self.entries.is_empty()
-            && self.closing.is_none()
-            && self.skipped.iter().any(|(reason, _)| *reason == UnbookedReason::Interim)
+            && self.closing_balance.is_none()
+            && self.unbooked_entries.iter().any(|(reason, _)| *reason == UnbookedReason::Interim)
     }
 }
 
@@ -127,7 +134,7 @@ fn normalize_account(name: &str) -> String {
 /// Returns the final closing balance among statements of one account. If several close on the last day, picks
 /// the balance that no other statement opens with.
 pub fn last_balance(statements: &[BankStatement]) -> Option<(Day, i128)> {
-    let closing = |statement: &BankStatement| statement.closing;
+    let closing = |statement: &BankStatement| statement.closing_balance;
     let day = statements.iter().filter_map(closing).map(|(day, _)| day).max()?;
     let on_last_day: Vec<&BankStatement> = statements
         .iter()
@@ -136,9 +143,10 @@ pub fn last_balance(statements: &[BankStatement]) -> Option<(Day, i128)> {
     let opening_balances: HashSet<i128> = on_last_day
         .iter()
         .filter(|statement| {
-            statement.opening.map(|(_, balance)| balance) != closing(statement).map(|(_, balance)| balance)
+            statement.opening_balance.map(|(_, balance)| balance)
+                != closing(statement).map(|(_, balance)| balance)
         })
-        .filter_map(|statement| statement.opening.map(|(_, balance)| balance))
+        .filter_map(|statement| statement.opening_balance.map(|(_, balance)| balance))
         .collect();
     let is_followed = |statement: &&&BankStatement| {
         closing(statement).is_some_and(|(_, balance)| opening_balances.contains(&balance))
@@ -152,11 +160,11 @@ pub fn last_balance(statements: &[BankStatement]) -> Option<(Day, i128)> {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum StatementGap {
     /// The statement with this opening balance is truncated.
-    End((Day, i128)),
+    Truncated((Day, i128)),
     /// Entries are missing between one statement's closing balance and another's opening balance.
-    Between((Day, i128), (Day, i128)),
+    BetweenStatements((Day, i128), (Day, i128)),
     /// The page that ends on this day announces another page, which is missing.
-    NextPage(Option<Day>),
+    MissingNextPage(Option<Day>),
 }
 
 /// Returns the pages that announce a next page that is not among the statements.
@@ -174,37 +182,41 @@ fn pages_without_continuation(statements: &[BankStatement]) -> impl Iterator<Ite
 pub fn find_statement_gaps(statements: &[BankStatement]) -> Vec<StatementGap> {
     let truncated = statements.iter().filter(|statement| statement.is_truncated);
     let mut missing: Vec<StatementGap> =
-        truncated.filter_map(|statement| statement.opening).map(StatementGap::End).collect();
-    missing
-        .extend(pages_without_continuation(statements).map(|page| StatementGap::NextPage(page.last_day())));
+        truncated.filter_map(|statement| statement.opening_balance).map(StatementGap::Truncated).collect();
+    missing.extend(
+        pages_without_continuation(statements).map(|page| StatementGap::MissingNextPage(page.last_day())),
+    );
     missing.dedup();
     // Of several statements that open on the first day, the first is the one that continues no other.
     let is_closing = |balance: i128| {
-        statements.iter().any(|other| other.closing.is_some_and(|closing| closing.1 == balance))
+        statements.iter().any(|other| other.closing_balance.is_some_and(|closing| closing.1 == balance))
     };
-    let openings = statements.iter().filter_map(|statement| statement.opening);
+    let openings = statements.iter().filter_map(|statement| statement.opening_balance);
     let Some(first) = openings.min_by_key(|(day, balance)| (*day, is_closing(*balance))) else {
         return missing;
     };
     let mut gaps = Vec::new();
     for (index, statement) in statements.iter().enumerate() {
-        let Some(opening) = statement.opening.filter(|opening| opening.1 != first.1) else { continue };
+        let Some(opening) = statement.opening_balance.filter(|opening| opening.1 != first.1) else {
+            continue;
+        };
         let others = || {
             let others = statements.iter().enumerate().filter(move |(other, _)| *other != index);
-            others.filter_map(|(_, other)| other.closing)
+            others.filter_map(|(_, other)| other.closing_balance)
         };
         if others().any(|closing| closing.1 == opening.1) {
             continue;
         }
         // An opening balance may be dated either the previous day or the statement day.
-        let until = statement.closing.map_or(opening.0, |(day, _)| day);
+        let until = statement.closing_balance.map_or(opening.0, |(day, _)| day);
         if let Some(before) = others().filter(|closing| closing.0 <= until).max_by_key(|(day, _)| *day) {
             gaps.push((before, opening));
         }
     }
     gaps.sort_unstable();
     gaps.dedup();
-    missing.extend(gaps.into_iter().map(|(closing, opening)| StatementGap::Between(closing, opening)));
+    missing
+        .extend(gaps.into_iter().map(|(closing, opening)| StatementGap::BetweenStatements(closing, opening)));
     missing
 }
 
@@ -230,7 +242,7 @@ pub fn read(bytes: &[u8]) -> Result<Vec<BankStatement>, BankStatementError> {
         return Err(BankStatementError::NoStatement);
     }
     if statements.iter().all(BankStatement::is_interim) {
-        return Err(BankStatementError::InterimReport);
+        return Err(BankStatementError::OnlyInterimReports);
     }
     match statements.iter().find(|statement| !statement.entries_match_balances()) {
         None => Ok(statements),

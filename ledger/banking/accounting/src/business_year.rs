@@ -8,9 +8,9 @@ use fen_terms::Day;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct BusinessYear {
     /// The first day.
-    pub first: Day,
+    pub first_day: Day,
     /// The last day.
-    pub last: Day,
+    pub last_day: Day,
 }
 
 impl BusinessYear {
@@ -20,8 +20,8 @@ impl BusinessYear {
     /// Returns an error if the year is outside the calendar's range.
     pub fn starting_in(year: i32, start_month: u32) -> Result<Self, AccountingError> {
         let first = Day::from_ymd(year, start_month, 1);
-        let last = first.and_then(|first| first.plus_months(12)).and_then(|next| next.plus_days(-1));
-        let days = first.zip(last).map(|(first, last)| Self { first, last });
+        let last_day = first.and_then(|first| first.plus_months(12)).and_then(|next| next.plus_days(-1));
+        let days = first.zip(last_day).map(|(first, last_day)| Self { first_day: first, last_day });
         days.ok_or_else(|| {
             AccountingError::rejected(
                 message!("error-year-is-out-of-range", year),
@@ -34,12 +34,12 @@ impl BusinessYear {
     pub fn containing(day: Day, start_month: u32) -> Self {
         let (year, month, _) = day.ymd();
         let year = if month < start_month { year.saturating_sub(1) } else { year };
-        Self::starting_in(year, start_month).unwrap_or(Self { first: day, last: day })
+        Self::starting_in(year, start_month).unwrap_or(Self { first_day: day, last_day: day })
     }
 
     /// Returns the calendar year, if the fiscal year coincides with one.
     pub fn calendar_year(self) -> Option<i32> {
-        let year = self.first.ymd().0;
+        let year = self.first_day.ymd().0;
         (Self::starting_in(year, 1).ok()? == self).then_some(year)
     }
 
@@ -47,7 +47,7 @@ impl BusinessYear {
     pub(crate) fn id_key_bytes(self) -> Vec<u8> {
         match self.calendar_year() {
             Some(year) => year.to_le_bytes().to_vec(),
-            None => [self.first.number().to_le_bytes(), self.last.number().to_le_bytes()].concat(),
+            None => [self.first_day.number().to_le_bytes(), self.last_day.number().to_le_bytes()].concat(),
         }
     }
 }
@@ -56,7 +56,7 @@ impl core::fmt::Display for BusinessYear {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         match self.calendar_year() {
             Some(year) => write!(f, "{year}"),
-            None => write!(f, "{} to {}", self.first, self.last),
+            None => write!(f, "{} to {}", self.first_day, self.last_day),
         }
     }
 }

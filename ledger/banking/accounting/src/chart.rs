@@ -36,17 +36,17 @@ pub struct ChartAccount {
     /// The owning branch. Empty if the bank has no branches.
     pub branch: String,
     /// Ledger account codes that map to this account.
-    pub codes: Vec<u16>,
+    pub ledger_account_codes: Vec<u16>,
     /// Roles of the loan control accounts that map to this account.
-    pub roles: Vec<Role>,
-    /// The products to which `roles` applies. If empty, all products that are not mapped elsewhere.
+    pub control_account_roles: Vec<Role>,
+    /// The products to which `control_account_roles` applies. If empty, all products that are not mapped elsewhere.
     pub products: Vec<u128>,
     /// The account number under which the balance sheet reports balances on the opposite side, such as
     /// overdrawn customer accounts. Receivables from one customer are not offset against liabilities to
     /// another.
-    pub overdrawn: Option<String>,
+    pub overdraft_account_number: Option<String>,
     /// Line number in the file, or 0 for an account generated for the balance sheet.
-    pub line: usize,
+    pub source_line: usize,
 }
 
 impl ChartAccount {
@@ -65,17 +65,17 @@ pub struct Chart {
     /// The bank's base currency.
     pub currency: Currency,
     /// Number of the account that receives the year's profit or loss.
-    pub retained_earnings: String,
+    pub retained_earnings_account: String,
     /// Number of the inter-branch account.
-    pub between_branches: Option<String>,
+    pub inter_branch_account: Option<String>,
     /// The first month of the fiscal year, 1-based.
-    pub year_begins: u32,
+    pub fiscal_year_start_month: u32,
     /// The accounts, in file order.
     pub accounts: Vec<ChartAccount>,
-    codes: BTreeMap<u16, usize>,
-    roles: BTreeMap<(Role, Option<u64>), usize>,
+    index_by_code: BTreeMap<u16, usize>,
+    index_by_role: BTreeMap<(Role, Option<u64>), usize>,
     /// Maps an account's index to the index of the account that reports its opposite-side balances.
-    overdrawn: BTreeMap<usize, usize>,
+    overdraft_account_indexes: BTreeMap<usize, usize>,
 }
 
 impl Chart {
@@ -83,12 +83,14 @@ impl Chart {
     pub fn index_of(&self, source: ChartMappingKey) -> Option<usize> {
         match source {
             // Charts that predate discount income accounts report them with other interest income.
-            ChartMappingKey::Code(DISCOUNT_INCOME_CODE) => (self.codes.get(&DISCOUNT_INCOME_CODE))
-                .or_else(|| self.codes.get(&DepositRole::InterestIncome.code()))
-                .or_else(|| self.roles.get(&(Role::InterestIncome, None))),
-            ChartMappingKey::Code(code) => self.codes.get(&code),
-            ChartMappingKey::Loans { role, product } => {
-                self.roles.get(&(role, product)).or_else(|| self.roles.get(&(role, None)))
+            ChartMappingKey::AccountCode(DISCOUNT_INCOME_CODE) => {
+                (self.index_by_code.get(&DISCOUNT_INCOME_CODE))
+                    .or_else(|| self.index_by_code.get(&DepositRole::InterestIncome.code()))
+                    .or_else(|| self.index_by_role.get(&(Role::InterestIncome, None)))
+            }
+            ChartMappingKey::AccountCode(code) => self.index_by_code.get(&code),
+            ChartMappingKey::LoanControlAccount { role, product } => {
+                self.index_by_role.get(&(role, product)).or_else(|| self.index_by_role.get(&(role, None)))
             }
         }
         .copied()
@@ -99,9 +101,9 @@ impl Chart {
     pub fn balance_sheet_index(&self, source: ChartMappingKey, side: PostingSide) -> Option<usize> {
         let index = self.index_of(source)?;
         let is_debit = self.accounts[index].kind.is_debit();
-        let is_customer_account = matches!(source, ChartMappingKey::Code(code) if code < CONTROL_CODE);
+        let is_customer_account = matches!(source, ChartMappingKey::AccountCode(code) if code < CONTROL_CODE);
         let is_overdrawn = is_customer_account && is_debit != (side == PostingSide::Debit);
-        self.overdrawn.get(&index).copied().filter(|_| is_overdrawn).or(Some(index))
+        self.overdraft_account_indexes.get(&index).copied().filter(|_| is_overdrawn).or(Some(index))
     }
 
     /// Assigns an account for opposite-side balances to each chart account that may have them: the one it
@@ -110,7 +112,7 @@ impl Chart {
         let mut errors = Vec::new();
         for index in 0..self.accounts.len() {
             let account = &self.accounts[index];
-            if let Some(number) = &account.overdrawn {
+            if let Some(number) = &account.overdraft_account_number {
                 let same_branch = |(_, other): &(usize, &ChartAccount)| other.branch == account.branch;
                 let found = self
                     .accounts_with_number(number)
@@ -118,26 +120,28 @@ impl Chart {
                     .or_else(|| self.accounts_with_number(number).next());
                 match found {
                     Some((other, _)) if !self.accounts[other].kind.is_profit_and_loss() => {
-                        self.overdrawn.insert(index, other);
+                        self.overdraft_account_indexes.insert(index, other);
                     }
                     Some(_) | None => {
-                        errors
-                            .push(ChartAccountError::InvalidOverdrawn(number.clone()).at_line(account.line));
+                        errors.push(
+                            ChartAccountError::InvalidOverdraftAccount(number.clone())
+                                .at_line(account.source_line),
+                        );
                     }
                 }
-            } else if account.kind == AccountKind::Liability && !account.codes.is_empty() {
+            } else if account.kind == AccountKind::Liability && !account.ledger_account_codes.is_empty() {
                 let name = format!("{}, overdrawn", account.name);
-                let (codes, roles, products) = Default::default();
+                let (ledger_account_codes, control_account_roles, products) = Default::default();
                 let added = ChartAccount {
                     name,
                     kind: AccountKind::Asset,
-                    codes,
-                    roles,
+                    ledger_account_codes,
+                    control_account_roles,
                     products,
-                    line: 0,
+                    source_line: 0,
                     ..account.clone()
                 };
-                self.overdrawn.insert(index, self.accounts.len());
+                self.overdraft_account_indexes.insert(index, self.accounts.len());
                 self.accounts.push(added);
             }
         }
@@ -146,7 +150,7 @@ impl Chart {
 
     /// Returns whether a role is split across several accounts by product.
     pub fn splits_by_product(&self, role: Role) -> bool {
-        self.roles.keys().any(|(known, product)| *known == role && product.is_some())
+        self.index_by_role.keys().any(|(known, product)| *known == role && product.is_some())
     }
 
     /// Returns the accounts with this number in all branches.
@@ -159,8 +163,9 @@ impl Chart {
 
     /// Returns the code of the ledger accounts that hold retained earnings.
     pub fn retained_earnings_code(&self) -> u16 {
-        let code =
-            self.accounts_with_number(&self.retained_earnings).find_map(|(_, account)| account.codes.first());
+        let code = self
+            .accounts_with_number(&self.retained_earnings_account)
+            .find_map(|(_, account)| account.ledger_account_codes.first());
         *code.expect("parsing ensures that retained earnings have a code")
     }
 
@@ -169,23 +174,26 @@ impl Chart {
         let mut errors = Vec::new();
         let mut report_duplicate = |key: MappingKey, earlier: usize, later: usize| {
             let [earlier, later] = [earlier, later].map(|index| &self.accounts[index]);
-            let error =
-                ChartAccountError::AlreadyMapped { key, other: earlier.title(), other_line: earlier.line };
-            errors.push(error.at_line(later.line));
+            let error = ChartAccountError::AlreadyMapped {
+                key,
+                other_account: earlier.title(),
+                other_line: earlier.source_line,
+            };
+            errors.push(error.at_line(later.source_line));
         };
         for (index, account) in self.accounts.iter().enumerate() {
-            for code in &account.codes {
-                if let Some(other) = self.codes.insert(*code, index) {
+            for code in &account.ledger_account_codes {
+                if let Some(other) = self.index_by_code.insert(*code, index) {
                     report_duplicate(MappingKey::Code(*code), other, index);
                 }
             }
-            for role in &account.roles {
+            for role in &account.control_account_roles {
                 let products = account.products.iter().map(|product| Some(*product));
                 let products: Vec<Option<u128>> =
                     if account.products.is_empty() { vec![None] } else { products.collect() };
                 for product in products {
                     if let Some(other) =
-                        self.roles.insert((*role, product.map(control_account_product_bits)), index)
+                        self.index_by_role.insert((*role, product.map(control_account_product_bits)), index)
                     {
                         report_duplicate(MappingKey::Role(*role, product), other, index);
                     }

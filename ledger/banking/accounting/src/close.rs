@@ -57,11 +57,11 @@ pub struct YearEndClosePlan {
     /// The fiscal year.
     pub year: BusinessYear,
     /// The closing entries.
-    pub lines: Vec<YearEndClosingEntry>,
+    pub closing_entries: Vec<YearEndClosingEntry>,
     /// The result per ledger. A credit is a profit.
-    pub results: BTreeMap<u32, DebitsAndCredits>,
+    pub profit_or_loss_by_ledger: BTreeMap<u32, DebitsAndCredits>,
     /// Accounts to create if they do not exist.
-    pub open: Vec<Account>,
+    pub accounts_to_create: Vec<Account>,
     /// Transfers to post, along with those posted by earlier closes of the year.
     pub transfers: Vec<Transfer>,
     /// Ledgers in which this close posts new entries.
@@ -90,12 +90,12 @@ pub fn plan_year_end_close(
     year: BusinessYear,
     rates: Option<&ExchangeRates>,
 ) -> Result<YearEndClosePlan, AccountingError> {
-    ensure_day_closed(books, year.last)?;
+    ensure_day_closed(books, year.last_day)?;
     let mut closing = YearEndClosePlan {
         year,
-        lines: Vec::new(),
-        results: BTreeMap::new(),
-        open: Vec::new(),
+        closing_entries: Vec::new(),
+        profit_or_loss_by_ledger: BTreeMap::new(),
+        accounts_to_create: Vec::new(),
         transfers: Vec::new(),
         changed_ledgers: BTreeSet::new(),
     };
@@ -107,7 +107,7 @@ pub fn plan_year_end_close(
     }
     closing.transfer_foreign_earnings(books, chart, &retained, rates)?;
     let mut seen = BTreeSet::new();
-    closing.open.retain(|account| seen.insert(account.id));
+    closing.accounts_to_create.retain(|account| seen.insert(account.id));
     Ok(closing)
 }
 
@@ -118,25 +118,26 @@ fn year_activity(
     year: BusinessYear,
     retained: &Account,
 ) -> Result<Vec<AccountYearActivity>, AccountingError> {
-    let BusinessYear { first, last } = year;
-    let earlier: BTreeMap<AccountId, DebitsAndCredits> = closing_transfer_totals(books, first, last)?
+    let BusinessYear { first_day, last_day } = year;
+    let earlier: BTreeMap<AccountId, DebitsAndCredits> = closing_transfer_totals(books, first_day, last_day)?
         .into_iter()
         .map(|(account, sum)| (account.id, sum))
         .collect();
-    let late = late::backdated_entry_totals(books, last)?;
-    let late_before = first
+    let late = late::backdated_entry_totals(books, last_day)?;
+    let late_before = first_day
         .plus_days(-1)
         .map(|day_before| late::backdated_entry_totals(books, day_before))
         .transpose()?
         .unwrap_or_default();
     // An account for backdated entries may have been created after the year ended.
-    let as_of = if late.is_empty() { Some(to_business_date(last)) } else { None };
+    let as_of = if late.is_empty() { Some(to_business_date(last_day)) } else { None };
     let late_sum =
         |late: &late::BackdatedEntryTotals, id: AccountId| late.get(&id).copied().unwrap_or_default();
     let mut all = Vec::new();
     for kind in books.trial_balance(as_of)? {
         if kind.code == internal::YEAR_END_CLOSING_CODE
-            || (kind.role.is_none() && !is_profit_and_loss_key(chart, ChartMappingKey::Code(kind.code))?)
+            || (kind.role.is_none()
+                && !is_profit_and_loss_key(chart, ChartMappingKey::AccountCode(kind.code))?)
         {
             continue;
         }
@@ -146,7 +147,7 @@ fn year_activity(
                 continue;
             }
             let (opening, end) =
-                opening_and_closing_balances(books, account.id, Some(first), to_business_date(last))?;
+                opening_and_closing_balances(books, account.id, Some(first_day), to_business_date(last_day))?;
             let (mut opening, mut end) =
                 (posted_debits_and_credits(&opening), posted_debits_and_credits(&end));
             opening.add_totals(&late_sum(&late_before, account.id));
@@ -262,8 +263,11 @@ impl YearEndClosePlan {
                 amount,
                 transfer: transfer.id,
             };
-            self.lines.push(line);
-            self.results.entry(ledger).or_default().add_totals(&one_sided_totals(side, amount));
+            self.closing_entries.push(line);
+            self.profit_or_loss_by_ledger
+                .entry(ledger)
+                .or_default()
+                .add_totals(&one_sided_totals(side, amount));
             self.transfers.push(transfer);
         };
         for transfer in prior_transfers {
@@ -287,7 +291,7 @@ impl YearEndClosePlan {
                 build_balance_transfer(id, side, (closing_account.id, counterpart.id), amount, ledger),
             );
             self.changed_ledgers.insert(ledger);
-            self.open.extend(
+            self.accounts_to_create.extend(
                 [closing_account, counterpart].into_iter().filter(|account| account.timestamp.is_zero()),
             );
         }
@@ -305,7 +309,7 @@ impl YearEndClosePlan {
     ) -> Result<(), AccountingError> {
         let base_ledger = chart.currency.number();
         let foreign: Vec<u32> =
-            self.results.keys().copied().filter(|ledger| *ledger != base_ledger).collect();
+            self.profit_or_loss_by_ledger.keys().copied().filter(|ledger| *ledger != base_ledger).collect();
         let mut values = None;
         for ledger in foreign {
             let equivalent = internal::fx_equivalent_account(ledger, chart.currency);
@@ -330,7 +334,7 @@ impl YearEndClosePlan {
                         books,
                         chart,
                         rates,
-                        (self.year.first, self.year.last),
+                        (self.year.first_day, self.year.last_day),
                     )?);
                 }
                 let mut remaining = previously_closed_balance(&prior_transfers, equivalent.id).reversed();
@@ -349,7 +353,7 @@ impl YearEndClosePlan {
                     ));
                     let new =
                         [equivalent, *retained].into_iter().filter(|account| account.timestamp.is_zero());
-                    self.open.extend(new);
+                    self.accounts_to_create.extend(new);
                 }
             }
             self.transfers.extend(prior_transfers);
@@ -363,7 +367,7 @@ impl YearEndClosePlan {
     /// # Errors
     /// Returns an error if a ledger request fails or is rejected. A retry posts the remainder.
     pub fn execute(&self, books: &dyn Connection) -> Result<(usize, usize), AccountingError> {
-        open(books, &self.open)?;
+        open(books, &self.accounts_to_create)?;
         let (mut posted, mut already_posted) = (0, 0);
         // A transfer that has a timestamp was posted by an earlier close.
         let new: Vec<Transfer> =

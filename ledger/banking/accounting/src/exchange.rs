@@ -39,9 +39,9 @@ pub struct CurrencyPosition {
     /// The foreign currency.
     pub ledger: u32,
     /// The amount held. A credit balance is a long position.
-    pub position: DebitsAndCredits,
+    pub foreign_amount: DebitsAndCredits,
     /// The cost of the position in the base currency. A debit balance corresponds to a long position.
-    pub equivalent: DebitsAndCredits,
+    pub base_currency_cost: DebitsAndCredits,
 }
 
 fn posted_totals(account: Option<&Account>) -> DebitsAndCredits {
@@ -74,10 +74,10 @@ pub fn positions_with_unclosed_income(
     let mut results: BTreeMap<u32, DebitsAndCredits> = BTreeMap::new();
     for balance in balances_by_mapping_key(books, None, &|role| chart.splits_by_product(role))? {
         let is_result = chart
-            .index_of(balance.source)
+            .index_of(balance.mapping_key)
             .is_some_and(|place| chart.accounts[place].kind.is_profit_and_loss());
         if is_result && balance.ledger != base_currency.number() {
-            results.entry(balance.ledger).or_default().add_totals(&balance.sum);
+            results.entry(balance.ledger).or_default().add_totals(&balance.turnover);
         }
     }
     results.retain(|_, result| !result.is_balanced());
@@ -100,8 +100,8 @@ pub fn unmapped_foreign_balances(
 ) -> Result<Vec<String>, AccountingError> {
     let mut omitted = Vec::new();
     for balance in balances_by_mapping_key(books, None, &|role| chart.splits_by_product(role))? {
-        let is_foreign = balance.ledger != chart.currency.number() && !balance.sum.is_balanced();
-        if let Some(error) = chart_index(chart, balance.source).err().filter(|_| is_foreign) {
+        let is_foreign = balance.ledger != chart.currency.number() && !balance.turnover.is_balanced();
+        if let Some(error) = chart_index(chart, balance.mapping_key).err().filter(|_| is_foreign) {
             let currency = Currency::from_number(balance.ledger)
                 .map_or_else(|| format!("ledger {}", balance.ledger), |known| known.code().to_owned());
             omitted.push(format!("{currency}: {error}"));
@@ -132,8 +132,8 @@ fn read_currency_positions(
     let position = |(ledger, pair): (&u32, &[Option<Account>])| {
         Ok(CurrencyPosition {
             ledger: *ledger,
-            position: read(pair.first().and_then(Option::as_ref))?,
-            equivalent: read(pair.get(1).and_then(Option::as_ref))?,
+            foreign_amount: read(pair.first().and_then(Option::as_ref))?,
+            base_currency_cost: read(pair.get(1).and_then(Option::as_ref))?,
         })
     };
     pairs.map(position).collect()
@@ -148,7 +148,7 @@ pub struct PositionRevaluation {
     /// The current value. A debit for a long position.
     pub market_value: (PostingSide, u128),
     /// The change in value: a gain (credit) or a loss.
-    pub result: (PostingSide, u128),
+    pub gain_or_loss: (PostingSide, u128),
     /// The entry to post, or `None` if the value is unchanged.
     pub entry: Option<Transfer>,
 }
@@ -194,8 +194,8 @@ pub fn plan_revaluation(
         read_currency_positions(books, base_currency, &unclosed.keys().copied().collect(), &read)?
     {
         if let Some(earned) = unclosed.get(&position.ledger) {
-            position.position.add_totals(&earned.amount);
-            position.equivalent.add_totals(&earned.value.reversed());
+            position.foreign_amount.add_totals(&earned.foreign_amount);
+            position.base_currency_cost.add_totals(&earned.base_currency_value.reversed());
         }
         all.push(revalue_position(position, rates, (day, is_closed))?);
     }
@@ -208,7 +208,7 @@ fn revalue_position(
     (day, is_closed): (Day, bool),
 ) -> Result<PositionRevaluation, AccountingError> {
     let base_currency = rates.base_currency();
-    let (side, amount) = position.position.net_balance();
+    let (side, amount) = position.foreign_amount.net_balance();
     let value = Amount::new(rates.to_base_currency(position.ledger, to_amount(amount)?, day)?);
     // A long position is a credit on the position account and a debit on its equivalent.
     let worth = if side == PostingSide::Credit {
@@ -217,17 +217,22 @@ fn revalue_position(
         DebitsAndCredits::from_amounts(Amount::ZERO, value)
     };
     let mut change = worth;
-    change.add_totals(&position.equivalent.reversed());
+    change.add_totals(&position.base_currency_cost.reversed());
     let (side, amount) = change.net_balance();
     let amount = to_amount(amount)?;
-    let (equivalent, result) = (
+    let (equivalent, gain_or_loss) = (
         internal::fx_equivalent_account(position.ledger, base_currency),
         internal::revaluation_account(base_currency),
     );
-    let (debit, credit) =
-        if side == PostingSide::Debit { (equivalent.id, result.id) } else { (result.id, equivalent.id) };
+    let (debit, credit) = if side == PostingSide::Debit {
+        (equivalent.id, gain_or_loss.id)
+    } else {
+        (gain_or_loss.id, equivalent.id)
+    };
     // Concurrent revaluations read the same equivalent, so only one entry is posted.
-    let before = position.equivalent.debits.to_string() + "/" + &position.equivalent.credits.to_string();
+    let before = position.base_currency_cost.debits.to_string()
+        + "/"
+        + &position.base_currency_cost.credits.to_string();
     let id = internal::transfer_id(&[
         b"revalue",
         &day.number().to_le_bytes(),
@@ -247,9 +252,10 @@ fn revalue_position(
             )
         }
     });
-    let result = (if side == PostingSide::Debit { PostingSide::Credit } else { PostingSide::Debit }, amount);
+    let gain_or_loss =
+        (if side == PostingSide::Debit { PostingSide::Credit } else { PostingSide::Debit }, amount);
     let (worth_side, worth) = worth.net_balance();
-    Ok(PositionRevaluation { position, market_value: (worth_side, to_amount(worth)?), result, entry })
+    Ok(PositionRevaluation { position, market_value: (worth_side, to_amount(worth)?), gain_or_loss, entry })
 }
 
 /// Posts the entries of a revaluation and returns their number.
@@ -302,11 +308,11 @@ pub struct ExchangeOrder {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PlannedExchange {
     /// The amount received, in minor units of the payee's currency.
-    pub received: u128,
+    pub received_amount: u128,
     /// The bank's margin, in minor units of the base currency.
     pub margin: u128,
     /// Accounts to create if they do not exist.
-    pub open: Vec<Account>,
+    pub accounts_to_create: Vec<Account>,
     /// The linked chain of transfers.
     pub legs: Vec<Transfer>,
 }
@@ -343,21 +349,22 @@ impl ExchangeOrder {
                 message!("error-use-fen-pay-for-payments-in-one"),
             ));
         }
-        let received =
+        let received_amount =
             rates.exchange_proceeds(self.amount, (from, to), self.margin_ppm.min(PARTS_PER_MILLION), day)?;
-        if received == 0 {
+        if received_amount == 0 {
             let message = "the amount is too small: nothing would be received";
             return Err(AccountingError::rejected(message, message!("error-specify-larger-amount")));
         }
         let paid_value = rates.to_base_currency(from, self.amount, day)?;
-        let value = rates.to_base_currency(to, received, day)?;
+        let value = rates.to_base_currency(to, received_amount, day)?;
         let margin = paid_value.checked_sub(value).ok_or_else(|| {
             AccountingError::rejected(
                 message!("error-value-received-would-exceed-value-paid"),
                 message!("error-check-rates-of-both-currencies"),
             )
         })?;
-        let mut exchange = PlannedExchange { received, margin, open: Vec::new(), legs: Vec::new() };
+        let mut exchange =
+            PlannedExchange { received_amount, margin, accounts_to_create: Vec::new(), legs: Vec::new() };
         // On each side, the base-currency account is either the customer's account or a position's
         // equivalent.
         let (is_bought, is_sold) = (to != base_currency.number(), from != base_currency.number());
@@ -367,7 +374,7 @@ impl ExchangeOrder {
             internal::fx_equivalent_account(to, base_currency)
         };
         if is_sold {
-            exchange.open.extend([internal::position_account(from), source_equivalent]);
+            exchange.accounts_to_create.extend([internal::position_account(from), source_equivalent]);
             exchange.add_linked_leg(
                 self,
                 (self.payer.id, internal::position_account(from).id),
@@ -375,12 +382,12 @@ impl ExchangeOrder {
                 from,
             );
         } else {
-            exchange.open.push(source_equivalent);
+            exchange.accounts_to_create.push(source_equivalent);
             exchange.add_linked_leg(self, (self.payer.id, source_equivalent.id), self.amount, from);
         }
         if is_bought {
             let target_equivalent = internal::fx_equivalent_account(to, base_currency);
-            exchange.open.extend([internal::position_account(to), target_equivalent]);
+            exchange.accounts_to_create.extend([internal::position_account(to), target_equivalent]);
             if is_sold {
                 exchange.add_linked_leg(
                     self,
@@ -389,12 +396,17 @@ impl ExchangeOrder {
                     base_currency.number(),
                 );
             }
-            exchange.add_linked_leg(self, (internal::position_account(to).id, self.payee.id), received, to);
+            exchange.add_linked_leg(
+                self,
+                (internal::position_account(to).id, self.payee.id),
+                received_amount,
+                to,
+            );
         } else {
-            exchange.add_linked_leg(self, (source_equivalent.id, self.payee.id), received, to);
+            exchange.add_linked_leg(self, (source_equivalent.id, self.payee.id), received_amount, to);
         }
         if margin > 0 {
-            exchange.open.push(internal::fx_margin_account(base_currency));
+            exchange.accounts_to_create.push(internal::fx_margin_account(base_currency));
             exchange.add_linked_leg(
                 self,
                 (source_equivalent.id, internal::fx_margin_account(base_currency).id),
@@ -434,7 +446,7 @@ impl PlannedExchange {
     /// # Errors
     /// Returns an error if a ledger request fails or is rejected.
     pub fn execute(&self, books: &dyn Connection) -> Result<bool, AccountingError> {
-        open(books, &self.open)?;
+        open(books, &self.accounts_to_create)?;
         let outcomes = books.create_transfers(&self.legs)?;
         let statuses: Vec<CreateTransferStatus> = outcomes.iter().map(|outcome| outcome.status).collect();
         if statuses.iter().all(|status| *status == CreateTransferStatus::Created) {

@@ -72,13 +72,13 @@ pub fn balances_in_functional_currency(
     day: Day,
 ) -> Result<ChartTotals, AccountingError> {
     let mut totals = in_base_currency(&balance_sheet_totals(connection, chart, day)?, rates, day)?;
-    let positions = chart.index_of(ChartMappingKey::Code(internal::EQUIVALENT_ACCOUNT_CODE));
+    let positions = chart.index_of(ChartMappingKey::AccountCode(internal::EQUIVALENT_ACCOUNT_CODE));
     let Some((positions, functional_ledger)) = positions.zip(Some(chart.currency.number())) else {
         return Ok(totals);
     };
     for (ledger, earned) in unclosed_income(connection, chart, rates, day)? {
-        let mut difference = translate_net_amount(rates, ledger, &earned.amount, day)?.reversed();
-        difference.add_totals(&earned.value);
+        let mut difference = translate_net_amount(rates, ledger, &earned.foreign_amount, day)?.reversed();
+        difference.add_totals(&earned.base_currency_value);
         let result = chart.accounts.iter().position(|account| account.kind.is_profit_and_loss());
         if let Some(result) = result.filter(|_| !difference.is_balanced()) {
             totals.entry((functional_ledger, result)).or_default().add_totals(&difference);
@@ -95,9 +95,9 @@ const UNCLOSED_YEARS_MAX: usize = 10;
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct UnclosedIncome {
     /// The amount in the foreign currency.
-    pub amount: DebitsAndCredits,
+    pub foreign_amount: DebitsAndCredits,
     /// The value in the functional currency, at the rates of the transaction dates.
-    pub value: DebitsAndCredits,
+    pub base_currency_value: DebitsAndCredits,
 }
 
 /// Returns the unclosed foreign-currency income and expenses at the end of `day`, by ledger.
@@ -125,7 +125,7 @@ pub fn unclosed_income(
     let nets = |sums: &BTreeMap<u32, DebitsAndCredits>| -> Vec<(u32, _)> {
         sums.iter().map(|(ledger, sum)| (*ledger, sum.net_balance())).collect()
     };
-    let mut first = BusinessYear::containing(day, chart.year_begins).first;
+    let mut first = BusinessYear::containing(day, chart.fiscal_year_start_month).first_day;
     for _ in 0..UNCLOSED_YEARS_MAX {
         if unclosed_balances.is_empty()
             || nets(&by_ledger(&income_statement_totals(connection, chart, first, day)?))
@@ -139,10 +139,10 @@ pub fn unclosed_income(
     let mut all: BTreeMap<u32, UnclosedIncome> = BTreeMap::new();
     if !unclosed_balances.is_empty() {
         for (ledger, value) in by_ledger(&translated_income(connection, chart, rates, (first, day))?) {
-            all.entry(ledger).or_default().value = value;
+            all.entry(ledger).or_default().base_currency_value = value;
         }
         for (ledger, amount) in unclosed_balances {
-            all.entry(ledger).or_default().amount = amount;
+            all.entry(ledger).or_default().foreign_amount = amount;
         }
     }
     Ok(all)

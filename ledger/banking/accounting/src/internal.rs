@@ -133,29 +133,29 @@ pub fn control_account_offset_by(account: &Account) -> Option<(AccountId, u16)> 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum AccountKind {
     /// The position in a foreign currency.
-    Position,
+    CurrencyPosition,
     /// The cost of a position in the base currency.
-    Equivalent,
+    BaseCurrencyEquivalent,
     /// Revaluation gains and losses.
     Revaluation,
     /// The bank's exchange margin.
-    Margin,
+    ExchangeMargin,
     /// Retained earnings.
-    Retained,
+    RetainedEarnings,
     /// The offset of a control account in a year-end close.
-    Closing,
+    YearEndClosingOffset,
 }
 
 impl AccountKind {
     /// Returns the name, which is also the key of its translation. The account's currency, if any, follows it.
     pub const fn name(self) -> &'static str {
         match self {
-            Self::Position => "position in",
-            Self::Equivalent => "cost of the position in",
+            Self::CurrencyPosition => "position in",
+            Self::BaseCurrencyEquivalent => "cost of the position in",
             Self::Revaluation => "revaluation gains and losses",
-            Self::Margin => "exchange margin",
-            Self::Retained => "retained earnings",
-            Self::Closing => "year-end closing account",
+            Self::ExchangeMargin => "exchange margin",
+            Self::RetainedEarnings => "retained earnings",
+            Self::YearEndClosingOffset => "year-end closing account",
         }
     }
 }
@@ -169,12 +169,12 @@ pub fn classify_account(id: AccountId) -> Option<(AccountKind, Option<u32>)> {
     }
     let currency = u32::try_from(lower >> 12).ok();
     match lower >> 8 & 0xf {
-        purpose::FX_POSITION_ACCOUNT => Some((AccountKind::Position, currency)),
-        purpose::FX_EQUIVALENT_ACCOUNT => Some((AccountKind::Equivalent, currency)),
+        purpose::FX_POSITION_ACCOUNT => Some((AccountKind::CurrencyPosition, currency)),
+        purpose::FX_EQUIVALENT_ACCOUNT => Some((AccountKind::BaseCurrencyEquivalent, currency)),
         purpose::FX_REVALUATION_ACCOUNT => Some((AccountKind::Revaluation, None)),
-        purpose::FX_MARGIN_ACCOUNT => Some((AccountKind::Margin, None)),
-        purpose::RETAINED_EARNINGS_ACCOUNT => Some((AccountKind::Retained, None)),
-        purpose::YEAR_END_CLOSING_ACCOUNT => Some((AccountKind::Closing, None)),
+        purpose::FX_MARGIN_ACCOUNT => Some((AccountKind::ExchangeMargin, None)),
+        purpose::RETAINED_EARNINGS_ACCOUNT => Some((AccountKind::RetainedEarnings, None)),
+        purpose::YEAR_END_CLOSING_ACCOUNT => Some((AccountKind::YearEndClosingOffset, None)),
         _ => None,
     }
 }
@@ -260,7 +260,10 @@ mod tests {
             "ids must never change"
         );
         let kinds = all.map(|account| classify_account(account.id).unwrap());
-        assert_eq!(kinds[..2], [(AccountKind::Position, Some(840)), (AccountKind::Equivalent, Some(840))]);
+        assert_eq!(
+            kinds[..2],
+            [(AccountKind::CurrencyPosition, Some(840)), (AccountKind::BaseCurrencyEquivalent, Some(840))]
+        );
         let names = kinds.map(|(kind, _)| kind.name());
         assert_eq!(names[2..5], ["revaluation gains and losses", "exchange margin", "retained earnings"]);
         assert_eq!(classify_account(control.id), None);

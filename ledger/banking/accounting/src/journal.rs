@@ -40,13 +40,13 @@ pub struct JournalEntry {
     /// The numeric code of the currency or other asset.
     pub ledger: u32,
     /// The index of the debited account in the chart.
-    pub debit: usize,
+    pub debit_chart_index: usize,
     /// The index of the credited account in the chart.
-    pub credit: usize,
+    pub credit_chart_index: usize,
     /// The total amount.
     pub amount: Total,
     /// The number of transfers.
-    pub transfers: u64,
+    pub transfer_count: u64,
     /// The effective date. Equals the journal's date except for backdated entries.
     pub effective_date: Day,
 }
@@ -55,21 +55,21 @@ pub struct JournalEntry {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct JournalLine<'a> {
     /// The entry's number within the day. The lines of one entry balance.
-    pub entry: usize,
+    pub entry_number: usize,
     /// The branch that owns the account.
     pub branch: &'a str,
     /// The numeric code of the currency or other asset.
     pub ledger: u32,
     /// The account's number.
-    pub number: &'a str,
+    pub account_number: &'a str,
     /// The account's name.
-    pub name: &'a str,
+    pub account_name: &'a str,
     /// The debit amount.
     pub debit: Total,
     /// The credit amount.
     pub credit: Total,
     /// The number of transfers.
-    pub transfers: u64,
+    pub transfer_count: u64,
     /// The effective date. Equals the journal's date except for backdated entries.
     pub effective_date: Day,
 }
@@ -88,26 +88,30 @@ impl DayJournal {
     /// inter-branch account, so that each branch balances on its own.
     pub fn lines<'a>(&self, chart: &'a Chart) -> Vec<JournalLine<'a>> {
         let mut lines = Vec::with_capacity(self.entries.len() * 2);
-        let inter_branch =
-            chart.between_branches.as_deref().and_then(|number| chart.accounts_with_number(number).next());
+        let inter_branch = chart
+            .inter_branch_account
+            .as_deref()
+            .and_then(|account_number| chart.accounts_with_number(account_number).next());
         for (index, entry) in self.entries.iter().enumerate() {
-            let (debited, credited) = (&chart.accounts[entry.debit], &chart.accounts[entry.credit]);
+            let (debited, credited) =
+                (&chart.accounts[entry.debit_chart_index], &chart.accounts[entry.credit_chart_index]);
             let zero = Total::default();
-            let mut line = |branch: &'a str, (number, name): (&'a str, &'a str), is_debit: bool| {
-                let (debit, credit) = if is_debit { (entry.amount, zero) } else { (zero, entry.amount) };
-                let JournalEntry { ledger, transfers, effective_date, .. } = *entry;
-                lines.push(JournalLine {
-                    entry: index + 1,
-                    branch,
-                    ledger,
-                    number,
-                    name,
-                    debit,
-                    credit,
-                    transfers,
-                    effective_date,
-                });
-            };
+            let mut line =
+                |branch: &'a str, (account_number, account_name): (&'a str, &'a str), is_debit: bool| {
+                    let (debit, credit) = if is_debit { (entry.amount, zero) } else { (zero, entry.amount) };
+                    let JournalEntry { ledger, transfer_count, effective_date, .. } = *entry;
+                    lines.push(JournalLine {
+                        entry_number: index + 1,
+                        branch,
+                        ledger,
+                        account_number,
+                        account_name,
+                        debit,
+                        credit,
+                        transfer_count,
+                        effective_date,
+                    });
+                };
             line(&debited.branch, (&debited.number, &debited.name), true);
             if let Some((_, inter_branch)) = inter_branch.filter(|_| debited.branch != credited.branch) {
                 line(&debited.branch, (&inter_branch.number, &inter_branch.name), false);
@@ -132,7 +136,7 @@ struct JournalTotals {
     accounts: HashMap<AccountId, JournalAccount>,
     /// Keyed by ledger, the chart indexes of both accounts, and effective date.
     entries: BTreeMap<(u32, usize, usize, Day), (Total, u64)>,
-    by_code: TotalsByAccountCode,
+    totals_by_account_code: TotalsByAccountCode,
 }
 
 /// Builds the journal of a closed day.
@@ -200,12 +204,12 @@ fn sum_day_postings(
             .filter_map(|record| if pairs_legs { legs.pair_cross_shard_leg(record) } else { Some(record) })
             .collect();
         tally.add_transfers(books, chart, day, &records)?;
-        after = page.next;
+        after = page.next_cursor;
         if after.is_none() {
             break;
         }
     }
-    let has_clearing = legs.has_seen_any;
+    let has_clearing = legs.has_seen_clearing_posting;
     tally.add_transfers(books, chart, day, &legs.into_unpaired_legs())?;
     Ok((tally, has_clearing))
 }
@@ -279,8 +283,8 @@ impl JournalTotals {
         let (amount, transfers) = self.entries.entry(key).or_default();
         amount.add(record.amount);
         *transfers += 1;
-        self.by_code.entry((ledger, debit.code)).or_default().debits.add(record.amount);
-        self.by_code.entry((ledger, credit.code)).or_default().credits.add(record.amount);
+        self.totals_by_account_code.entry((ledger, debit.code)).or_default().debits.add(record.amount);
+        self.totals_by_account_code.entry((ledger, credit.code)).or_default().credits.add(record.amount);
     }
 
     /// Checks that the totals of the records match the movements of the accounts. The trial balance has only the
@@ -291,9 +295,9 @@ impl JournalTotals {
         closing: &TotalsByAccountCode,
         has_clearing: bool,
     ) -> Result<(), AccountingError> {
-        for key in self.by_code.keys().chain(opening.keys()).chain(closing.keys()) {
-            let [journal, opening, closing] =
-                [&self.by_code, opening, closing].map(|sums| sums.get(key).copied().unwrap_or_default());
+        for key in self.totals_by_account_code.keys().chain(opening.keys()).chain(closing.keys()) {
+            let [journal, opening, closing] = [&self.totals_by_account_code, opening, closing]
+                .map(|sums| sums.get(key).copied().unwrap_or_default());
             if has_clearing && key.1 == CLEARING_ACCOUNT_CODE {
                 let mut rest = DebitsAndCredits { debits: closing.credits, credits: closing.debits };
                 rest.add_totals(&opening);
@@ -317,19 +321,28 @@ impl JournalTotals {
     }
 
     fn into_entries(self, chart: &Chart) -> Vec<JournalEntry> {
-        let entry = |((ledger, debit, credit, effective_date), (amount, transfers))| JournalEntry {
-            ledger,
-            debit,
-            credit,
-            amount,
-            transfers,
-            effective_date,
-        };
+        let entry =
+            |((ledger, debit_chart_index, credit_chart_index, effective_date), (amount, transfer_count))| {
+                JournalEntry {
+                    ledger,
+                    debit_chart_index,
+                    credit_chart_index,
+                    amount,
+                    transfer_count,
+                    effective_date,
+                }
+            };
         let mut entries: Vec<JournalEntry> =
             self.entries.into_iter().map(entry).filter(|entry| entry.amount != Total::default()).collect();
         let name = |index: usize| (&chart.accounts[index].number, &chart.accounts[index].branch);
-        entries
-            .sort_by_key(|entry| (entry.ledger, name(entry.debit), name(entry.credit), entry.effective_date));
+        entries.sort_by_key(|entry| {
+            (
+                entry.ledger,
+                name(entry.debit_chart_index),
+                name(entry.credit_chart_index),
+                entry.effective_date,
+            )
+        });
         entries
     }
 }

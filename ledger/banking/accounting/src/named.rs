@@ -14,9 +14,9 @@ use std::collections::BTreeSet;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FinancialStatementLine {
     /// The account's number.
-    pub number: String,
+    pub account_number: String,
     /// The account's name.
-    pub name: String,
+    pub account_name: String,
     /// The amount in minor units, positive on the normal side of the account's kind.
     pub amount: i128,
 }
@@ -41,7 +41,7 @@ pub struct FinancialStatement {
     pub sections: Vec<FinancialStatementSection>,
     /// Income less expense. On a balance sheet it covers the years that are not closed, and belongs to equity
     /// although that section's total excludes it.
-    pub result: i128,
+    pub profit_or_loss: i128,
 }
 
 /// Returns the balance sheets at the end of a day, or so far on the business date.
@@ -113,8 +113,8 @@ fn build_financial_statements(
                 total.add_totals(sum);
                 let amount = signed_net_balance(sum, kind.is_debit())?;
                 lines.push(FinancialStatementLine {
-                    number: account.number.clone(),
-                    name: account.name.clone(),
+                    account_number: account.number.clone(),
+                    account_name: account.name.clone(),
                     amount,
                 });
             }
@@ -124,7 +124,11 @@ fn build_financial_statements(
                 total: signed_net_balance(&total, kind.is_debit())?,
             });
         }
-        statements.push(FinancialStatement { ledger, sections, result: signed_net_balance(&result, false)? });
+        statements.push(FinancialStatement {
+            ledger,
+            sections,
+            profit_or_loss: signed_net_balance(&result, false)?,
+        });
     }
     Ok(statements)
 }

@@ -27,15 +27,15 @@ pub enum PeriodEndOmission {
         /// The date of the missing revaluation.
         day: Day,
         /// The side (credit for a gain, debit for a loss) and the amount.
-        result: (PostingSide, u128),
+        gain_or_loss: (PostingSide, u128),
     },
     /// Positions exist, but no rates were supplied to value them.
-    Rates {
+    MissingExchangeRates {
         /// The foreign currencies.
         ledgers: Vec<u32>,
     },
     /// An account has a balance on the side that is abnormal for its kind.
-    Difference {
+    AbnormalBalance {
         /// The account's number and name.
         account: String,
         /// The account's ledger.
@@ -50,7 +50,7 @@ pub enum PeriodEndOmission {
 impl fmt::Display for PeriodEndOmission {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Revaluation { ledger, base_currency, day, result: (side, amount) } => {
+            Self::Revaluation { ledger, base_currency, day, gain_or_loss: (side, amount) } => {
                 let kind = if *side == PostingSide::Credit { "gain" } else { "loss" };
                 let (currency, amount) =
                     (shown::currency(*ledger), shown::unsigned_money(*base_currency, *amount));
@@ -59,11 +59,11 @@ impl fmt::Display for PeriodEndOmission {
                     "the position in {currency} was not revalued on {day}: a {kind} of {amount} is missing"
                 )
             }
-            Self::Rates { ledgers } => {
+            Self::MissingExchangeRates { ledgers } => {
                 let names: Vec<String> = ledgers.iter().map(|ledger| shown::currency(*ledger)).collect();
                 write!(f, "whether positions in {} were revalued: pass --rates to check", names.join(", "))
             }
-            Self::Difference { account, ledger, side, amount } => {
+            Self::AbnormalBalance { account, ledger, side, amount } => {
                 let side = if *side == PostingSide::Debit { "debit" } else { "credit" };
                 let (currency, amount) = (shown::currency(*ledger), shown::unsigned_money(*ledger, *amount));
                 write!(
@@ -84,31 +84,31 @@ pub fn check_period_end(
     books: &dyn Connection,
     chart: &Chart,
     rates: Option<&ExchangeRates>,
-    BusinessYear { last, .. }: BusinessYear,
+    BusinessYear { last_day, .. }: BusinessYear,
 ) -> Result<Vec<PeriodEndOmission>, AccountingError> {
     let mut omissions = Vec::new();
     if let Some(rates) = rates {
-        for revalued in plan_revaluation(books, chart, rates, last)? {
+        for revalued in plan_revaluation(books, chart, rates, last_day)? {
             if revalued.entry.is_some() {
                 let (ledger, base_currency) = (revalued.position.ledger, chart.currency.number());
                 omissions.push(PeriodEndOmission::Revaluation {
                     ledger,
                     base_currency,
-                    day: last,
-                    result: revalued.result,
+                    day: last_day,
+                    gain_or_loss: revalued.gain_or_loss,
                 });
             }
         }
     } else {
         let open = currency_positions(books, chart.currency)?
             .into_iter()
-            .filter(|position| !position.position.is_balanced());
+            .filter(|position| !position.foreign_amount.is_balanced());
         let ledgers: Vec<u32> = open.map(|position| position.ledger).collect();
         if !ledgers.is_empty() {
-            omissions.push(PeriodEndOmission::Rates { ledgers });
+            omissions.push(PeriodEndOmission::MissingExchangeRates { ledgers });
         }
     }
-    omissions.extend(find_balance_anomalies(books, chart, last)?);
+    omissions.extend(find_balance_anomalies(books, chart, last_day)?);
     Ok(omissions)
 }
 
@@ -125,9 +125,9 @@ fn find_balance_anomalies(
         let account = &chart.accounts[index];
         let is_position_account = [internal::POSITION_ACCOUNT_CODE, internal::EQUIVALENT_ACCOUNT_CODE]
             .iter()
-            .any(|code| chart.index_of(ChartMappingKey::Code(*code)) == Some(index));
+            .any(|code| chart.index_of(ChartMappingKey::AccountCode(*code)) == Some(index));
         is_position_account
-            || account.roles.iter().any(|role| {
+            || account.control_account_roles.iter().any(|role| {
                 let is_funder_account = role.name().starts_with("funder_payable");
                 is_funder_account
                     || matches!(role, Role::Provision | Role::Sold | Role::Suspense | Role::InterestAccrued)
@@ -143,7 +143,7 @@ fn find_balance_anomalies(
             continue;
         }
         let amount = amount.get().unwrap_or(u128::MAX);
-        omissions.push(PeriodEndOmission::Difference { account: account.title(), ledger, side, amount });
+        omissions.push(PeriodEndOmission::AbnormalBalance { account: account.title(), ledger, side, amount });
     }
     Ok(omissions)
 }

@@ -55,11 +55,11 @@ pub struct ExchangeRate {
     /// The foreign currency.
     pub currency: Currency,
     /// The date of the rate; `None` if the file gives none.
-    pub on: Option<Day>,
+    pub date: Option<Day>,
     /// The price in the base currency, with nine decimal places.
-    cost: u128,
+    base_currency_price: u128,
     /// The number of foreign units that the price is for.
-    per: u128,
+    quoted_units: u128,
 }
 
 /// A table of exchange rates. See the module documentation.
@@ -96,7 +96,7 @@ impl ExchangeRates {
         let columns = ["currency", "rate", "per", "date"];
         let form = TableConfig {
             encoding: fen_tabular::TextEncoding::guess_legacy_encoding(bytes),
-            columns: columns.map(str::to_owned).to_vec(),
+            expected_column_names: columns.map(str::to_owned).to_vec(),
             allow_short_rows: true,
             ..TableConfig::default()
         };
@@ -126,7 +126,7 @@ impl ExchangeRates {
                 |(column, _): &&(usize, String)| COMMON_QUOTATION_UNITS.contains(&row.cell(*column));
             if let Some((column, name)) = unknown.iter().find(may_be_units) {
                 let (column, cell) = (name.clone(), row.cell(*column).to_owned());
-                errors.push(row_error(RateRowError::PossibleUnits { column, cell }));
+                errors.push(row_error(RateRowError::PossibleUnitsColumn { column, cell }));
             }
             let rate = match parse_rate_row(row, column_indexes, separators) {
                 Ok(rate) => rate,
@@ -136,11 +136,11 @@ impl ExchangeRates {
                 }
             };
             let (previous, other_line) =
-                *lines.entry((rate.currency.number(), rate.on)).or_insert((rate, row.line()));
+                *lines.entry((rate.currency.number(), rate.date)).or_insert((rate, row.line()));
             if previous != rate {
-                errors.push(row_error(RateRowError::Conflict {
+                errors.push(row_error(RateRowError::ConflictingRate {
                     currency: rate.currency,
-                    on: rate.on,
+                    date: rate.date,
                     other_line,
                 }));
             }
@@ -165,16 +165,16 @@ impl ExchangeRates {
 
     /// Returns the days on which a rate changes.
     pub(crate) fn rate_change_dates(&self) -> impl Iterator<Item = Day> {
-        self.rates.iter().filter_map(|rate| rate.on)
+        self.rates.iter().filter_map(|rate| rate.date)
     }
 
     /// Returns the first day with a rate for a ledger, or `None` if an undated rate applies to all days.
     pub(crate) fn first_rate_date(&self, ledger: u32) -> Option<Day> {
         let ledger_rates = || self.rates.iter().filter(|rate| rate.currency.number() == ledger);
-        if ledger_rates().any(|rate| rate.on.is_none()) {
+        if ledger_rates().any(|rate| rate.date.is_none()) {
             None
         } else {
-            ledger_rates().filter_map(|rate| rate.on).min()
+            ledger_rates().filter_map(|rate| rate.date).min()
         }
     }
 
@@ -184,8 +184,8 @@ impl ExchangeRates {
     /// Returns an error if there is no such rate.
     pub fn rate_on(&self, ledger: u32, day: Day) -> Result<ExchangeRate, AccountingError> {
         let is_in_force =
-            |rate: &&ExchangeRate| rate.currency.number() == ledger && rate.on.is_none_or(|on| on <= day);
-        self.rates.iter().filter(is_in_force).max_by_key(|rate| rate.on).copied().ok_or_else(|| {
+            |rate: &&ExchangeRate| rate.currency.number() == ledger && rate.date.is_none_or(|on| on <= day);
+        self.rates.iter().filter(is_in_force).max_by_key(|rate| rate.date).copied().ok_or_else(|| {
             let name = Currency::from_number(ledger)
                 .map_or_else(|| format!("ledger {ledger}"), |currency| currency.code().to_owned());
             AccountingError::rejected(
@@ -239,8 +239,8 @@ impl ExchangeRate {
     /// Returns the multipliers and divisors that convert an amount in minor units to the base currency.
     fn conversion_factors(&self, base_currency: Currency) -> ([u128; 2], [u128; 3]) {
         (
-            [self.cost, minor_units_per_major(base_currency)],
-            [10_u128.pow(u32::from(RATE_DECIMALS)), self.per, minor_units_per_major(self.currency)],
+            [self.base_currency_price, minor_units_per_major(base_currency)],
+            [10_u128.pow(u32::from(RATE_DECIMALS)), self.quoted_units, minor_units_per_major(self.currency)],
         )
     }
 }
@@ -292,8 +292,10 @@ fn parse_rate_row(
         column_indexes.map(|index| index.map_or("", |index| row.cell(index).trim()));
     let currency = Currency::from_code(&canonical_name(currency).to_uppercase())
         .ok_or_else(|| RateRowError::UnknownCurrency(currency.to_owned()))?;
-    let form =
-        AmountFormat { decimal: Some(separators.decimal), ..AmountFormat::with_decimals(RATE_DECIMALS) };
+    let form = AmountFormat {
+        decimal_separator: Some(separators.decimal),
+        ..AmountFormat::with_decimals(RATE_DECIMALS)
+    };
     let cost = form.read(cost).map_err(RateRowError::InvalidRate)?;
     let cost = u128::try_from(cost).ok().filter(|cost| *cost > 0).ok_or(RateRowError::NotPositive)?;
     let digits = parse_formatted_integer(per).map_or(per.into(), |(digits, _)| digits);
@@ -304,7 +306,7 @@ fn parse_rate_row(
     } else {
         Some(parse_date(date).ok_or_else(|| RateRowError::InvalidDate(date.to_owned()))?)
     };
-    Ok(ExchangeRate { currency, on, cost, per })
+    Ok(ExchangeRate { currency, date: on, base_currency_price: cost, quoted_units: per })
 }
 
 #[cfg(test)]

@@ -39,16 +39,16 @@ pub struct LedgerEntry {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Reconciliation {
     /// The first and last day that the statements cover.
-    pub days: (Day, Day),
+    pub period: (Day, Day),
     /// The number of matched entries.
-    pub matched: usize,
+    pub matched_count: usize,
     /// Entries that appear only in the other bank's statements.
-    pub only_theirs: Vec<BankStatementEntry>,
+    pub only_in_statements: Vec<BankStatementEntry>,
     /// Entries that appear only in our ledger.
-    pub only_ours: Vec<LedgerEntry>,
+    pub only_in_ledger: Vec<LedgerEntry>,
     /// The total of matched entries that we booked after the last day, and that our balance therefore
     /// excludes.
-    pub booked_later: i128,
+    pub amount_booked_after_period: i128,
     /// Our balance at the end of the last day.
     pub our_balance: i128,
     /// The other bank's balance, if the statements report it.
@@ -59,15 +59,17 @@ impl Reconciliation {
     /// Returns the difference carried forward from earlier periods: the part that no unmatched entry of this
     /// period explains.
     pub fn carried_forward(&self) -> Option<i128> {
-        let theirs: i128 = self.only_theirs.iter().map(|entry| entry.amount).sum();
-        let ours: i128 = self.only_ours.iter().map(|entry| entry.amount).sum();
-        let ours = self.our_balance + self.booked_later - ours;
+        let theirs: i128 = self.only_in_statements.iter().map(|entry| entry.amount).sum();
+        let ours: i128 = self.only_in_ledger.iter().map(|entry| entry.amount).sum();
+        let ours = self.our_balance + self.amount_booked_after_period - ours;
         self.their_balance.map(|balance| ours - (balance - theirs))
     }
 
     /// Returns whether everything is reconciled.
     pub fn is_reconciled(&self) -> bool {
-        self.only_theirs.is_empty() && self.only_ours.is_empty() && self.carried_forward().unwrap_or(0) == 0
+        self.only_in_statements.is_empty()
+            && self.only_in_ledger.is_empty()
+            && self.carried_forward().unwrap_or(0) == 0
     }
 }
 
@@ -89,7 +91,7 @@ pub fn reconcile(
         )
     };
     let balances = |statement: &BankStatement| {
-        [statement.opening, statement.closing].into_iter().flatten().map(|(day, _)| day)
+        [statement.opening_balance, statement.closing_balance].into_iter().flatten().map(|(day, _)| day)
     };
     let entry_dates =
         statements.iter().flat_map(|statement| statement.entries.iter().map(|entry| entry.booked_on));
@@ -107,27 +109,27 @@ pub fn reconcile(
     let all = statements.iter().flat_map(|statement| &statement.entries);
     let mut theirs: Vec<&BankStatementEntry> = all.filter(|entry| entry.amount != 0).collect();
     let (mut our_unmatched, mut their_unmatched) = find_unmatched(&ours, &theirs, i32::from(tolerance_days));
-    if their_unmatched.iter().any(|index| !theirs[*index].parts.is_empty()) {
+    if their_unmatched.iter().any(|index| !theirs[*index].batched_payments.is_empty()) {
         theirs = split_unmatched_batch_entries(&theirs, &their_unmatched);
         (our_unmatched, their_unmatched) = find_unmatched(&ours, &theirs, i32::from(tolerance_days));
     }
     let is_in_period = |entry: &&LedgerEntry| first <= entry.booked_on && entry.booked_on <= last;
-    let only_ours: Vec<LedgerEntry> =
+    let only_in_ledger: Vec<LedgerEntry> =
         our_unmatched.iter().map(|index| &ours[*index]).filter(is_in_period).copied().collect();
-    let only_theirs: Vec<BankStatementEntry> =
+    let only_in_statements: Vec<BankStatementEntry> =
         their_unmatched.iter().map(|index| theirs[*index].clone()).collect();
     let still_unmatched: HashSet<usize> = our_unmatched.into_iter().collect();
     let later = ours
         .iter()
         .enumerate()
         .filter(|(index, entry)| entry.booked_on > last && !still_unmatched.contains(index));
-    let booked_later = later.map(|(_, entry)| entry.amount).sum();
+    let amount_booked_after_period = later.map(|(_, entry)| entry.amount).sum();
     Ok(Reconciliation {
-        days: (first, last),
-        matched: theirs.len() - only_theirs.len(),
-        only_theirs,
-        only_ours,
-        booked_later,
+        period: (first, last),
+        matched_count: theirs.len() - only_in_statements.len(),
+        only_in_statements,
+        only_in_ledger,
+        amount_booked_after_period,
         our_balance: signed_net_balance(posted_debits_and_credits(
             &opening_and_closing_balances(books, account, None, to_business_date(last))?.1,
         ))?,
@@ -201,8 +203,8 @@ fn split_unmatched_batch_entries<'e>(
 ) -> Vec<&'e BankStatementEntry> {
     let unmatched_indexes: HashSet<usize> = unmatched_indexes.iter().copied().collect();
     let split = |(index, entry): (usize, &&'e BankStatementEntry)| -> Vec<&'e BankStatementEntry> {
-        let has_parts = unmatched_indexes.contains(&index) && !entry.parts.is_empty();
-        if has_parts { entry.parts.iter().collect() } else { vec![*entry] }
+        let has_parts = unmatched_indexes.contains(&index) && !entry.batched_payments.is_empty();
+        if has_parts { entry.batched_payments.iter().collect() } else { vec![*entry] }
     };
     theirs.iter().enumerate().flat_map(split).collect()
 }

@@ -36,13 +36,13 @@ pub struct BalanceSheetReport {
     /// Assets, liabilities and equity, by chart index.
     pub totals: Vec<(usize, DebitsAndCredits)>,
     /// The total of income and expense that has not yet been closed.
-    pub result: DebitsAndCredits,
+    pub unclosed_profit_or_loss: DebitsAndCredits,
 }
 
 impl BalanceSheetReport {
     /// Returns the grand total. The sheet balances if its debits equal its credits.
     pub fn total(&self) -> DebitsAndCredits {
-        let mut total = self.result;
+        let mut total = self.unclosed_profit_or_loss;
         self.totals.iter().for_each(|(_, sum)| total.add_totals(sum));
         total
     }
@@ -71,8 +71,8 @@ fn chart_totals_with_balances(
         balances_by_mapping_key(books, Some(to_business_date(as_of)), &|role| chart.splits_by_product(role))?;
     let mut totals = ChartTotals::new();
     for sources in &sources {
-        let index = chart_index(chart, sources.source)?;
-        totals.entry((sources.ledger, index)).or_default().add_totals(&sources.sum);
+        let index = chart_index(chart, sources.mapping_key)?;
+        totals.entry((sources.ledger, index)).or_default().add_totals(&sources.turnover);
     }
     let late = late::backdated_entry_totals(books, as_of)?;
     for (account, sum) in books.accounts(late.keys().copied().collect())?.into_iter().zip(late.values()) {
@@ -98,14 +98,14 @@ pub fn balance_sheet_totals(
     let (mut totals, sources) = chart_totals_with_balances(books, chart, as_of)?;
     let zero = fen_ledger::Total::default();
     for sources in &sources {
-        let default_index = chart_index(chart, sources.source)?;
-        let DebitsAndCredits { debits, credits } = sources.balances;
+        let default_index = chart_index(chart, sources.mapping_key)?;
+        let DebitsAndCredits { debits, credits } = sources.net_balances;
         let sides = [
             (PostingSide::Debit, DebitsAndCredits { debits, credits: zero }),
             (PostingSide::Credit, DebitsAndCredits { debits: zero, credits }),
         ];
         for (side, movement) in sides {
-            let index = chart.balance_sheet_index(sources.source, side).unwrap_or(default_index);
+            let index = chart.balance_sheet_index(sources.mapping_key, side).unwrap_or(default_index);
             if index != default_index && !movement.is_balanced() {
                 totals.entry((sources.ledger, default_index)).or_default().add_totals(&movement.reversed());
                 totals.entry((sources.ledger, index)).or_default().add_totals(&movement);
@@ -122,8 +122,8 @@ pub fn balance_sheet_totals(
 pub fn chart_index(chart: &Chart, source: ChartMappingKey) -> Result<usize, AccountingError> {
     chart.index_of(source).ok_or_else(|| {
         let subject = match source {
-            ChartMappingKey::Code(code) => format!("accounts with code {code}"),
-            ChartMappingKey::Loans { role, .. } => {
+            ChartMappingKey::AccountCode(code) => format!("accounts with code {code}"),
+            ChartMappingKey::LoanControlAccount { role, .. } => {
                 format!("loan accounts for {}", role.name().replace('_', " "))
             }
         };
@@ -138,11 +138,14 @@ pub fn chart_index(chart: &Chart, source: ChartMappingKey) -> Result<usize, Acco
 pub fn build_balance_sheets(totals: &ChartTotals, chart: &Chart) -> Vec<BalanceSheetReport> {
     let mut sheets: BTreeMap<u32, BalanceSheetReport> = BTreeMap::new();
     for ((ledger, index), sum) in totals {
-        let empty =
-            BalanceSheetReport { ledger: *ledger, totals: Vec::new(), result: DebitsAndCredits::default() };
+        let empty = BalanceSheetReport {
+            ledger: *ledger,
+            totals: Vec::new(),
+            unclosed_profit_or_loss: DebitsAndCredits::default(),
+        };
         let sheet = sheets.entry(*ledger).or_insert(empty);
         if chart.accounts[*index].kind.is_profit_and_loss() {
-            sheet.result.add_totals(sum);
+            sheet.unclosed_profit_or_loss.add_totals(sum);
         } else {
             sheet.totals.push((*index, *sum));
         }
@@ -224,10 +227,10 @@ pub struct DrillDownAccount {
     /// The totals at the end of the last day, less the opening totals if a period was requested.
     pub sum: DebitsAndCredits,
     /// Whether a year-end close posted to the account in the period. The sum excludes those postings.
-    pub was_closed: bool,
+    pub has_year_end_postings: bool,
     /// Whether backdated entries take effect in the period, or were booked in it and take effect earlier. They
     /// appear in the account's statement by value date.
-    pub has_late_entries: bool,
+    pub has_backdated_entries: bool,
 }
 
 /// Returns up to `limit` ledger accounts behind a chart account, ordered by ledger and code, and whether
@@ -271,7 +274,7 @@ pub fn drill_down(
     for line in books.trial_balance(Some(to_business_date(last)))? {
         let is_candidate = line.role.is_some()
             || line.code == internal::YEAR_END_CLOSING_CODE
-            || is_selected(ChartMappingKey::Code(line.code));
+            || is_selected(ChartMappingKey::AccountCode(line.code));
         if !is_candidate {
             continue;
         }
@@ -314,10 +317,10 @@ pub fn drill_down(
                 if found.len() == limit {
                     return Ok((found, true));
                 }
-                let was_closed = closing_totals != DebitsAndCredits::default();
-                let has_late_entries =
+                let has_year_end_postings = closing_totals != DebitsAndCredits::default();
+                let has_backdated_entries =
                     late.contains_key(&account.id) || late_before.contains_key(&account.id);
-                found.push(DrillDownAccount { account, sum, was_closed, has_late_entries });
+                found.push(DrillDownAccount { account, sum, has_year_end_postings, has_backdated_entries });
             }
             after = next;
             if after.is_none() {

@@ -48,9 +48,9 @@ pub struct Voucher {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum VoucherError {
     /// The narrative is empty or too long.
-    Narrative,
+    InvalidNarrativeLength,
     /// There are fewer than two lines, or more than [`LINES_MAX`].
-    LineCount,
+    InvalidLineCount,
     /// The amount of the line at this index is zero.
     ZeroAmount(usize),
     /// The account of the line at this index has an earlier line.
@@ -63,8 +63,10 @@ impl VoucherError {
     /// Returns the invalid field and the reason.
     pub fn field_and_reason(self) -> (String, String) {
         match self {
-            Self::Narrative => ("narrative".into(), format!("must be 1 to {NARRATIVE_CHARS_MAX} characters")),
-            Self::LineCount => ("lines".into(), format!("must be 2 to {LINES_MAX} lines")),
+            Self::InvalidNarrativeLength => {
+                ("narrative".into(), format!("must be 1 to {NARRATIVE_CHARS_MAX} characters"))
+            }
+            Self::InvalidLineCount => ("lines".into(), format!("must be 2 to {LINES_MAX} lines")),
             Self::ZeroAmount(index) => {
                 (format!("lines[{index}]"), "the amount must be greater than 0".into())
             }
@@ -131,10 +133,10 @@ impl Voucher {
 
     fn validate(&self) -> Result<(), VoucherError> {
         if self.narrative.trim().is_empty() || self.narrative.chars().count() > NARRATIVE_CHARS_MAX {
-            return Err(VoucherError::Narrative);
+            return Err(VoucherError::InvalidNarrativeLength);
         }
         if !(2..=LINES_MAX).contains(&self.lines.len()) {
-            return Err(VoucherError::LineCount);
+            return Err(VoucherError::InvalidLineCount);
         }
         let mut accounts = BTreeSet::new();
         for (index, line) in self.lines.iter().enumerate() {
@@ -242,8 +244,8 @@ mod tests {
         let mut repeated = valid.clone();
         repeated.lines[2].account = repeated.lines[0].account;
         let cases = [
-            (Voucher { narrative: " ".to_owned(), ..valid.clone() }, VoucherError::Narrative),
-            (sample_voucher(&[5], &[]), VoucherError::LineCount),
+            (Voucher { narrative: " ".to_owned(), ..valid.clone() }, VoucherError::InvalidNarrativeLength),
+            (sample_voucher(&[5], &[]), VoucherError::InvalidLineCount),
             (sample_voucher(&[5, 0], &[5]), VoucherError::ZeroAmount(1)),
             (repeated, VoucherError::RepeatedAccount(2)),
             (sample_voucher(&[5], &[4]), VoucherError::Unbalanced),

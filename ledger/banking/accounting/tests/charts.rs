@@ -27,7 +27,7 @@ fn example_charts_map_all_accounts_and_roles() {
         assert_eq!(chart.unmapped_balances(&balances), [], "{}", chart.name);
         for role in Role::ALL {
             assert!(
-                chart.index_of(ChartMappingKey::Loans { role: *role, product: None }).is_some(),
+                chart.index_of(ChartMappingKey::LoanControlAccount { role: *role, product: None }).is_some(),
                 "{}",
                 role.name()
             );
@@ -78,7 +78,8 @@ fn product_can_be_mapped_separately() {
     let accounts = "[[account]]\nnumber = \"1\"\nname = \"loans\"\nkind = \"asset\"\nroles = [\"principal\"]\n\
         [[account]]\nnumber = \"2\"\nname = \"small loans\"\nkind = \"asset\"\nroles = [\"principal\"]\nproducts = [102]\n";
     let chart = Chart::parse(&format!("{CHART_HEADER_TOML}{RETAINED_EARNINGS_TOML}{accounts}")).unwrap();
-    let index_of = |product| chart.index_of(ChartMappingKey::Loans { role: Role::Principal, product });
+    let index_of =
+        |product| chart.index_of(ChartMappingKey::LoanControlAccount { role: Role::Principal, product });
     assert_eq!((index_of(None), index_of(Some(102)), index_of(Some(101))), (Some(1), Some(2), Some(1)));
     assert!(chart.splits_by_product(Role::Principal) && !chart.splits_by_product(Role::FeeIncome));
     assert_eq!(chart.unknown_products(&[101]).len(), 1);

@@ -52,25 +52,25 @@ fn a_customer_buys_and_sells_dollars() {
     // 7,200.00 yuan less 0.5% at 7.2 buys 995.00 dollars; the bank keeps 36.00 yuan.
     let bought =
         order(&books, 100, (CUSTOMER, DOLLARS), 720_000).plan(&rates("7.2"), day("2026-12-01")).unwrap();
-    assert_eq!((bought.received, bought.margin, bought.legs.len()), (99_500, 3_600, 3));
+    assert_eq!((bought.received_amount, bought.margin, bought.legs.len()), (99_500, 3_600, 3));
     assert!(bought.execute(&books).unwrap());
     assert!(!bought.execute(&books).unwrap(), "a retry does not post twice");
     // Dollars are exchanged for euros via yuan, and the margin is again in yuan.
     let cross_currency =
         order(&books, 101, (DOLLARS, EUROS), 50_000).plan(&rates("7.2"), day("2026-12-01")).unwrap();
     assert_eq!(
-        (cross_currency.received, cross_currency.margin, cross_currency.legs.len()),
+        (cross_currency.received_amount, cross_currency.margin, cross_currency.legs.len()),
         (44_775, 1_800, 4)
     );
     assert!(cross_currency.execute(&books).unwrap());
     let sold = order(&books, 102, (DOLLARS, CUSTOMER), 9_500).plan(&rates("7.2"), day("2026-12-01")).unwrap();
-    assert_eq!((sold.received, sold.margin), (68_058, 342));
+    assert_eq!((sold.received_amount, sold.margin), (68_058, 342));
     assert!(sold.execute(&books).unwrap());
     assert_eq!(balance(&books, internal::fx_margin_account(base_currency).id), 3_600 + 1_800 + 342);
     // The bank is short 400.00 dollars and holds 2,880.00 yuan against them.
     let found = currency_positions(&books, base_currency).unwrap();
     assert_eq!(
-        found[0].position.net_balance(),
+        found[0].foreign_amount.net_balance(),
         (PostingSide::Debit, DebitsAndCredits::from_amounts(Amount::new(40_000), Amount::ZERO).debits)
     );
     assert_eq!(balance(&books, internal::fx_equivalent_account(840, base_currency).id), 288_000);
@@ -92,7 +92,7 @@ fn positions_are_revalued() {
     // The dollar appreciates while the bank owes 995.00 dollars: a loss of 99.50.
     let revalued = plan_revaluation(&books, &chart, &rates("7.3"), day("2026-12-01")).unwrap();
     assert_eq!(
-        (revalued[0].market_value, revalued[0].result),
+        (revalued[0].market_value, revalued[0].gain_or_loss),
         ((PostingSide::Credit, 726_350), (PostingSide::Debit, 9_950))
     );
     assert_eq!(post_revaluation(&books, base_currency, &revalued).unwrap(), 1);
@@ -147,7 +147,7 @@ fn foreign_income_uses_transaction_date_rate() {
     close_days(&books, "2026-12-30");
     // 100.00 dollars were worth 700.00 yuan and are now worth 750.00.
     let revalued = plan_revaluation(&books, &chart, &rates, day("2026-12-31")).unwrap();
-    assert_eq!((revalued.len(), revalued[0].result), (1, (PostingSide::Credit, 5_000)));
+    assert_eq!((revalued.len(), revalued[0].gain_or_loss), (1, (PostingSide::Credit, 5_000)));
     assert_eq!(post_revaluation(&books, base_currency, &revalued).unwrap(), 1);
     close_days(&books, "2026-12-31");
     let days = (day("2026-12-01"), day("2026-12-31"));
@@ -182,7 +182,10 @@ fn missed_revaluation_is_reported_and_booked_into_the_closed_year() {
     // The bank owes 995.00 dollars, and the rate has risen by 0.10.
     let omissions = check_period_end(&books, &chart, Some(&rates), year(2026)).unwrap();
     assert!(
-        matches!(omissions[..], [PeriodEndOmission::Revaluation { result: (PostingSide::Debit, 9_950), .. }]),
+        matches!(
+            omissions[..],
+            [PeriodEndOmission::Revaluation { gain_or_loss: (PostingSide::Debit, 9_950), .. }]
+        ),
         "{omissions:?}"
     );
     let closing = close::plan_year_end_close(&books, &chart, year(2026), Some(&rates)).unwrap();

@@ -48,7 +48,7 @@ fn daily_journal_matches_trial_balance_movement() {
     let lines = last_journal.lines(&chart);
     let postings: Vec<(&str, u128, u128)> = lines
         .iter()
-        .map(|line| (line.number, line.debit.get().unwrap(), line.credit.get().unwrap()))
+        .map(|line| (line.account_number, line.debit.get().unwrap(), line.credit.get().unwrap()))
         .collect();
     assert!(
         postings.contains(&("4100", 0, 1_500)) && postings.contains(&("5200", 80_000, 0)),
@@ -59,8 +59,16 @@ fn daily_journal_matches_trial_balance_movement() {
     let mut date = day("2026-11-29");
     while date <= day("2026-12-31") {
         for entry in journal::build_day_journal(&ledger, &chart, date).unwrap().entries {
-            journal_totals.entry((entry.ledger, entry.debit)).or_default().debits.include(entry.amount);
-            journal_totals.entry((entry.ledger, entry.credit)).or_default().credits.include(entry.amount);
+            journal_totals
+                .entry((entry.ledger, entry.debit_chart_index))
+                .or_default()
+                .debits
+                .include(entry.amount);
+            journal_totals
+                .entry((entry.ledger, entry.credit_chart_index))
+                .or_default()
+                .credits
+                .include(entry.amount);
         }
         date = date.plus_days(1).unwrap();
     }
@@ -103,7 +111,7 @@ fn year_end_close_is_idempotent_and_preserves_income_statement() {
     let (side, amount) = result.net_balance();
     assert!(amount > Total::default() && before.len() >= 4, "{before:?}");
     let sheet = &build_balance_sheets(&chart_totals(&ledger, &chart, last).unwrap(), &chart)[0];
-    assert!(sheet.total().is_balanced() && sheet.result.net_balance() == (side, amount));
+    assert!(sheet.total().is_balanced() && sheet.unclosed_profit_or_loss.net_balance() == (side, amount));
 
     let closing = close::plan_year_end_close(&ledger, &chart, year(2026), None).unwrap();
     let count = closing.transfers.len();
@@ -215,5 +223,8 @@ fn documented_december_example_matches() {
         [-30_000, -150_000, 344, 45_000, 80_000]
     );
     let closing = close::plan_year_end_close(&ledger, &chart, year(2026), None).unwrap();
-    assert_eq!((closing.transfers.len(), closing.results[&156].net_balance().1.get()), (5, Some(54_656)));
+    assert_eq!(
+        (closing.transfers.len(), closing.profit_or_loss_by_ledger[&156].net_balance().1.get()),
+        (5, Some(54_656))
+    );
 }

@@ -50,7 +50,7 @@ fn camt() -> String {
 fn mt940_and_camt_parse_identically() {
     let [swift, xml] = [MT940, &camt()].map(|text| read(text.as_bytes()).unwrap().remove(0));
     assert_eq!((swift.account.as_str(), swift.currency), ("BE68539007547034", xml.currency));
-    assert_eq!((swift.opening, swift.closing), (xml.opening, xml.closing));
+    assert_eq!((swift.opening_balance, swift.closing_balance), (xml.opening_balance, xml.closing_balance));
     let entries = |statement: &fen_accounting::bank_statement::BankStatement| {
         statement.entries.iter().map(|entry| (entry.booked_on, entry.amount)).collect::<Vec<_>>()
     };
@@ -93,9 +93,9 @@ fn unmatched_entries_explain_balance_difference() {
     close_days(&ledger, "2026-12-04");
     let statements = read(MT940.as_bytes()).unwrap();
     let result = reconcile(&ledger, AccountId::new(NOSTRO.into()), &statements, 5).unwrap();
-    assert_eq!((result.matched, result.days), (2, (day("2026-12-02"), day("2026-12-04"))));
-    assert_eq!(result.only_theirs.iter().map(|entry| entry.amount).collect::<Vec<_>>(), [-4_000]);
-    assert_eq!(result.only_ours.iter().map(|entry| entry.transfer.id.get()).collect::<Vec<_>>(), [503]);
+    assert_eq!((result.matched_count, result.period), (2, (day("2026-12-02"), day("2026-12-04"))));
+    assert_eq!(result.only_in_statements.iter().map(|entry| entry.amount).collect::<Vec<_>>(), [-4_000]);
+    assert_eq!(result.only_in_ledger.iter().map(|entry| entry.transfer.id.get()).collect::<Vec<_>>(), [503]);
     assert_eq!(
         (result.our_balance, result.their_balance, result.carried_forward()),
         (111_950, Some(110_950), Some(0))
@@ -106,7 +106,7 @@ fn unmatched_entries_explain_balance_difference() {
     pay(&ledger, 504, (CASH, NOSTRO), 4_000, 156);
     let result = reconcile(&ledger, AccountId::new(NOSTRO.into()), &statements, 5).unwrap();
     assert_eq!(
-        (result.only_theirs.len(), result.booked_later, result.carried_forward()),
+        (result.only_in_statements.len(), result.amount_booked_after_period, result.carried_forward()),
         (0, -4_000, Some(0))
     );
 }
@@ -137,19 +137,22 @@ fn batch_booked_payments_match_individually() {
     let reconcile_with =
         |details: &str| reconcile(&ledger, AccountId::new(NOSTRO.into()), &statement(details), 5).unwrap();
     let all_matched = reconcile_with(&(payment("99.90") + &payment("100.10")));
-    assert_eq!((all_matched.matched, all_matched.only_theirs.len(), all_matched.only_ours.len()), (3, 0, 0));
+    assert_eq!(
+        (all_matched.matched_count, all_matched.only_in_statements.len(), all_matched.only_in_ledger.len()),
+        (3, 0, 0)
+    );
     // One of the payments is not in our ledger: only that one is unmatched.
     let partly_matched = reconcile_with(&(payment("99.90") + &payment("60.10") + &payment("40.00")));
     assert_eq!(
-        partly_matched.only_theirs.iter().map(|entry| entry.amount).collect::<Vec<_>>(),
+        partly_matched.only_in_statements.iter().map(|entry| entry.amount).collect::<Vec<_>>(),
         [-6_010, -4_000]
     );
     assert_eq!(
-        partly_matched.only_ours.iter().map(|entry| entry.transfer.id.get()).collect::<Vec<_>>(),
+        partly_matched.only_in_ledger.iter().map(|entry| entry.transfer.id.get()).collect::<Vec<_>>(),
         [603]
     );
     // Transaction details that do not add up to the entry are ignored.
-    assert_eq!(reconcile_with(&(payment("99.90") + &payment("100.00"))).only_ours.len(), 2);
+    assert_eq!(reconcile_with(&(payment("99.90") + &payment("100.00"))).only_in_ledger.len(), 2);
 }
 
 #[test]
@@ -183,17 +186,17 @@ fn gaps_and_truncation_are_detected() {
     );
     let missing = |text: &str| find_statement_gaps(&read(text.as_bytes()).unwrap());
     assert_eq!(missing(&format!("{second}{first}")), []);
-    let gap = StatementGap::Between((day("2026-12-02"), 101_000), (day("2026-12-04"), 111_000));
+    let gap = StatementGap::BetweenStatements((day("2026-12-02"), 101_000), (day("2026-12-04"), 111_000));
     assert_eq!(missing(&format!("{fourth}{first}{second}")), [gap]);
     let truncated = first.split_once(":62F:").unwrap().0;
-    assert_eq!(missing(truncated), [StatementGap::End((day("2026-12-01"), 100_000))]);
+    assert_eq!(missing(truncated), [StatementGap::Truncated((day("2026-12-01"), 100_000))]);
     assert_eq!(missing(&camt()), []);
 }
 
 #[test]
 fn missing_continuation_page_is_reported() {
     let missing = |text: &str| find_statement_gaps(&read(text.as_bytes()).unwrap());
-    let next_page = [StatementGap::NextPage(Some(day("2026-12-01")))];
+    let next_page = [StatementGap::MissingNextPage(Some(day("2026-12-01")))];
     let first = statement_for_day(1, "1000,00", "1005,00").replace(":62F:", ":62M:");
     let second = statement_for_day(1, "1005,00", "1010,00").replace(":60F:", ":60M:");
     assert_eq!(missing(&first), next_page);

@@ -108,7 +108,7 @@ fn interim_and_expected_entries_are_excluded_with_reason() {
     );
     let statements = read(both.as_bytes()).unwrap();
     let excluded = |statement: &BankStatement| -> Vec<(UnbookedReason, i128)> {
-        statement.skipped.iter().map(|(reason, entry)| (*reason, entry.amount)).collect()
+        statement.unbooked_entries.iter().map(|(reason, entry)| (*reason, entry.amount)).collect()
     };
     assert_eq!(excluded(&statements[0]), [(UnbookedReason::Interim, -42)]);
     assert_eq!(
@@ -225,13 +225,13 @@ fn camt_multiple_documents_and_other_message_types_are_handled() {
         &(closing("<Dt>2026-03-02</Dt>") + &entry("<Cd>PDNG</Cd>", "") + &entry("<Cd>BOOK</Cd>", "")),
     );
     let parsed = read(pending.as_bytes()).unwrap().remove(0);
-    assert_eq!((parsed.entries.len(), parsed.skipped.len()), (1, 1));
+    assert_eq!((parsed.entries.len(), parsed.unbooked_entries.len()), (1, 1));
     for (message, part) in [("BkToCstmrAcctRpt", "Rpt"), ("BkToCstmrDbtCdtNtfctn", "Ntfctn")] {
         let other = one
             .replace("BkToCstmrStmt", message)
             .replace("<Stmt>", &format!("<{part}>"))
             .replace("</Stmt>", &format!("</{part}>"));
-        assert!(matches!(read(other.as_bytes()), Err(BankStatementError::InterimReport)), "{message}");
+        assert!(matches!(read(other.as_bytes()), Err(BankStatementError::OnlyInterimReports)), "{message}");
     }
     // A character in another encoding corrupts only that character.
     let mut bytes = statement(

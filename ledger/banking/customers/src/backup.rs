@@ -37,9 +37,9 @@ const RESTORE_BATCH_SIZE: usize = 10_000;
 #[derive(Clone, Debug)]
 pub struct BackupDirs {
     /// The directory for encrypted records.
-    pub records: PathBuf,
+    pub records_dir: PathBuf,
     /// The directory for keys.
-    pub keys: PathBuf,
+    pub keys_dir: PathBuf,
     /// The keys that encrypt the key backups, if any.
     pub encryption_keys: Option<Arc<Keys>>,
 }
@@ -50,7 +50,7 @@ pub struct CustomerBackupSummary {
     /// Number of customers in the backup.
     pub customers: u64,
     /// Number of expired key backups that were deleted.
-    pub expired: u64,
+    pub deleted_key_backups: u64,
 }
 
 fn path_error(path: &Path) -> impl FnOnce(io::Error) -> ConnectionError {
@@ -83,17 +83,17 @@ pub fn back_up(
     dirs: &BackupDirs,
     days: u32,
 ) -> Result<CustomerBackupSummary, ConnectionError> {
-    if dirs.records == dirs.keys {
-        return Err(ConnectionError::Config(
+    if dirs.records_dir == dirs.keys_dir {
+        return Err(ConnectionError::InvalidConfig(
             "keys must be stored separately from records: specify a different directory for them".to_owned(),
         ));
     }
     let now = Timestamp::now();
     let name = |extension: &str| format!("{FILE_PREFIX}{}{extension}", now.strftime(TIME_FORMAT));
-    let [records, keys] = [(&dirs.records, ".records"), (&dirs.keys, ".keys")]
+    let [records, keys] = [(&dirs.records_dir, ".records"), (&dirs.keys_dir, ".keys")]
         .map(|(dir, extension)| dir.join(name(extension)));
     let mut summary = CustomerBackupSummary::default();
-    for dir in [&dirs.records, &dirs.keys] {
+    for dir in [&dirs.records_dir, &dirs.keys_dir] {
         remove_abandoned_temp_files(dir).map_err(path_error(dir))?;
     }
     let mut record_backup = PartialBackupFile::create(&records, None).map_err(path_error(&records))?;
@@ -104,26 +104,26 @@ pub fn back_up(
         let bytes = BASE64
             .decode(page.entries.as_bytes())
             .map_err(|error| ConnectionError::Unreachable(error.to_string()))?;
-        let entries = SealedEntry::decode_all(&bytes).map_err(path_error(&dirs.records))?;
+        let entries = SealedEntry::decode_all(&bytes).map_err(path_error(&dirs.records_dir))?;
         for customer in entries.into_iter().filter(|customer| !customer.is_erased()) {
             summary.customers += u64::from(customer.kind == EntryKind::Customer);
             key_entries.push(SealedEntry { content: Vec::new(), ..customer.clone() });
             record_backup
                 .write(&SealedEntry { key: [0; 32], ..customer })
-                .map_err(path_error(&dirs.records))?;
+                .map_err(path_error(&dirs.records_dir))?;
         }
         cursor = page.next;
     }
     let mut key_backup =
         PartialBackupFile::create(&keys, dirs.encryption_keys.clone()).map_err(path_error(&keys))?;
-    key_entries.iter().try_for_each(|key| key_backup.write(key)).map_err(path_error(&dirs.keys))?;
-    record_backup.finish().map_err(path_error(&dirs.records))?;
-    key_backup.finish().map_err(path_error(&dirs.keys))?;
+    key_entries.iter().try_for_each(|key| key_backup.write(key)).map_err(path_error(&dirs.keys_dir))?;
+    record_backup.finish().map_err(path_error(&dirs.records_dir))?;
+    key_backup.finish().map_err(path_error(&dirs.keys_dir))?;
     let cutoff = now - SignedDuration::from_hours(24 * i64::from(days));
-    for (time, path) in list_backups(&dirs.keys, ".keys").map_err(path_error(&dirs.keys))? {
+    for (time, path) in list_backups(&dirs.keys_dir, ".keys").map_err(path_error(&dirs.keys_dir))? {
         if time < cutoff {
             fs::remove_file(&path).map_err(path_error(&path))?;
-            summary.expired += 1;
+            summary.deleted_key_backups += 1;
         }
     }
     Ok(summary)
@@ -138,20 +138,23 @@ pub fn restore(from: &BackupDirs, into: &CustomerStore) -> Result<u64, Connectio
     let newest = |dir: &Path, extension: &str| {
         let latest = list_backups(dir, extension).map_err(path_error(dir))?.pop().map(|(_, path)| path);
         latest.ok_or_else(|| {
-            ConnectionError::Config(format!("{}: no {extension} backup in this directory", dir.display()))
+            ConnectionError::InvalidConfig(format!(
+                "{}: no {extension} backup in this directory",
+                dir.display()
+            ))
         })
     };
-    let (records, keys) = (newest(&from.records, ".records")?, newest(&from.keys, ".keys")?);
+    let (records, keys) = (newest(&from.records_dir, ".records")?, newest(&from.keys_dir, ".keys")?);
     let mut keys_by_entry = HashMap::new();
     for_each_entry(&keys, from.encryption_keys.clone(), &mut |customer| {
-        keys_by_entry.insert((customer.kind as u8, customer.number), customer.key);
+        keys_by_entry.insert((customer.kind as u8, customer.subject_id), customer.key);
         Ok(())
     })
     .map_err(path_error(&keys))?;
     let (mut batch, mut restored) = (Vec::new(), 0);
     let flush = |batch: &mut Vec<SealedEntry>| into.store_if_newer(std::mem::take(batch)).map(|_| ());
     for_each_entry(&records, None, &mut |customer| {
-        let key = keys_by_entry.get(&(customer.kind as u8, customer.number)).copied();
+        let key = keys_by_entry.get(&(customer.kind as u8, customer.subject_id)).copied();
         let customer = key.map(|key| SealedEntry { key, ..customer });
         // A customer who was erased and created again has a different key by now.
         if let Some(customer) = customer.filter(|customer| customer.clone().open().is_ok()) {
@@ -189,9 +192,9 @@ impl Drop for TempBackupPath {
 /// A backup file being written. It is renamed to its final name once it is complete.
 struct PartialBackupFile {
     path: PathBuf,
-    draft: TempBackupPath,
+    temp_path: TempBackupPath,
     writer: BackupWriter,
-    bytes: Vec<u8>,
+    buffer: Vec<u8>,
 }
 
 enum BackupWriter {
@@ -202,7 +205,7 @@ enum BackupWriter {
 impl PartialBackupFile {
     fn create(path: &Path, keys: Option<Arc<Keys>>) -> io::Result<Self> {
         let file = File::create_new(path.with_extension("draft"))?;
-        let draft = TempBackupPath(path.with_extension("draft"));
+        let temp_path = TempBackupPath(path.with_extension("draft"));
         // Some network file systems have no locks.
         let _locked = file.try_lock();
         let file = BufWriter::new(file);
@@ -210,22 +213,22 @@ impl PartialBackupFile {
             Some(keys) => BackupWriter::Encrypted(EncryptedWriter::new(file, keys)?),
             None => BackupWriter::Plain(file),
         };
-        let mut backup = Self { path: path.to_owned(), draft, writer, bytes: MAGIC.to_vec() };
+        let mut backup = Self { path: path.to_owned(), temp_path, writer, buffer: MAGIC.to_vec() };
         backup.write_buffer()?;
         Ok(backup)
     }
 
     fn write_buffer(&mut self) -> io::Result<()> {
         match &mut self.writer {
-            BackupWriter::Plain(writer) => writer.write_all(&self.bytes)?,
-            BackupWriter::Encrypted(writer) => writer.write_all(&self.bytes)?,
+            BackupWriter::Plain(writer) => writer.write_all(&self.buffer)?,
+            BackupWriter::Encrypted(writer) => writer.write_all(&self.buffer)?,
         }
-        self.bytes.clear();
+        self.buffer.clear();
         Ok(())
     }
 
     fn write(&mut self, customer: &SealedEntry) -> io::Result<()> {
-        customer.encode(&mut self.bytes);
+        customer.encode(&mut self.buffer);
         self.write_buffer()
     }
 
@@ -235,7 +238,7 @@ impl PartialBackupFile {
             BackupWriter::Encrypted(writer) => writer.finish()?,
         };
         file.into_inner().map_err(io::IntoInnerError::into_error)?.sync_all()?;
-        fs::rename(&self.draft.0, &self.path)?;
+        fs::rename(&self.temp_path.0, &self.path)?;
         File::open(self.path.parent().unwrap_or(Path::new(".")))?.sync_all()
     }
 }
@@ -291,14 +294,14 @@ mod tests {
         }
         let dir = tempfile::tempdir().unwrap();
         let dirs = BackupDirs {
-            records: dir.path().join("records"),
-            keys: dir.path().join("keys"),
+            records_dir: dir.path().join("records"),
+            keys_dir: dir.path().join("keys"),
             encryption_keys: None,
         };
-        fs::create_dir(&dirs.keys).unwrap();
-        fs::write(dirs.keys.join("customers-2020-01-01T00-00-00Z.draft"), "keys").unwrap();
+        fs::create_dir(&dirs.keys_dir).unwrap();
+        fs::write(dirs.keys_dir.join("customers-2020-01-01T00-00-00Z.draft"), "keys").unwrap();
         assert!(back_up(&Unreachable, &dirs, 30).is_err());
-        for dir in [&dirs.records, &dirs.keys] {
+        for dir in [&dirs.records_dir, &dirs.keys_dir] {
             assert_eq!(fs::read_dir(dir).unwrap().count(), 0);
         }
     }
@@ -315,34 +318,35 @@ mod tests {
         customer_file.upsert_customers(vec![named(1), named(2), named(3)]).unwrap();
         let keys = Keys::read(&"11".repeat(32)).unwrap();
         let dirs = BackupDirs {
-            records: temp_path("records"),
-            keys: temp_path("keys"),
+            records_dir: temp_path("records"),
+            keys_dir: temp_path("keys"),
             encryption_keys: Some(Arc::new(keys)),
         };
         assert!(
-            back_up(customer_file, &BackupDirs { keys: temp_path("records"), ..dirs.clone() }, 30).is_err()
+            back_up(customer_file, &BackupDirs { keys_dir: temp_path("records"), ..dirs.clone() }, 30)
+                .is_err()
         );
         assert_eq!(
             back_up(customer_file, &dirs, 30).unwrap(),
-            CustomerBackupSummary { customers: 3, expired: 0 }
+            CustomerBackupSummary { customers: 3, deleted_key_backups: 0 }
         );
         let rename = |dir: &Path, extension: &str, time: &str| {
             let (_, path) = list_backups(dir, extension).unwrap().pop().unwrap();
             fs::rename(path, dir.join(format!("{FILE_PREFIX}{time}{extension}"))).unwrap();
         };
-        rename(&dirs.records, ".records", "2020-01-01T00-00-00Z");
-        rename(&dirs.keys, ".keys", "2020-01-01T00-00-00Z");
+        rename(&dirs.records_dir, ".records", "2020-01-01T00-00-00Z");
+        rename(&dirs.keys_dir, ".keys", "2020-01-01T00-00-00Z");
         customer_file.erase(2).unwrap();
         let restored = CustomerStore::new(temp_path("restored"), 0);
         assert_eq!(restore(&dirs, &restored).unwrap(), 3, "the old backup contains all customers");
 
         assert_eq!(
             back_up(customer_file, &dirs, 30).unwrap(),
-            CustomerBackupSummary { customers: 2, expired: 1 }
+            CustomerBackupSummary { customers: 2, deleted_key_backups: 1 }
         );
         let restored = CustomerStore::new(temp_path("restored again"), 0);
         // The new keys decrypt only those old records that were not erased.
-        fs::remove_file(list_backups(&dirs.records, ".records").unwrap().pop().unwrap().1).unwrap();
+        fs::remove_file(list_backups(&dirs.records_dir, ".records").unwrap().pop().unwrap().1).unwrap();
         assert_eq!(restore(&dirs, &restored).unwrap(), 2);
         assert_eq!(stored_names(&restored), [Some("1".to_owned()), None, Some("3".to_owned())]);
         let without_keys = BackupDirs { encryption_keys: None, ..dirs };

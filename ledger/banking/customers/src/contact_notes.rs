@@ -19,7 +19,7 @@ pub struct ContactNote {
     /// The idempotency key: a note replaces the one with the same id. Notes of one day are ordered by it.
     pub id: u128,
     /// The day of the contact, such as 2026-03-02.
-    pub on: String,
+    pub contacted_on: String,
     /// The loan that the contact was about.
     pub loan_id: u128,
     /// The name of the collector.
@@ -62,7 +62,7 @@ impl ContactNote {
     /// Returns the note as REST and `--json` show it.
     pub fn to_json(&self) -> Value {
         json!({
-            "id": self.id.to_string(), "on": self.on, "loan_id": self.loan_id.to_string(),
+            "id": self.id.to_string(), "on": self.contacted_on, "loan_id": self.loan_id.to_string(),
             "author": self.author, "text": self.text,
         })
     }
@@ -71,7 +71,7 @@ impl ContactNote {
         let mut parts = value.splitn(4, '\n');
         Some(Self {
             id: name.strip_prefix(CONTACT_NOTE_PREFIX)?.parse().ok()?,
-            on: parts.next()?.to_owned(),
+            contacted_on: parts.next()?.to_owned(),
             loan_id: parts.next()?.parse().ok()?,
             author: parts.next().unwrap_or_default().to_owned(),
             text: parts.next().unwrap_or_default().to_owned(),
@@ -84,7 +84,8 @@ impl CustomerDetails {
     #[must_use]
     pub fn with_contact_note(mut self, note: &ContactNote) -> Self {
         let line = |text: &str| text.replace(['\r', '\n'], " ");
-        let value = format!("{}\n{}\n{}\n{}", line(&note.on), note.loan_id, line(&note.author), note.text);
+        let value =
+            format!("{}\n{}\n{}\n{}", line(&note.contacted_on), note.loan_id, line(&note.author), note.text);
         self.0.insert(format!("{CONTACT_NOTE_PREFIX}{}", note.id), sanitize(&value));
         self
     }
@@ -100,7 +101,7 @@ impl CustomerDetails {
     pub fn contact_notes(&self) -> Vec<ContactNote> {
         let mut notes: Vec<ContactNote> =
             self.0.iter().filter_map(|(name, value)| ContactNote::parse(name, value)).collect();
-        notes.sort_by(|one, other| (&other.on, other.id).cmp(&(&one.on, one.id)));
+        notes.sort_by(|one, other| (&other.contacted_on, other.id).cmp(&(&one.contacted_on, one.id)));
         notes
     }
 }
@@ -112,7 +113,7 @@ mod tests {
 
     fn sample_note(id: u128, on: &str) -> ContactNote {
         let (author, text) = ("Anna".to_owned(), "No answer.\nCall again.".to_owned());
-        ContactNote { id, on: on.to_owned(), loan_id: 9, author, text }
+        ContactNote { id, contacted_on: on.to_owned(), loan_id: 9, author, text }
     }
 
     #[test]

@@ -22,7 +22,7 @@ pub enum DetailField {
     /// The name in another script, or a former name.
     OtherName,
     /// An identity card, passport or registration number.
-    Identity,
+    IdentityNumber,
     /// The postal address.
     Address,
     /// A telephone number.
@@ -35,15 +35,22 @@ pub enum DetailField {
 
 impl DetailField {
     /// All fields, in display order.
-    pub const ALL: [Self; 7] =
-        [Self::Name, Self::OtherName, Self::Identity, Self::Address, Self::Phone, Self::Email, Self::Notes];
+    pub const ALL: [Self; 7] = [
+        Self::Name,
+        Self::OtherName,
+        Self::IdentityNumber,
+        Self::Address,
+        Self::Phone,
+        Self::Email,
+        Self::Notes,
+    ];
 
     /// Returns the field's name as used in JSON, commands and forms.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Name => "name",
             Self::OtherName => "other_name",
-            Self::Identity => "identity",
+            Self::IdentityNumber => "identity",
             Self::Address => "address",
             Self::Phone => "phone",
             Self::Email => "email",

@@ -18,18 +18,18 @@ pub(crate) struct EncryptedEntryStore {
     kind: EntryKind,
     dir: PathBuf,
     /// Loaded on the first request.
-    table: RwLock<Option<EntryFileIndex>>,
-    /// Built by the first search. Lock order: after `table`.
-    names: RwLock<Option<NameIndex>>,
+    file_index: RwLock<Option<EntryFileIndex>>,
+    /// Built by the first search. Lock order: after `file_index`.
+    name_index: RwLock<Option<NameIndex>>,
     /// Distinguishes versions created by different nodes.
-    node: u8,
+    node_id: u8,
 }
 
 impl EncryptedEntryStore {
-    /// Creates a store for a directory, which need not exist yet. `node` is 0 for a single-machine ledger.
-    pub(crate) fn new(kind: EntryKind, dir: PathBuf, node: u64) -> Self {
-        let node = u8::try_from(node & 0xff).unwrap_or(0);
-        Self { kind, dir, table: RwLock::default(), names: RwLock::default(), node }
+    /// Creates a store for a directory, which need not exist yet. `node_id` is 0 for a single-machine ledger.
+    pub(crate) fn new(kind: EntryKind, dir: PathBuf, node_id: u64) -> Self {
+        let node_id = u8::try_from(node_id & 0xff).unwrap_or(0);
+        Self { kind, dir, file_index: RwLock::default(), name_index: RwLock::default(), node_id }
     }
 
     fn with_loaded_table<T>(
@@ -37,15 +37,15 @@ impl EncryptedEntryStore {
         operation: impl FnOnce(&EntryFileIndex) -> io::Result<T>,
     ) -> io::Result<T> {
         let is_loaded = |table: &RwLockReadGuard<'_, Option<EntryFileIndex>>| table.is_some();
-        let mut table = self.table.read().unwrap_or_else(PoisonError::into_inner);
+        let mut table = self.file_index.read().unwrap_or_else(PoisonError::into_inner);
         if !is_loaded(&table) {
             drop(table);
-            let mut write_guard = self.table.write().unwrap_or_else(PoisonError::into_inner);
+            let mut write_guard = self.file_index.write().unwrap_or_else(PoisonError::into_inner);
             if write_guard.is_none() {
                 *write_guard = Some(EntryFileIndex::load(&self.dir)?);
             }
             drop(write_guard);
-            table = self.table.read().unwrap_or_else(PoisonError::into_inner);
+            table = self.file_index.read().unwrap_or_else(PoisonError::into_inner);
         }
         operation(table.as_ref().ok_or_else(|| io::Error::other("the customer file is not loaded"))?)
     }
@@ -68,18 +68,19 @@ impl EncryptedEntryStore {
     ) -> io::Result<Vec<(u64, CustomerDetails)>> {
         let Some(query) = NameQuery::parse(text) else { return Ok(Vec::new()) };
         self.with_loaded_table(|table| {
-            let mut names = self.names.read().unwrap_or_else(PoisonError::into_inner);
+            let mut names = self.name_index.read().unwrap_or_else(PoisonError::into_inner);
             if names.is_none() {
                 drop(names);
-                let mut write_guard = self.names.write().unwrap_or_else(PoisonError::into_inner);
+                let mut write_guard = self.name_index.write().unwrap_or_else(PoisonError::into_inner);
                 if write_guard.is_none() {
                     *write_guard = Some(table.index_all_names(self.kind)?);
                 }
                 drop(write_guard);
-                names = self.names.read().unwrap_or_else(PoisonError::into_inner);
+                names = self.name_index.read().unwrap_or_else(PoisonError::into_inner);
             }
             let rows = names.as_ref().map(|names| names.find(&query, limit)).unwrap_or_default();
-            let candidates = rows.iter().filter_map(|row| table.rows.get(usize::try_from(*row).ok()?));
+            let candidates =
+                rows.iter().filter_map(|row| table.entry_versions.get(usize::try_from(*row).ok()?));
             let mut found = Vec::new();
             for (number, _) in candidates {
                 let details =
@@ -96,7 +97,7 @@ impl EncryptedEntryStore {
     /// Returns a version greater than that of the existing entry. `now` is in microseconds since the Unix
     /// epoch.
     fn next_version(&self, existing: Option<&SealedEntry>, now: u64) -> u64 {
-        (now << 8 | u64::from(self.node)).max(existing.map_or(0, |existing| existing.version + 1))
+        (now << 8 | u64::from(self.node_id)).max(existing.map_or(0, |existing| existing.version + 1))
     }
 
     /// Returns the entries that result from `changes`, to be stored here and on other nodes.
@@ -120,7 +121,7 @@ impl EncryptedEntryStore {
                     return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
                 }
                 // A node's copy may be stale, so there even an unchanged entry needs a later version.
-                if self.node == 0 && current.as_ref() == Some(&details) {
+                if self.node_id == 0 && current.as_ref() == Some(&details) {
                     return Ok(None);
                 }
                 SealedEntry::seal((self.kind, number), version, key, &details).map(Some)
@@ -146,10 +147,12 @@ impl EncryptedEntryStore {
         }
         // Ensure that the table is loaded.
         self.with_loaded_table(|_| Ok(()))?;
-        let mut guard = self.table.write().unwrap_or_else(PoisonError::into_inner);
+        let mut guard = self.file_index.write().unwrap_or_else(PoisonError::into_inner);
         let table = guard.as_mut().ok_or_else(|| io::Error::other("the customer file is not loaded"))?;
         let is_newer = |customer: &SealedEntry| {
-            table.row_of_customer(customer.number).is_none_or(|row| table.rows[row].1 < customer.version)
+            table
+                .row_of_customer(customer.subject_id)
+                .is_none_or(|row| table.entry_versions[row].1 < customer.version)
         };
         let customers: Vec<SealedEntry> = customers.into_iter().filter(is_newer).collect();
         if customers.is_empty() {
@@ -161,11 +164,11 @@ impl EncryptedEntryStore {
             Err(error) => {
                 // Force a reload of whatever the files now contain.
                 *guard = None;
-                *self.names.write().unwrap_or_else(PoisonError::into_inner) = None;
+                *self.name_index.write().unwrap_or_else(PoisonError::into_inner) = None;
                 return Err(error);
             }
         };
-        if let Some(names) = self.names.write().unwrap_or_else(PoisonError::into_inner).as_mut() {
+        if let Some(names) = self.name_index.write().unwrap_or_else(PoisonError::into_inner).as_mut() {
             let mut stale_rows: Vec<u32> = changed_rows.clone();
             stale_rows.sort_unstable();
             names.remove(&stale_rows);
@@ -182,7 +185,7 @@ impl EncryptedEntryStore {
     /// Returns one digest per bucket. Two stores with the same entries in a bucket have the same digest for
     /// it.
     pub(crate) fn bucket_digests(&self) -> io::Result<Vec<u64>> {
-        self.with_loaded_table(|table| Ok(table.digests.clone()))
+        self.with_loaded_table(|table| Ok(table.bucket_digests.clone()))
     }
 
     /// Returns the number and version of each entry in a bucket.

@@ -33,20 +33,20 @@ const ROWS_PER_THREAD_MIN: usize = 10_000;
 /// An entry's key and the location of its content.
 #[derive(Clone, Copy)]
 struct KeyFileEntry {
-    number: u64,
+    entry_number: u64,
     version: u64,
-    offset: u64,
-    length: u32,
+    content_offset: u64,
+    content_length: u32,
     key: [u8; 32],
 }
 
 impl KeyFileEntry {
     fn encode(&self) -> [u8; KEY_ENTRY_BYTES] {
         let mut bytes = [0; KEY_ENTRY_BYTES];
-        bytes[..8].copy_from_slice(&self.number.to_le_bytes());
+        bytes[..8].copy_from_slice(&self.entry_number.to_le_bytes());
         bytes[8..16].copy_from_slice(&self.version.to_le_bytes());
-        bytes[16..24].copy_from_slice(&self.offset.to_le_bytes());
-        bytes[24..28].copy_from_slice(&self.length.to_le_bytes());
+        bytes[16..24].copy_from_slice(&self.content_offset.to_le_bytes());
+        bytes[24..28].copy_from_slice(&self.content_length.to_le_bytes());
         bytes[28..60].copy_from_slice(&self.key);
         let checksum = crc32c::crc32c(&bytes[..60]);
         bytes[60..].copy_from_slice(&checksum.to_le_bytes());
@@ -60,16 +60,16 @@ impl KeyFileEntry {
         let read_u32 = |from: usize| bytes[from..from + 4].try_into().map_or(0, u32::from_le_bytes);
         let key = bytes[28..60].try_into().ok()?;
         (read_u32(60) == crc32c::crc32c(&bytes[..60])).then(|| Self {
-            number: read_u64(0),
+            entry_number: read_u64(0),
             version: read_u64(8),
-            offset: read_u64(16),
-            length: read_u32(24),
+            content_offset: read_u64(16),
+            content_length: read_u32(24),
             key,
         })
     }
 
     fn end_offset(&self) -> u64 {
-        self.offset + u64::from(self.length)
+        self.content_offset + u64::from(self.content_length)
     }
 }
 
@@ -118,13 +118,13 @@ pub(crate) struct EntryFileIndex {
     /// The `keys` and `records` files; `None` until the first customer is written.
     files: Option<(File, File)>,
     /// Number and version of each entry, indexed by row.
-    pub(crate) rows: Vec<EntryVersion>,
+    pub(crate) entry_versions: Vec<EntryVersion>,
     /// The rows of each bucket, sorted by entry number.
     buckets: Vec<Vec<u32>>,
     /// One digest per bucket, equal in two tables that have the same entries in that bucket.
-    pub(crate) digests: Vec<u64>,
+    pub(crate) bucket_digests: Vec<u64>,
     /// The offset in `records` at which the next content is written.
-    end: u64,
+    records_end_offset: u64,
 }
 
 /// Hashes a number so that similar numbers are spread apart, using the splitmix64 finaliser.
@@ -148,8 +148,8 @@ fn open_file(path: &Path, is_new: bool) -> io::Result<File> {
 
 impl Default for EntryFileIndex {
     fn default() -> Self {
-        let (buckets, digests) = (vec![Vec::new(); BUCKET_COUNT], vec![0; BUCKET_COUNT]);
-        Self { files: None, rows: Vec::new(), buckets, digests, end: 0 }
+        let (buckets, bucket_digests) = (vec![Vec::new(); BUCKET_COUNT], vec![0; BUCKET_COUNT]);
+        Self { files: None, entry_versions: Vec::new(), buckets, bucket_digests, records_end_offset: 0 }
     }
 }
 
@@ -176,22 +176,23 @@ impl EntryFileIndex {
         let records = open_file(&dir.join("records"), false)?;
         let count = usize::try_from(keys.metadata()?.len()).map_err(io::Error::other)? / KEY_ENTRY_BYTES;
         let count = count.saturating_sub(1);
-        let end = records.metadata()?.len();
-        let mut table = Self { rows: Vec::with_capacity(count), end, ..Self::default() };
+        let records_end_offset = records.metadata()?.len();
+        let mut table =
+            Self { entry_versions: Vec::with_capacity(count), records_end_offset, ..Self::default() };
         let mut reader = ReadAheadReader::new(&keys);
         for row in 0..count {
             // A partially written entry belongs to no customer. Other nodes still have that customer.
             let entry = KeyFileEntry::decode(reader.read(key_offset(row), KEY_ENTRY_BYTES)?);
-            let entry_version = entry.map_or((0, 0), |entry| (entry.number, entry.version));
-            table.rows.push(entry_version);
+            let entry_version = entry.map_or((0, 0), |entry| (entry.entry_number, entry.version));
+            table.entry_versions.push(entry_version);
             if entry_version.0 != 0 {
                 let bucket = bucket_of(entry_version.0);
                 table.buckets[bucket].push(u32::try_from(row).map_err(io::Error::other)?);
-                table.digests[bucket] ^= entry_digest(entry_version);
+                table.bucket_digests[bucket] ^= entry_digest(entry_version);
             }
         }
         for bucket in &mut table.buckets {
-            bucket.sort_by_cached_key(|row| table.rows[to_index(*row)].0);
+            bucket.sort_by_cached_key(|row| table.entry_versions[to_index(*row)].0);
             bucket.shrink_to_fit();
         }
         table.files = Some((keys, records));
@@ -222,7 +223,8 @@ impl EntryFileIndex {
 
     /// Returns the position of an entry's row in its bucket, or the position at which to insert it.
     fn find_in_bucket(&self, number: u64) -> Result<usize, usize> {
-        self.buckets[bucket_of(number)].binary_search_by_key(&number, |row| self.rows[to_index(*row)].0)
+        self.buckets[bucket_of(number)]
+            .binary_search_by_key(&number, |row| self.entry_versions[to_index(*row)].0)
     }
 
     pub(crate) fn row_of_customer(&self, number: u64) -> Option<usize> {
@@ -231,7 +233,12 @@ impl EntryFileIndex {
 
     /// Returns the number and version of each entry in a bucket, sorted by number.
     pub(crate) fn bucket_versions(&self, bucket: usize) -> Vec<EntryVersion> {
-        self.buckets.get(bucket).into_iter().flatten().map(|row| self.rows[to_index(*row)]).collect()
+        self.buckets
+            .get(bucket)
+            .into_iter()
+            .flatten()
+            .map(|row| self.entry_versions[to_index(*row)])
+            .collect()
     }
 
     fn read_key_entry(&self, row: usize) -> io::Result<Option<KeyFileEntry>> {
@@ -241,16 +248,22 @@ impl EntryFileIndex {
         Ok(KeyFileEntry::decode(&bytes))
     }
 
-    pub(crate) fn encrypted_entry(&self, kind: EntryKind, number: u64) -> io::Result<Option<SealedEntry>> {
-        let Some((row, (_, records))) = self.row_of_customer(number).zip(self.files.as_ref()) else {
+    pub(crate) fn encrypted_entry(
+        &self,
+        kind: EntryKind,
+        subject_id: u64,
+    ) -> io::Result<Option<SealedEntry>> {
+        let Some((row, (_, records))) = self.row_of_customer(subject_id).zip(self.files.as_ref()) else {
             return Ok(None);
         };
-        let Some(KeyFileEntry { version, offset, length, key, .. }) = self.read_key_entry(row)? else {
+        let Some(KeyFileEntry { version, content_offset, content_length, key, .. }) =
+            self.read_key_entry(row)?
+        else {
             return Ok(None);
         };
-        let mut content = vec![0; usize::try_from(length).map_err(io::Error::other)?];
-        records.read_exact_at(&mut content, offset)?;
-        Ok(Some(SealedEntry { kind, number, version, key, content }))
+        let mut content = vec![0; usize::try_from(content_length).map_err(io::Error::other)?];
+        records.read_exact_at(&mut content, content_offset)?;
+        Ok(Some(SealedEntry { kind, subject_id, version, key, content }))
     }
 
     /// Indexes the names of a range of rows. Corrupt entries are skipped: a lookup by customer number reports
@@ -263,10 +276,12 @@ impl EntryFileIndex {
             let Some(entry) = KeyFileEntry::decode(keys.read(key_offset(row), KEY_ENTRY_BYTES)?) else {
                 continue;
             };
-            let KeyFileEntry { number, version, offset, length, key } = entry;
-            let content = records.read(offset, usize::try_from(length).map_err(io::Error::other)?)?.to_vec();
+            let KeyFileEntry { entry_number: number, version, content_offset, content_length, key } = entry;
+            let content = records
+                .read(content_offset, usize::try_from(content_length).map_err(io::Error::other)?)?
+                .to_vec();
             if let (false, Ok(details)) =
-                (content.is_empty(), SealedEntry { kind, number, version, key, content }.open())
+                (content.is_empty(), SealedEntry { kind, subject_id: number, version, key, content }.open())
             {
                 index.add(u32::try_from(row).map_err(io::Error::other)?, &details);
             }
@@ -276,10 +291,10 @@ impl EntryFileIndex {
 
     pub(crate) fn index_all_names(&self, kind: EntryKind) -> io::Result<NameIndex> {
         let threads = thread::available_parallelism().map_or(1, usize::from);
-        let rows_per_thread = self.rows.len().div_ceil(threads).max(ROWS_PER_THREAD_MIN);
-        let parts = (0..self.rows.len())
+        let rows_per_thread = self.entry_versions.len().div_ceil(threads).max(ROWS_PER_THREAD_MIN);
+        let parts = (0..self.entry_versions.len())
             .step_by(rows_per_thread)
-            .map(|from| from..(from + rows_per_thread).min(self.rows.len()));
+            .map(|from| from..(from + rows_per_thread).min(self.entry_versions.len()));
         thread::scope(|scope| {
             let handles: Vec<_> =
                 parts.map(|part| scope.spawn(move || self.index_names(kind, part))).collect();
@@ -300,32 +315,35 @@ impl EntryFileIndex {
         for customer in customers {
             content.extend_from_slice(&customer.content);
         }
-        records.write_all_at(&content, self.end)?;
+        records.write_all_at(&content, self.records_end_offset)?;
         records.sync_data()?;
-        let (mut rows, mut appended, mut offset) =
-            (Vec::with_capacity(customers.len()), Vec::new(), self.end);
-        let first_new = self.rows.len();
+        let (mut rows, mut appended, mut content_offset) =
+            (Vec::with_capacity(customers.len()), Vec::new(), self.records_end_offset);
+        let first_new = self.entry_versions.len();
         for customer in customers {
-            let length = u32::try_from(customer.content.len()).map_err(io::Error::other)?;
-            let (number, version) = (customer.number, customer.version);
-            let entry = KeyFileEntry { number, version, offset, length, key: customer.key }.encode();
-            offset += u64::from(length);
-            let bucket = bucket_of(number);
-            let row = match self.find_in_bucket(number) {
-                Ok(offset) => self.buckets[bucket][offset],
-                Err(offset) => {
-                    let row = u32::try_from(self.rows.len()).map_err(io::Error::other)?;
-                    self.buckets[bucket].insert(offset, row);
+            let content_length = u32::try_from(customer.content.len()).map_err(io::Error::other)?;
+            let (entry_number, version) = (customer.subject_id, customer.version);
+            let entry =
+                KeyFileEntry { entry_number, version, content_offset, content_length, key: customer.key }
+                    .encode();
+            content_offset += u64::from(content_length);
+            let bucket = bucket_of(entry_number);
+            let row = match self.find_in_bucket(entry_number) {
+                Ok(content_offset) => self.buckets[bucket][content_offset],
+                Err(content_offset) => {
+                    let row = u32::try_from(self.entry_versions.len()).map_err(io::Error::other)?;
+                    self.buckets[bucket].insert(content_offset, row);
                     row
                 }
             };
             let row_index = to_index(row);
-            if row_index == self.rows.len() {
-                self.rows.push((number, version));
+            if row_index == self.entry_versions.len() {
+                self.entry_versions.push((entry_number, version));
                 appended.extend_from_slice(&entry);
             } else {
-                let previous = std::mem::replace(&mut self.rows[row_index], (number, version));
-                self.digests[bucket] ^= entry_digest(previous);
+                let previous =
+                    std::mem::replace(&mut self.entry_versions[row_index], (entry_number, version));
+                self.bucket_digests[bucket] ^= entry_digest(previous);
                 if row_index >= first_new {
                     // The same customer occurs twice in this batch.
                     let from = (row_index - first_new) * KEY_ENTRY_BYTES;
@@ -335,12 +353,12 @@ impl EntryFileIndex {
                     keys.write_all_at(&entry, key_offset(row_index))?;
                 }
             }
-            self.digests[bucket] ^= entry_digest((number, version));
+            self.bucket_digests[bucket] ^= entry_digest((entry_number, version));
             rows.push(row);
         }
         keys.write_all_at(&appended, key_offset(first_new))?;
         keys.sync_data()?;
-        self.end = offset;
+        self.records_end_offset = content_offset;
         Ok(rows)
     }
 }
@@ -357,8 +375,9 @@ fn zero_erased_customer(
     let mut bytes = [0; KEY_ENTRY_BYTES];
     keys.read_exact_at(&mut bytes, key_offset(row))?;
     if let Some(previous) = KeyFileEntry::decode(&bytes) {
-        let length = usize::try_from(previous.end_offset() - previous.offset).map_err(io::Error::other)?;
-        records.write_all_at(&vec![0; length], previous.offset)?;
+        let length =
+            usize::try_from(previous.end_offset() - previous.content_offset).map_err(io::Error::other)?;
+        records.write_all_at(&vec![0; length], previous.content_offset)?;
     }
     Ok(())
 }

@@ -35,15 +35,15 @@ pub struct ImportedRow {
 /// A CSV reader for customers. See the module documentation.
 pub struct CustomerImport<R> {
     table: TableReader<R>,
-    number: usize,
+    number_column: usize,
     /// The columns other than the number, in the order in which their values are joined.
     columns: Vec<(usize, CustomerColumn)>,
     /// Unrecognised columns, which are ignored.
-    unknown: Vec<String>,
+    unknown_columns: Vec<String>,
     /// Columns without a header in which no value has been seen yet.
-    unnamed: Vec<usize>,
+    unnamed_columns: Vec<usize>,
     /// The name hash and line of each customer number in the previous rows.
-    names: HashMap<u64, (u64, u64)>,
+    name_hashes_by_customer: HashMap<u64, (u64, u64)>,
 }
 
 impl<R: Read> CustomerImport<R> {
@@ -56,23 +56,23 @@ impl<R: Read> CustomerImport<R> {
         let names = names.flat_map(|name| [(*name).to_owned(), normalize_column_name(name)]);
         let form = TableConfig {
             encoding,
-            columns: names.collect(),
+            expected_column_names: names.collect(),
             allow_short_rows: true,
             ..TableConfig::default()
         };
-        let table = TableReader::open(reader, &form).map_err(HeaderError::Table)?;
+        let table = TableReader::open(reader, &form).map_err(HeaderError::Csv)?;
         let header: Vec<String> = table.header().iter().map(|name| normalize_column_name(name)).collect();
         let column_indices = |name: &&str| {
             let key = normalize_column_name(name);
             (0..header.len()).filter(|index| header[*index] == key).collect::<Vec<usize>>()
         };
-        let (mut number, mut columns) = (None, Vec::new());
+        let (mut number_column, mut columns) = (None, Vec::new());
         for (column, names) in KNOWN_COLUMN_NAMES {
             let mut indices: Vec<usize> = names.iter().flat_map(column_indices).collect();
             let mut seen = HashSet::new();
             indices.retain(|index| seen.insert(*index));
             if *column == CustomerColumn::Number {
-                number = indices.first().copied();
+                number_column = indices.first().copied();
                 continue;
             }
             if *column != CustomerColumn::Field(DetailField::Address) {
@@ -81,7 +81,7 @@ impl<R: Read> CustomerImport<R> {
             }
             columns.extend(indices.into_iter().map(|column_index| (column_index, *column)));
         }
-        let Some(number) = number else {
+        let Some(number_column) = number_column else {
             return Err(HeaderError::NoNumberColumn(table.header().to_vec()));
         };
         let is_name = |column: &CustomerColumn| {
@@ -94,22 +94,29 @@ impl<R: Read> CustomerImport<R> {
             return Err(HeaderError::NoNameColumn(table.header().to_vec()));
         }
         let is_unknown = |column_index: &usize| {
-            *column_index != number
+            *column_index != number_column
                 && !table.header()[*column_index].is_empty()
                 && columns.iter().all(|(known, _)| known != column_index)
         };
-        let unknown = (0..header.len())
+        let unknown_columns = (0..header.len())
             .filter(is_unknown)
             .map(|column_index| table.header()[column_index].clone())
             .collect();
-        let unnamed = (0..header.len()).filter(|index| table.header()[*index].is_empty()).collect();
-        Ok(Self { table, number, columns, unknown, unnamed, names: HashMap::new() })
+        let unnamed_columns = (0..header.len()).filter(|index| table.header()[*index].is_empty()).collect();
+        Ok(Self {
+            table,
+            number_column,
+            columns,
+            unknown_columns,
+            unnamed_columns,
+            name_hashes_by_customer: HashMap::new(),
+        })
     }
 
     /// Returns the columns that match no customer field. Their values are not stored. A column without a
     /// header is listed by its position, such as `#3`, once a row has a value in it.
     pub fn unknown_columns(&self) -> &[String] {
-        &self.unknown
+        &self.unknown_columns
     }
 
     /// Returns the next customer, or `None` at the end of the file.
@@ -118,12 +125,12 @@ impl<R: Read> CustomerImport<R> {
     /// Returns the line number and the cause if the row is invalid. The next call continues with the
     /// following row, if it can be read.
     pub fn next_row(&mut self) -> Result<Option<ImportedRow>, (u64, RowError)> {
-        let row = self.table.next_row().map_err(|error| (error.line(), RowError::Table(error)))?;
+        let row = self.table.next_row().map_err(|error| (error.line(), RowError::Csv(error)))?;
         let Some(row) = row else { return Ok(None) };
-        let filled = self.unnamed.extract_if(.., |index| !row.cell(*index).is_empty());
-        self.unknown.extend(filled.map(|index| format!("#{}", index + 1)));
+        let filled = self.unnamed_columns.extract_if(.., |index| !row.cell(*index).is_empty());
+        self.unknown_columns.extend(filled.map(|index| format!("#{}", index + 1)));
         let row_error = |error: RowError| (row.line(), error);
-        let customer = parse_customer_number(row.cell(self.number)).map_err(row_error)?;
+        let customer = parse_customer_number(row.cell(self.number_column)).map_err(row_error)?;
         let mut details = CustomerDetails::default();
         let mut further_names: Vec<String> = Vec::new();
         for field in DetailField::ALL {
@@ -147,7 +154,7 @@ impl<R: Read> CustomerImport<R> {
                 let name = names.next().unwrap_or_default();
                 further_names.extend(names);
                 name
-            } else if field == DetailField::Identity {
+            } else if field == DetailField::IdentityNumber {
                 parse_identity_numbers(&cells).map_err(row_error)?
             } else {
                 let further = further_names.iter().filter(|_| field == DetailField::OtherName);
@@ -159,14 +166,15 @@ impl<R: Read> CustomerImport<R> {
             }
         }
         if let Some(error) = details.validation_error() {
-            return Err(row_error(RowError::Details(error)));
+            return Err(row_error(RowError::InvalidDetails(error)));
         }
         let name = details.get(DetailField::Name);
         if !name.is_empty() {
             let mut hash = DefaultHasher::new();
             canonical_name(name).hash(&mut hash);
             let hash = hash.finish();
-            let (previous_hash, other_line) = *self.names.entry(customer).or_insert((hash, row.line()));
+            let (previous_hash, other_line) =
+                *self.name_hashes_by_customer.entry(customer).or_insert((hash, row.line()));
             if previous_hash != hash {
                 return Err(row_error(RowError::ConflictingName { customer, other_line }));
             }
@@ -252,7 +260,7 @@ const SPREADSHEET_PRECISION_DIGITS: usize = 15;
 fn parse_identity_numbers(cells: &[(CustomerColumn, &str)]) -> Result<String, RowError> {
     let plain = |(_, cell): &(CustomerColumn, &str)| match parse_formatted_integer(cell) {
         Some((digits, IntegerFormat::WithDecimals)) => digits.into_owned(),
-        Some((_, IntegerFormat::Grouped(_))) | None => (*cell).to_owned(),
+        Some((_, IntegerFormat::WithThousandsSeparator(_))) | None => (*cell).to_owned(),
     };
     let numbers: Vec<String> = cells.iter().map(plain).collect();
     let is_rounded = |number: &&String| {
@@ -263,9 +271,10 @@ fn parse_identity_numbers(cells: &[(CustomerColumn, &str)]) -> Result<String, Ro
             && !is_valid_chinese_id_number(number)
     };
     match numbers.iter().find(is_rounded) {
-        Some(number) => {
-            Err(RowError::RoundedIdentity { number: number.clone(), precision: SPREADSHEET_PRECISION_DIGITS })
-        }
+        Some(number) => Err(RowError::RoundedIdentityNumber {
+            number: number.clone(),
+            precision: SPREADSHEET_PRECISION_DIGITS,
+        }),
         None => Ok(numbers.join(", ")),
     }
 }
@@ -313,7 +322,7 @@ mod tests {
                     let (name, address) = (details.get(DetailField::Name), details.get(DetailField::Address));
                     rows.push(format!(
                         "{customer} {name} | {address} | {}",
-                        details.get(DetailField::Identity)
+                        details.get(DetailField::IdentityNumber)
                     ));
                 }
                 Err((line, error)) => rows.push(format!("line {line}: {error}")),

@@ -106,7 +106,7 @@ fn name_spellings(details: &CustomerDetails) -> impl Iterator<Item = String> {
 /// Returns the individual identity and telephone numbers of the fields that list several.
 fn listed_id_and_phone_numbers(details: &CustomerDetails) -> impl Iterator<Item = &str> {
     const NUMBER_LIST_SEPARATORS: [char; 6] = [',', ';', '/', '\n', '，', '、'];
-    let fields = [DetailField::Identity, DetailField::Phone].map(|field| details.get(field));
+    let fields = [DetailField::IdentityNumber, DetailField::Phone].map(|field| details.get(field));
     // A slash may also be part of a number, as in 030/123456.
     let lists = fields.into_iter().filter(|text| text.contains(NUMBER_LIST_SEPARATORS));
     lists.flat_map(|text| text.split([',', ';', '\n']).chain(text.split(NUMBER_LIST_SEPARATORS)))
@@ -127,7 +127,7 @@ pub(crate) struct NameQuery {
     words: Vec<String>,
     number_hash: u32,
     /// The query as a passport spells it, if that differs: Müller also finds Mueller.
-    passport: Option<Box<Self>>,
+    passport_spelling: Option<Box<Self>>,
 }
 
 impl NameQuery {
@@ -138,7 +138,7 @@ impl NameQuery {
         let passport =
             Self::parse_literal(&transliterate_with(&text.to_lowercase(), passport_transliteration));
         Some(Self {
-            passport: passport.filter(|other| other.full_text != query.full_text).map(Box::new),
+            passport_spelling: passport.filter(|other| other.full_text != query.full_text).map(Box::new),
             ..query
         })
     }
@@ -155,7 +155,7 @@ impl NameQuery {
             full_text: normalize(text),
             words,
             number_hash: hash_id_or_phone_number(text),
-            passport: None,
+            passport_spelling: None,
         })
     }
 
@@ -164,10 +164,10 @@ impl NameQuery {
         let names = name_spellings(details).collect::<Vec<_>>().join("\n");
         let is_number = |text: &str| self.number_hash != 0 && normalize(text) == self.full_text;
         self.words.iter().all(|word| names.contains(word))
-            || is_number(details.get(DetailField::Identity))
+            || is_number(details.get(DetailField::IdentityNumber))
             || is_number(details.get(DetailField::Phone))
             || listed_id_and_phone_numbers(details).any(is_number)
-            || self.passport.as_ref().is_some_and(|passport| passport.matches(details))
+            || self.passport_spelling.as_ref().is_some_and(|passport| passport.matches(details))
     }
 }
 
@@ -175,14 +175,14 @@ impl NameQuery {
 struct NameIndexChunk {
     text: Vec<u8>,
     /// The offset of the separator that precedes each customer's names.
-    starts: Vec<u32>,
-    rows: Vec<u32>,
+    name_offsets: Vec<u32>,
+    customer_rows: Vec<u32>,
     /// The lowest and highest row.
-    bounds: (u32, u32),
+    row_range: (u32, u32),
     /// Hashes of the identity number and the telephone number.
     number_hashes: Vec<[u32; 2]>,
     /// The row and hash of each number in a field that lists several.
-    listed_hashes: Vec<(u32, u32)>,
+    extra_number_hashes: Vec<(u32, u32)>,
     bigrams: BigramFilter,
 }
 
@@ -190,19 +190,19 @@ impl NameIndexChunk {
     fn new() -> Self {
         Self {
             text: vec![NAME_SEPARATOR],
-            starts: Vec::new(),
-            rows: Vec::new(),
-            bounds: (u32::MAX, 0),
+            name_offsets: Vec::new(),
+            customer_rows: Vec::new(),
+            row_range: (u32::MAX, 0),
             number_hashes: Vec::new(),
-            listed_hashes: Vec::new(),
+            extra_number_hashes: Vec::new(),
             bigrams: BigramFilter::default(),
         }
     }
 
     fn name_byte_range(&self, position: usize) -> Range<usize> {
         let to_offset = |start: &u32| usize::try_from(*start).unwrap_or(usize::MAX);
-        let end = self.starts.get(position + 1).map_or(self.text.len() - 1, to_offset);
-        self.starts.get(position).map_or(end, to_offset)..end + 1
+        let end = self.name_offsets.get(position + 1).map_or(self.text.len() - 1, to_offset);
+        self.name_offsets.get(position).map_or(end, to_offset)..end + 1
     }
 
     /// Returns the customers whose names contain all of `parts`, stopping once the matches from all chunks
@@ -213,8 +213,8 @@ impl NameIndexChunk {
         (found, limit): (&AtomicUsize, usize),
     ) -> Vec<u32> {
         let mut rows = Vec::new();
-        for position in self.bigrams.candidates(&parts.columns) {
-            let Some(row) = self.rows.get(position) else { break };
+        for position in self.bigrams.candidates(&parts.bigram_columns) {
+            let Some(row) = self.customer_rows.get(position) else { break };
             let names = &self.text[self.name_byte_range(position)];
             if parts.finders.iter().all(|finder| finder.find(names).is_some()) {
                 rows.push(*row);
@@ -230,15 +230,15 @@ impl NameIndexChunk {
 /// Substrings that must all occur somewhere in a customer's names.
 struct RequiredSubstrings<'a> {
     finders: Vec<Finder<'a>>,
-    columns: Vec<usize>,
+    bigram_columns: Vec<usize>,
 }
 
 impl<'a> RequiredSubstrings<'a> {
     fn new(texts: &[&'a str]) -> Self {
-        let mut columns: Vec<usize> = texts.iter().flat_map(|text| bigram_columns(text)).collect();
-        columns.sort_unstable();
-        columns.dedup();
-        Self { finders: texts.iter().map(|text| Finder::new(*text)).collect(), columns }
+        let mut bigram_columns: Vec<usize> = texts.iter().flat_map(|text| bigram_columns(text)).collect();
+        bigram_columns.sort_unstable();
+        bigram_columns.dedup();
+        Self { finders: texts.iter().map(|text| Finder::new(*text)).collect(), bigram_columns }
     }
 }
 
@@ -252,11 +252,11 @@ impl NameIndex {
             self.0.push(NameIndexChunk::new());
         }
         let Some(chunk) = self.0.last_mut() else { return };
-        chunk.starts.push(u32::try_from(chunk.text.len() - 1).unwrap_or(u32::MAX));
-        chunk.rows.push(row);
-        chunk.bounds = (chunk.bounds.0.min(row), chunk.bounds.1.max(row));
+        chunk.name_offsets.push(u32::try_from(chunk.text.len() - 1).unwrap_or(u32::MAX));
+        chunk.customer_rows.push(row);
+        chunk.row_range = (chunk.row_range.0.min(row), chunk.row_range.1.max(row));
         let from = chunk.text.len() - 1;
-        chunk.listed_hashes.extend(
+        chunk.extra_number_hashes.extend(
             listed_id_and_phone_numbers(details).map(|number| (row, hash_id_or_phone_number(number))),
         );
         for name in name_spellings(details) {
@@ -266,9 +266,9 @@ impl NameIndex {
             }
         }
         let names = std::str::from_utf8(&chunk.text[from..]).unwrap_or_default();
-        chunk.bigrams.add_customer(chunk.rows.len() - 1, names);
+        chunk.bigrams.add_customer(chunk.customer_rows.len() - 1, names);
         chunk.number_hashes.push(
-            [DetailField::Identity, DetailField::Phone]
+            [DetailField::IdentityNumber, DetailField::Phone]
                 .map(|field| hash_id_or_phone_number(details.get(field))),
         );
     }
@@ -282,13 +282,13 @@ impl NameIndex {
     /// none of them are not scanned; new customers are in no chunk.
     pub(crate) fn remove(&mut self, removed: &[u32]) {
         for chunk in &mut self.0 {
-            let (first, last) = chunk.bounds;
+            let (first, last) = chunk.row_range;
             let from = removed.partition_point(|row| *row < first);
             let removed = &removed[from..from.max(removed.partition_point(|row| *row <= last))];
             let (Some(first), Some(last)) = (removed.first(), removed.last()) else { continue };
-            chunk.listed_hashes.retain(|(row, _)| removed.binary_search(row).is_err());
-            for position in 0..chunk.rows.len() {
-                let row = chunk.rows[position];
+            chunk.extra_number_hashes.retain(|(row, _)| removed.binary_search(row).is_err());
+            for position in 0..chunk.customer_rows.len() {
+                let row = chunk.customer_rows[position];
                 if (*first..=*last).contains(&row) && removed.binary_search(&row).is_ok() {
                     let span = chunk.name_byte_range(position);
                     chunk.text[span.start + 1..span.end - 1].fill(0);
@@ -312,7 +312,7 @@ impl NameIndex {
             found.extend(prefix_matches);
         }
         found.extend(substring_matches);
-        found.extend(query.passport.iter().flat_map(|passport| self.find(passport, limit)));
+        found.extend(query.passport_spelling.iter().flat_map(|passport| self.find(passport, limit)));
         let mut seen = std::collections::HashSet::new();
         found.retain(|row| seen.insert(*row));
         found.truncate(limit);
@@ -330,8 +330,8 @@ impl NameIndex {
                 .enumerate()
                 .filter(|(_, number_hashes)| number_hashes.contains(&hash));
             let listed =
-                chunk.listed_hashes.iter().filter(|(_, listed)| *listed == hash).map(|(row, _)| *row);
-            matches.map(|(position, _)| chunk.rows[position]).chain(listed).collect()
+                chunk.extra_number_hashes.iter().filter(|(_, listed)| *listed == hash).map(|(row, _)| *row);
+            matches.map(|(position, _)| chunk.customer_rows[position]).chain(listed).collect()
         });
         found.truncate(limit);
         found
@@ -372,7 +372,7 @@ mod tests {
 
     fn sample_customer(name: &str, other: &str, identity: &str) -> CustomerDetails {
         let details = CustomerDetails::default().with(DetailField::Name, name);
-        details.with(DetailField::OtherName, other).with(DetailField::Identity, identity)
+        details.with(DetailField::OtherName, other).with(DetailField::IdentityNumber, identity)
     }
 
     fn search_rows(index: &NameIndex, text: &str) -> Vec<u32> {

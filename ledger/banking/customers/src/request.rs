@@ -39,9 +39,11 @@ pub enum CustomerRequest {
     Erase(u64),
     /// Looks up the purposes of payments by the lower halves of their ids. The reply is
     /// [`CustomerReply::Names`].
-    Purposes(Vec<u64>),
+    #[serde(rename = "purposes")]
+    ReadPaymentPurposes(Vec<u64>),
     /// Records the purpose of a payment. The reply is [`CustomerReply::Done`].
-    Explain {
+    #[serde(rename = "explain")]
+    SetPaymentPurpose {
         /// The lower half of the payment's id.
         payment: u64,
         /// The paying customer. Erasing the customer also erases the text.
@@ -49,8 +51,9 @@ pub enum CustomerRequest {
         /// The purpose, as given by the payer.
         text: String,
     },
-    /// Exports a bucket's entries with their keys, for a backup. The reply is [`CustomerReply::Copied`].
-    Copy(usize),
+    /// Exports a bucket's entries with their keys, for a backup. The reply is [`CustomerReply::ExportedEntries`].
+    #[serde(rename = "copy")]
+    ExportBucket(usize),
 }
 
 /// A customer returned by a search.
@@ -78,7 +81,8 @@ pub enum CustomerReply {
         missing: Vec<String>,
     },
     /// Entries in the format of [`SealedEntry::encode`](crate::SealedEntry::encode), in base64.
-    Copied(String),
+    #[serde(rename = "copied")]
+    ExportedEntries(String),
 }
 
 /// The requests that only a cluster serves, in the same JSON format as a [`CustomerRequest`].
@@ -127,9 +131,13 @@ impl CustomerRequest {
     /// Validates the request as a whole. Returns an error if it is invalid.
     pub fn validation_error(&self) -> Option<TooManyCustomersError> {
         let count = match self {
-            Self::Names(numbers) | Self::Purposes(numbers) => numbers.len(),
+            Self::Names(numbers) | Self::ReadPaymentPurposes(numbers) => numbers.len(),
             Self::Change(changes) => changes.len(),
-            Self::Find { .. } | Self::Read(_) | Self::Erase(_) | Self::Explain { .. } | Self::Copy(_) => 0,
+            Self::Find { .. }
+            | Self::Read(_)
+            | Self::Erase(_)
+            | Self::SetPaymentPurpose { .. }
+            | Self::ExportBucket(_) => 0,
         };
         (count > CUSTOMERS_PER_REQUEST_MAX).then_some(TooManyCustomersError { count })
     }
@@ -173,7 +181,7 @@ pub fn export_bucket(
     file: &(impl CustomerFile + ?Sized),
     bucket: usize,
 ) -> Result<EntryPage, ConnectionError> {
-    let CustomerReply::Copied(entries) = file.execute(CustomerRequest::Copy(bucket))? else {
+    let CustomerReply::ExportedEntries(entries) = file.execute(CustomerRequest::ExportBucket(bucket))? else {
         return Err(response_mismatch());
     };
     Ok(EntryPage { entries, next: bucket.checked_add(1).filter(|next| *next < TOTAL_BUCKET_COUNT) })
@@ -203,7 +211,7 @@ impl dyn CustomerFile + '_ {
                 BASE64.decode(page.entries.as_bytes()).map_err(std::io::Error::other).map_err(corrupt)?;
             for entry in SealedEntry::decode_all(&bytes).map_err(corrupt)? {
                 if entry.kind == EntryKind::Customer && !entry.is_erased() {
-                    visit(entry.number, entry.open().map_err(corrupt)?);
+                    visit(entry.subject_id, entry.open().map_err(corrupt)?);
                 }
             }
             cursor = page.next;
@@ -234,7 +242,9 @@ impl dyn CustomerFile + '_ {
     pub fn lookup_payment_purposes(&self, payments: &[u64]) -> Result<Vec<Option<String>>, ConnectionError> {
         let mut results = Vec::new();
         for chunk in payments.chunks(CUSTOMERS_PER_REQUEST_MAX) {
-            let CustomerReply::Names(texts) = self.execute(CustomerRequest::Purposes(chunk.to_vec()))? else {
+            let CustomerReply::Names(texts) =
+                self.execute(CustomerRequest::ReadPaymentPurposes(chunk.to_vec()))?
+            else {
                 return Err(response_mismatch());
             };
             results.extend(texts);

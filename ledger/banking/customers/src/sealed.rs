@@ -44,7 +44,7 @@ pub struct SealedEntry {
     /// The subject of the entry.
     pub kind: EntryKind,
     /// The customer number, or the lower half of the payment's id.
-    pub number: u64,
+    pub subject_id: u64,
     /// The version, which increases with each update.
     pub version: u64,
     pub(crate) key: EntryEncryptionKey,
@@ -54,7 +54,7 @@ pub struct SealedEntry {
 /// Omits the key, so that it never appears in logs.
 impl std::fmt::Debug for SealedEntry {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{:?} {} version {}", self.kind, self.number, self.version)
+        write!(f, "{:?} {} version {}", self.kind, self.subject_id, self.version)
     }
 }
 
@@ -77,7 +77,7 @@ fn build_cipher(key: &EntryEncryptionKey) -> io::Result<LessSafeKey> {
 impl SealedEntry {
     /// Encrypts details under the given key, or under a new one.
     pub fn seal(
-        (kind, number): (EntryKind, u64),
+        (kind, subject_id): (EntryKind, u64),
         version: u64,
         key: Option<EntryEncryptionKey>,
         details: &CustomerDetails,
@@ -92,22 +92,22 @@ impl SealedEntry {
         random.fill(&mut nonce).map_err(rng_error)?;
         let mut content = nonce.to_vec();
         serde_json::to_writer(&mut content, details)?;
-        let aad = associated_data(kind, number);
+        let aad = associated_data(kind, subject_id);
         let tag = build_cipher(&key)?
             .seal_in_place_separate_tag(Nonce::assume_unique_for_key(nonce), aad, &mut content[NONCE_LEN..])
             .map_err(rng_error)?;
         content.extend_from_slice(tag.as_ref());
-        Ok(Self { kind, number, version, key, content })
+        Ok(Self { kind, subject_id, version, key, content })
     }
 
     /// Combines a key and a ciphertext that were stored separately.
     pub fn from_parts(
-        (kind, number): (EntryKind, u64),
+        (kind, subject_id): (EntryKind, u64),
         version: u64,
         key: EntryEncryptionKey,
         content: Vec<u8>,
     ) -> Self {
-        Self { kind, number, version, key, content }
+        Self { kind, subject_id, version, key, content }
     }
 
     /// Returns the key.
@@ -121,8 +121,8 @@ impl SealedEntry {
     }
 
     /// Creates the tombstone of an erased entry.
-    pub(crate) fn tombstone((kind, number): (EntryKind, u64), version: u64) -> Self {
-        Self { kind, number, version, key: [0; 32], content: Vec::new() }
+    pub(crate) fn tombstone((kind, subject_id): (EntryKind, u64), version: u64) -> Self {
+        Self { kind, subject_id, version, key: [0; 32], content: Vec::new() }
     }
 
     /// Returns whether the entry has been erased.
@@ -135,10 +135,10 @@ impl SealedEntry {
         if self.is_erased() {
             return Ok(CustomerDetails::default());
         }
-        let (kind, number) = (self.kind, self.number);
+        let (kind, number) = (self.kind, self.subject_id);
         let corrupt = || io::Error::other(format!("{kind:?} {number}: the stored entry is corrupt"));
         let (nonce, sealed) = self.content.split_first_chunk_mut::<NONCE_LEN>().ok_or_else(corrupt)?;
-        let aad = associated_data(self.kind, self.number);
+        let aad = associated_data(self.kind, self.subject_id);
         let plaintext =
             build_cipher(&self.key)?.open_in_place(Nonce::assume_unique_for_key(*nonce), aad, sealed);
         serde_json::from_slice(plaintext.map_err(|_| corrupt())?).map_err(io::Error::other)
@@ -147,7 +147,7 @@ impl SealedEntry {
     /// Appends the encoded entry to `out`.
     pub fn encode(&self, out: &mut Vec<u8>) {
         out.push(self.kind as u8);
-        out.extend_from_slice(&self.number.to_le_bytes());
+        out.extend_from_slice(&self.subject_id.to_le_bytes());
         out.extend_from_slice(&self.version.to_le_bytes());
         out.extend_from_slice(&self.key);
         out.extend_from_slice(&u32::try_from(self.content.len()).unwrap_or(u32::MAX).to_le_bytes());
@@ -162,7 +162,7 @@ impl SealedEntry {
         let (content, rest) = rest.split_at_checked(usize::try_from(length).ok()?)?;
         let (kind, key) = (EntryKind::from_byte(header[0])?, header[17..49].try_into().ok()?);
         *bytes = rest;
-        Some(Self { kind, number: number(1), version: number(9), key, content: content.to_vec() })
+        Some(Self { kind, subject_id: number(1), version: number(9), key, content: content.to_vec() })
     }
 
     /// Decodes all entries in `bytes`.
@@ -193,7 +193,7 @@ mod tests {
         assert_eq!(sealed.clone().open().unwrap(), details);
         let resealed = SealedEntry::seal((EntryKind::Customer, 7), 2, Some(sealed.key), &details).unwrap();
         assert!(resealed.key == sealed.key && resealed.content != sealed.content);
-        assert!(SealedEntry { number: 8, ..sealed.clone() }.open().is_err());
+        assert!(SealedEntry { subject_id: 8, ..sealed.clone() }.open().is_err());
         assert!(SealedEntry { kind: EntryKind::Payment, ..sealed.clone() }.open().is_err());
         assert!(SealedEntry { key: [1; 32], ..sealed.clone() }.open().is_err());
         for offset in 0..sealed.content.len() {

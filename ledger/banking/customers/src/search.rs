@@ -13,22 +13,22 @@ pub(crate) const RESULTS_MAX: usize = 200;
 pub struct SearchIndex {
     names: NameIndex,
     /// The customer of each row.
-    customers: Vec<u64>,
-    rows: HashMap<u64, u32>,
+    customer_by_row: Vec<u64>,
+    row_by_customer: HashMap<u64, u32>,
 }
 
 impl SearchIndex {
     /// Replaces the indexed details of customers. `None` removes a customer.
     pub fn update(&mut self, changes: &[(u64, Option<CustomerDetails>)]) {
         let mut stale_rows: Vec<u32> =
-            changes.iter().filter_map(|(customer, _)| self.rows.get(customer).copied()).collect();
+            changes.iter().filter_map(|(customer, _)| self.row_by_customer.get(customer).copied()).collect();
         stale_rows.sort_unstable();
         self.names.remove(&stale_rows);
         for (customer, details) in changes {
             let Some(details) = details else { continue };
-            let row = *self.rows.entry(*customer).or_insert_with(|| {
-                self.customers.push(*customer);
-                u32::try_from(self.customers.len() - 1).unwrap_or(u32::MAX)
+            let row = *self.row_by_customer.entry(*customer).or_insert_with(|| {
+                self.customer_by_row.push(*customer);
+                u32::try_from(self.customer_by_row.len() - 1).unwrap_or(u32::MAX)
             });
             self.names.add(row, details);
         }
@@ -39,7 +39,9 @@ impl SearchIndex {
     pub fn candidates(&self, text: &str, limit: usize) -> Vec<u64> {
         let Some(query) = NameQuery::parse(text) else { return Vec::new() };
         let rows = self.names.find(&query, limit.min(RESULTS_MAX));
-        rows.into_iter().filter_map(|row| self.customers.get(usize::try_from(row).ok()?).copied()).collect()
+        rows.into_iter()
+            .filter_map(|row| self.customer_by_row.get(usize::try_from(row).ok()?).copied())
+            .collect()
     }
 
     /// Returns those of `candidates` that a search of a single customer file would return.

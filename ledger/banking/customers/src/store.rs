@@ -23,7 +23,7 @@ const _: () =
 /// The local storage of the customer file. See the module documentation.
 pub struct CustomerStore {
     customers: EncryptedEntryStore,
-    payments: EncryptedEntryStore,
+    payment_purposes: EncryptedEntryStore,
 }
 
 fn invalid_input(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Error {
@@ -39,14 +39,14 @@ impl CustomerStore {
     /// Creates a store in a directory, which need not exist yet. `node` is 0 for a single-machine ledger.
     pub fn new(directory: impl Into<PathBuf>, node: u64) -> Self {
         let directory = directory.into();
-        let payments = EncryptedEntryStore::new(EntryKind::Payment, directory.join("payments"), node);
-        Self { customers: EncryptedEntryStore::new(EntryKind::Customer, directory, node), payments }
+        let payment_purposes = EncryptedEntryStore::new(EntryKind::Payment, directory.join("payments"), node);
+        Self { customers: EncryptedEntryStore::new(EntryKind::Customer, directory, node), payment_purposes }
     }
 
     fn store_for_kind(&self, kind: EntryKind) -> &EncryptedEntryStore {
         match kind {
             EntryKind::Customer => &self.customers,
-            EntryKind::Payment => &self.payments,
+            EntryKind::Payment => &self.payment_purposes,
         }
     }
 
@@ -69,7 +69,9 @@ impl CustomerStore {
         };
         Ok(match request {
             CustomerRequest::Names(customers) => texts(&self.customers, DetailField::Name, customers)?,
-            CustomerRequest::Purposes(payments) => texts(&self.payments, DetailField::OtherName, payments)?,
+            CustomerRequest::ReadPaymentPurposes(payments) => {
+                texts(&self.payment_purposes, DetailField::OtherName, payments)?
+            }
             CustomerRequest::Find { text, limit } => {
                 let found = self.customers.find_matching_entries(text, (*limit).min(RESULTS_MAX))?;
                 let found =
@@ -77,14 +79,14 @@ impl CustomerStore {
                 CustomerReply::Found(found.collect())
             }
             CustomerRequest::Read(customer) => CustomerReply::Details(self.customers.read(*customer)?),
-            CustomerRequest::Copy(bucket) => {
+            CustomerRequest::ExportBucket(bucket) => {
                 let mut bytes = Vec::new();
                 self.bucket_entries(*bucket)?.iter().for_each(|entry| entry.encode(&mut bytes));
-                CustomerReply::Copied(BASE64.encode(&bytes))
+                CustomerReply::ExportedEntries(BASE64.encode(&bytes))
             }
-            CustomerRequest::Change(_) | CustomerRequest::Erase(_) | CustomerRequest::Explain { .. } => {
-                CustomerReply::Done { missing: Vec::new() }
-            }
+            CustomerRequest::Change(_)
+            | CustomerRequest::Erase(_)
+            | CustomerRequest::SetPaymentPurpose { .. } => CustomerReply::Done { missing: Vec::new() },
         })
     }
 
@@ -103,10 +105,10 @@ impl CustomerStore {
                 }
                 self.customers.prepare_updates(by_customer, now)
             }
-            CustomerRequest::Explain { payment, payer, text } => {
+            CustomerRequest::SetPaymentPurpose { payment, payer, text } => {
                 let purpose = build_payment_purpose_entry(*payer, text);
                 purpose.validation_error().map_or(Ok(()), |error| Err(invalid_input(error)))?;
-                self.payments.prepare_updates([(*payment, purpose)].into(), now)
+                self.payment_purposes.prepare_updates([(*payment, purpose)].into(), now)
             }
             CustomerRequest::Erase(customer) => {
                 let tombstone = self.customers.prepare_erasure(*customer, now)?;
@@ -114,18 +116,20 @@ impl CustomerStore {
                     invalid_input(format!("customer {customer} has no entry in the customer file"))
                 })?;
                 let payer = customer.to_string();
-                let payment_texts = self.payments.find_matching_entries(&payer, usize::MAX)?.into_iter();
+                let payment_texts =
+                    self.payment_purposes.find_matching_entries(&payer, usize::MAX)?.into_iter();
                 let payment_texts =
                     payment_texts.filter(|(_, purpose)| purpose.get(DetailField::Name) == payer);
-                let payment_texts = payment_texts
-                    .filter_map(|(payment, _)| self.payments.prepare_erasure(payment, now).transpose());
+                let payment_texts = payment_texts.filter_map(|(payment, _)| {
+                    self.payment_purposes.prepare_erasure(payment, now).transpose()
+                });
                 std::iter::once(Ok(tombstone)).chain(payment_texts).collect()
             }
             CustomerRequest::Names(_)
-            | CustomerRequest::Purposes(_)
+            | CustomerRequest::ReadPaymentPurposes(_)
             | CustomerRequest::Find { .. }
             | CustomerRequest::Read(_)
-            | CustomerRequest::Copy(_) => Ok(Vec::new()),
+            | CustomerRequest::ExportBucket(_) => Ok(Vec::new()),
         }
     }
 
@@ -135,7 +139,7 @@ impl CustomerStore {
     /// Returns an error if the files cannot be accessed.
     pub fn store_if_newer(&self, entries: Vec<SealedEntry>) -> io::Result<usize> {
         let (customers, payments) = entries.into_iter().partition(|entry| entry.kind == EntryKind::Customer);
-        Ok(self.customers.store_if_newer(customers)? + self.payments.store_if_newer(payments)?)
+        Ok(self.customers.store_if_newer(customers)? + self.payment_purposes.store_if_newer(payments)?)
     }
 
     /// Returns one digest per bucket. Two stores with the same contents have equal digests.
@@ -143,7 +147,7 @@ impl CustomerStore {
     /// # Errors
     /// Returns an error if the files cannot be read.
     pub fn bucket_digests(&self) -> io::Result<Vec<u64>> {
-        Ok([self.customers.bucket_digests()?, self.payments.bucket_digests()?].concat())
+        Ok([self.customers.bucket_digests()?, self.payment_purposes.bucket_digests()?].concat())
     }
 
     /// Returns the kind of the entries in a bucket.
@@ -365,13 +369,16 @@ mod tests {
         let store = CustomerStore::new(directory.path().join("customers"), 0);
         for customer in [7, 77] {
             set_customer_field(&store, customer, DetailField::Name, "A", 1);
-            let explain =
-                CustomerRequest::Explain { payment: customer + 1, payer: customer, text: "Rent".to_owned() };
+            let explain = CustomerRequest::SetPaymentPurpose {
+                payment: customer + 1,
+                payer: customer,
+                text: "Rent".to_owned(),
+            };
             store.store_if_newer(store.prepare_entries(&explain, 1).unwrap()).unwrap();
         }
         let purposes = || {
             let CustomerReply::Names(texts) =
-                store.query(&CustomerRequest::Purposes(vec![8, 78, 9])).unwrap()
+                store.query(&CustomerRequest::ReadPaymentPurposes(vec![8, 78, 9])).unwrap()
             else {
                 panic!("expected a Names reply")
             };

@@ -14,19 +14,19 @@ pub(crate) fn write(document: &CustomerDocument, settings: &DocumentSettings) ->
     for text in header.iter().filter(|text| !text.is_empty()) {
         write_line(&mut out, &[text.as_str()]);
     }
-    if !document.holder.is_empty() {
+    if !document.recipient_lines.is_empty() {
         write_line(
             &mut out,
             &[
                 fen_messages::labels::DocumentLabels::of(document.language).customer,
-                &document.holder.join(", "),
+                &document.recipient_lines.join(", "),
             ],
         );
     }
-    for (name, value) in &document.facts {
+    for (name, value) in &document.summary_fields {
         write_line(&mut out, &[name.as_str(), value]);
     }
-    for text in document.text.iter().chain(&document.closing) {
+    for text in document.opening_paragraphs.iter().chain(&document.closing_paragraphs) {
         write_line(&mut out, &[text.as_str()]);
     }
     if let Some(table) = &document.table {
@@ -77,7 +77,7 @@ mod tests {
         table.rows.push(vec!["=1+1, \"rent\"".to_owned(), "-1,200.00".to_owned()]);
         let document = CustomerDocument {
             title: "Statement".to_owned(),
-            holder: vec!["王伟".to_owned()],
+            recipient_lines: vec!["王伟".to_owned()],
             table: Some(table),
             ..CustomerDocument::default()
         };

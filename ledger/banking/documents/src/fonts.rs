@@ -57,26 +57,26 @@ const FALLBACK_FONT_NAME_FRAGMENTS: &[&str] = &[
 /// A font file and the index of a font within it.
 pub(crate) struct FontFile {
     pub(crate) data: Cow<'static, [u8]>,
-    pub(crate) index: u32,
+    pub(crate) face_index: u32,
 }
 
 impl FontFile {
     /// Parses the font. Returns `None` if it is corrupt.
     pub(crate) fn parse_face(&self) -> Option<Face<'_>> {
-        Face::parse(&self.data, self.index).ok()
+        Face::parse(&self.data, self.face_index).ok()
     }
 
     /// Loads a font file. From a collection, selects the Simplified Chinese font, or else the first.
     fn load(path: &Path) -> Option<Self> {
         let data = std::fs::read(path).ok()?;
         let count = ttf_parser::fonts_in_collection(&data).unwrap_or(1);
-        let is_simplified = |index: &u32| {
-            let face = Face::parse(&data, *index).ok();
+        let is_simplified = |face_index: &u32| {
+            let face = Face::parse(&data, *face_index).ok();
             face.is_some_and(|face| font_names(&face, name_id::FAMILY).any(|name| name.ends_with(" SC")))
         };
-        let index = (0..count).find(is_simplified).unwrap_or(0);
-        Face::parse(&data, index).ok()?;
-        Some(Self { data: Cow::Owned(data), index })
+        let face_index = (0..count).find(is_simplified).unwrap_or(0);
+        Face::parse(&data, face_index).ok()?;
+        Some(Self { data: Cow::Owned(data), face_index })
     }
 }
 
@@ -107,18 +107,19 @@ pub struct Fonts {
     configured_path: Option<PathBuf>,
     fallbacks: OnceLock<Vec<FallbackFont>>,
     /// Whether a document was rejected because no font had one of its characters.
-    is_incomplete: AtomicBool,
+    has_missing_glyphs: AtomicBool,
 }
 
 impl Fonts {
     /// Creates the font set. The bank's settings may specify a custom font.
     pub fn new(settings: &DocumentSettings) -> Self {
-        let bundled = [REGULAR_FONT, BOLD_FONT].map(|data| FontFile { data: Cow::Borrowed(data), index: 0 });
+        let bundled =
+            [REGULAR_FONT, BOLD_FONT].map(|data| FontFile { data: Cow::Borrowed(data), face_index: 0 });
         Self {
             bundled,
             configured_path: settings.font.clone(),
             fallbacks: OnceLock::new(),
-            is_incomplete: AtomicBool::new(false),
+            has_missing_glyphs: AtomicBool::new(false),
         }
     }
 
@@ -128,7 +129,7 @@ impl Fonts {
         static CACHE: Mutex<Option<Arc<Fonts>>> = Mutex::new(None);
         let mut cache = CACHE.lock().unwrap_or_else(PoisonError::into_inner);
         let is_reusable = |fonts: &&Arc<Self>| {
-            fonts.configured_path == settings.font && !fonts.is_incomplete.load(Ordering::Relaxed)
+            fonts.configured_path == settings.font && !fonts.has_missing_glyphs.load(Ordering::Relaxed)
         };
         if let Some(fonts) = cache.as_ref().filter(is_reusable) {
             return fonts.clone();
@@ -217,10 +218,10 @@ pub(crate) enum FontFaceId {
 /// A glyph lookup cache for one document.
 pub(crate) struct GlyphCache<'f> {
     fonts: &'f Fonts,
-    bundled: [Option<Face<'f>>; 2],
+    bundled_faces: [Option<Face<'f>>; 2],
     cache: HashMap<(char, bool), Glyph>,
     /// The first letter that no font contains.
-    missing: Option<char>,
+    first_missing_char: Option<char>,
 }
 
 fn glyph_in_face(face: &Face<'_>, kind: FontFaceId, character: char) -> Option<Glyph> {
@@ -231,8 +232,8 @@ fn glyph_in_face(face: &Face<'_>, kind: FontFaceId, character: char) -> Option<G
 
 impl<'f> GlyphCache<'f> {
     pub(crate) fn new(fonts: &'f Fonts) -> Self {
-        let bundled = fonts.bundled.each_ref().map(FontFile::parse_face);
-        Self { fonts, bundled, cache: HashMap::new(), missing: None }
+        let bundled_faces = fonts.bundled.each_ref().map(FontFile::parse_face);
+        Self { fonts, bundled_faces, cache: HashMap::new(), first_missing_char: None }
     }
 
     pub(crate) fn find_glyph(&mut self, character: char, is_bold: bool) -> Glyph {
@@ -242,7 +243,7 @@ impl<'f> GlyphCache<'f> {
         let glyph = self.find_glyph_uncached(character, is_bold).unwrap_or_else(|| {
             // Symbols such as emoji may be omitted from a document, but the letters of names may not.
             if character.is_alphabetic() {
-                self.missing.get_or_insert(character);
+                self.first_missing_char.get_or_insert(character);
             }
             let fallback = Glyph { id: 0, advance: 0.5, face: FontFaceId::Regular };
             self.find_glyph_uncached('?', is_bold).unwrap_or(fallback)
@@ -253,7 +254,8 @@ impl<'f> GlyphCache<'f> {
 
     fn find_glyph_uncached(&self, character: char, is_bold: bool) -> Option<Glyph> {
         let (index, kind) = if is_bold { (1, FontFaceId::Bold) } else { (0, FontFaceId::Regular) };
-        let bundled = self.bundled[index].as_ref().and_then(|face| glyph_in_face(face, kind, character));
+        let bundled =
+            self.bundled_faces[index].as_ref().and_then(|face| glyph_in_face(face, kind, character));
         bundled.or_else(|| {
             if needs_shaping(character) {
                 return None;
@@ -266,13 +268,13 @@ impl<'f> GlyphCache<'f> {
 
     /// Returns whether any letter so far had no glyph.
     pub(crate) fn has_missing_glyphs(&self) -> bool {
-        self.missing.is_some()
+        self.first_missing_char.is_some()
     }
 
     /// Returns an error if any letter so far had no glyph.
     pub(crate) fn check_no_missing_glyphs(&self) -> Result<(), DocumentError> {
-        let Some(character) = self.missing else { return Ok(()) };
-        self.fonts.is_incomplete.store(true, Ordering::Relaxed);
+        let Some(character) = self.first_missing_char else { return Ok(()) };
+        self.fonts.has_missing_glyphs.store(true, Ordering::Relaxed);
         Err(DocumentError::NoFont(character))
     }
 }

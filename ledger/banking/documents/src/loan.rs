@@ -20,7 +20,7 @@ pub(crate) struct LoanWithAccount {
     pub(crate) account: AccountId,
     pub(crate) ledger: u32,
     /// The loan id in display form.
-    pub(crate) name: String,
+    pub(crate) display_id: String,
 }
 
 impl LoanWithAccount {
@@ -33,7 +33,7 @@ impl LoanWithAccount {
     }
 
     fn written_off_error(&self) -> DocumentError {
-        DocumentError::NothingToReport(message!("error-loan-is-written-off", loan = self.name))
+        DocumentError::NothingToReport(message!("error-loan-is-written-off", loan = self.display_id))
     }
 }
 
@@ -58,7 +58,7 @@ impl DocumentSource<'_> {
             loan.ok_or_else(|| DocumentError::NotFound(message!("error-loan-does-not-exist", loan = name)))?;
         let account = AccountId::new(parse_id(&loan.account_id).unwrap_or_default());
         let ledger = self.connection.account(account)?.map_or(0, |account| account.ledger.get());
-        Ok(LoanWithAccount { loan, account, ledger, name })
+        Ok(LoanWithAccount { loan, account, ledger, display_id: name })
     }
 
     /// Looks up the current version of a loan's product. Returns `None` if the caller may not read it.
@@ -93,8 +93,8 @@ impl DocumentSource<'_> {
         let entry = self.fetch_loan_with_account(number)?;
         let loan = &entry.loan;
         let mut document = self.new_addressed_document(entry.account, texts.schedule);
-        document.file_name = format!("schedule-{}", entry.name);
-        document.add_summary_field(texts.loan, entry.name.clone());
+        document.file_name = format!("schedule-{}", entry.display_id);
+        document.add_summary_field(texts.loan, entry.display_id.clone());
         document.add_summary_field(texts.account, format_account_number(entry.account));
         document.add_summary_field(texts.drawn, entry.format_with_currency(loan.drawn));
         let today =
@@ -105,15 +105,15 @@ impl DocumentSource<'_> {
             let amount =
                 entry.format_with_currency(loan.recoverable.ok_or_else(|| entry.written_off_error())?);
             document.add_summary_field(&settles_today, amount.clone());
-            document.text.push(fill!(texts.written_off_text, loan = entry.name, amount));
+            document.opening_paragraphs.push(fill!(texts.written_off_text, loan = entry.display_id, amount));
             return Ok(document);
         }
-        document.facts.extend(self.format_rate(loan).map(|rate| (texts.rate.to_owned(), rate)));
+        document.summary_fields.extend(self.format_rate(loan).map(|rate| (texts.rate.to_owned(), rate)));
         if let Some(cost) = &loan.annual_cost {
             document.add_summary_field(texts.yearly_cost, format!("{cost} %"));
         }
         document.add_summary_field(&settles_today, entry.format_with_currency(loan.payoff));
-        document.text.extend(self.settings.custom_text("schedule", self.language, &[]));
+        document.opening_paragraphs.extend(self.settings.custom_text("schedule", self.language, &[]));
         document.table = Some(build_instalment_table(texts, &entry, loan.instalments.iter()));
         Ok(document)
     }

@@ -59,7 +59,7 @@ impl CustomerDocument {
         settings: &DocumentSettings,
     ) -> String {
         let texts = DocumentLabels::of(self.language);
-        let name = self.holder.first().map_or("", String::as_str);
+        let name = self.recipient_lines.first().map_or("", String::as_str);
         let greeting = if name.is_empty() { texts.dear_customer.to_owned() } else { fill!(texts.dear, name) };
         let default_text = || format!("{greeting}\r\n\r\n{}", fill!(texts.mail_text, title = self.title));
         let text = settings.custom_text("mail", self.language, &[("name", name), ("title", &self.title)]);

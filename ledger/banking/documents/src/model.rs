@@ -50,21 +50,21 @@ pub struct CustomerDocument {
     /// The file name, without an extension.
     pub file_name: String,
     /// The recipient's name and address.
-    pub holder: Vec<String>,
+    pub recipient_lines: Vec<String>,
     /// Labelled values that describe the subject.
-    pub facts: Vec<(String, String)>,
+    pub summary_fields: Vec<(String, String)>,
     /// The paragraphs before the table.
-    pub text: Vec<String>,
+    pub opening_paragraphs: Vec<String>,
     /// The table, if any.
     pub table: Option<DocumentTable>,
     /// The closing paragraphs.
-    pub closing: Vec<String>,
+    pub closing_paragraphs: Vec<String>,
     /// The customers whose details appear as the recipient or in a statement's entries.
     pub named_customers: BTreeSet<u64>,
 }
 
 impl CustomerDocument {
     pub(crate) fn add_summary_field(&mut self, name: &str, value: impl Into<String>) {
-        self.facts.push((name.to_owned(), value.into()));
+        self.summary_fields.push((name.to_owned(), value.into()));
     }
 }

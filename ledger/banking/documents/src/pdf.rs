@@ -53,7 +53,7 @@ impl TextStyle {
 /// An element on a page.
 enum PageElement {
     Text { x: f32, y: f32, style: TextStyle, text: String },
-    Rule { y: f32, thickness: f32 },
+    HorizontalLine { y: f32, thickness: f32 },
 }
 
 /// The layout state of the pages being filled.
@@ -119,7 +119,7 @@ impl PageLayout<'_> {
 
     fn add_horizontal_rule(&mut self, thickness: f32) {
         let y = self.y;
-        self.push(PageElement::Rule { y, thickness });
+        self.push(PageElement::HorizontalLine { y, thickness });
     }
 
     fn begin_page(&mut self) {
@@ -160,7 +160,7 @@ impl PageLayout<'_> {
         self.y = self.y.max(CONTENT_TOP + 34.0) + 8.0;
         self.add_horizontal_rule(0.8);
         self.y = self.y.max(118.0) + 14.0;
-        for line in &content.holder {
+        for line in &content.recipient_lines {
             self.add_paragraph(line, TextStyle::plain(10.5));
         }
         self.y = self.y.max(190.0) + 14.0;
@@ -316,23 +316,25 @@ fn add_pages(
     settings: &DocumentSettings,
     fonts: &Fonts,
 ) -> Result<(), DocumentError> {
-    let title = [settings.bank.as_str(), &content.title, content.holder.first().map_or("", String::as_str)];
+    let title =
+        [settings.bank.as_str(), &content.title, content.recipient_lines.first().map_or("", String::as_str)];
     let title = title.iter().filter(|part| !part.is_empty()).copied().collect::<Vec<_>>().join(" · ");
     let mut layout = PageLayout { glyphs: GlyphCache::new(fonts), pages: Vec::new(), y: CONTENT_TOP, title };
     layout.add_letterhead(content, settings);
-    for text in content.text.iter().chain(&content.closing).chain([&settings.footer]) {
+    for text in content.opening_paragraphs.iter().chain(&content.closing_paragraphs).chain([&settings.footer])
+    {
         layout.text_width(text, TextStyle::plain(10.0));
     }
     layout.glyphs.check_no_missing_glyphs()?;
-    layout.add_summary_fields(&content.facts);
-    for text in &content.text {
+    layout.add_summary_fields(&content.summary_fields);
+    for text in &content.opening_paragraphs {
         layout.add_paragraph(text, TextStyle::plain(10.0));
         layout.y += 8.0;
     }
     if let Some(table) = &content.table {
         layout.add_table(table);
     }
-    for text in &content.closing {
+    for text in &content.closing_paragraphs {
         layout.add_paragraph(text, TextStyle::plain(9.5));
         layout.y += 6.0;
     }
@@ -367,7 +369,7 @@ fn add_footers(layout: &mut PageLayout<'_>, content: &CustomerDocument, settings
 
 fn draw_element(document: &mut PdfDocument, glyphs: &mut GlyphCache<'_>, element: PageElement) {
     match element {
-        PageElement::Rule { y, thickness } => {
+        PageElement::HorizontalLine { y, thickness } => {
             let grey = if thickness < 0.5 { 170 } else { 40 };
             document.fill_rectangle((PAGE_MARGIN, y), (CONTENT_WIDTH, thickness), grey);
         }
@@ -455,7 +457,7 @@ mod tests {
         table.rows.push(vec!["سارة حداد".to_owned()]);
         let mut content = CustomerDocument { table: Some(table), ..CustomerDocument::default() };
         assert!(write(&content, &settings, &Fonts::new(&settings)).is_ok());
-        content.holder.push("سارة حداد".to_owned());
+        content.recipient_lines.push("سارة حداد".to_owned());
         let result = write(&content, &settings, &Fonts::new(&settings));
         assert!(matches!(result, Err(DocumentError::NoFont('س'))), "{result:?}");
     }

@@ -50,7 +50,7 @@ impl UsedGlyphs {
 #[derive(Default)]
 pub(crate) struct PdfDocument {
     pages: Vec<Vec<u8>>,
-    page: Option<Content>,
+    current_page: Option<Content>,
     fonts: BTreeMap<FontFaceId, UsedGlyphs>,
 }
 
@@ -89,7 +89,7 @@ fn grey_fraction(grey: u8) -> f32 {
 
 impl PdfDocument {
     fn current_page(&mut self) -> &mut Content {
-        self.page.get_or_insert_with(Content::new)
+        self.current_page.get_or_insert_with(Content::new)
     }
 
     /// Fills a rectangle. Coordinates are measured from the top left.
@@ -129,7 +129,7 @@ impl PdfDocument {
     }
 
     pub(crate) fn end_page(&mut self) {
-        let page = self.page.take().unwrap_or_else(Content::new);
+        let page = self.current_page.take().unwrap_or_else(Content::new);
         self.pages.push(page.finish().into_vec());
     }
 
@@ -144,7 +144,7 @@ impl PdfDocument {
         for (face, used) in &self.fonts {
             let file = fonts.file(*face).ok_or_else(|| to_render_error("a font is missing"))?;
             let font = refs.next();
-            embed_font_subset(&mut pdf, &mut refs, font, used, (&file.data[..], file.index))?;
+            embed_font_subset(&mut pdf, &mut refs, font, used, (&file.data[..], file.face_index))?;
             embedded.push((*face, font));
         }
         let mut kids = Vec::new();

@@ -32,13 +32,13 @@ impl DocumentSource<'_> {
         let entry = self.fetch_loan_unless_written_off(number)?;
         let rate = self.format_rate(&entry.loan);
         let rate = rate.ok_or_else(|| {
-            DocumentError::NothingToReport(message!("error-loan-has-no-stated-rate", loan = entry.name))
+            DocumentError::NothingToReport(message!("error-loan-has-no-stated-rate", loan = entry.display_id))
         })?;
         let from = from.or_else(|| Day::parse(&entry.loan.as_of)).unwrap_or(Day::MIN);
         if let Some(date) =
             entry.loan.rate_since.as_deref().and_then(Day::parse).filter(|since| from < *since)
         {
-            let message = message!("error-loan-rate-applies-from", loan = entry.name, date);
+            let message = message!("error-loan-rate-applies-from", loan = entry.display_id, date);
             return Err(DocumentError::NothingToReport(message));
         }
         if let Some(on) = self.pending_repricing_date(&entry.loan)?.filter(|on| *on <= from) {
@@ -46,17 +46,23 @@ impl DocumentSource<'_> {
             return Err(DocumentError::NothingToReport(message));
         }
         let mut document = self.new_addressed_document(entry.account, texts.new_rate);
-        document.file_name = format!("rate-{}-{from}", entry.name);
+        document.file_name = format!("rate-{}-{from}", entry.display_id);
         let (day, name) =
-            (format_day(self.language, from), document.holder.first().cloned().unwrap_or_default());
-        document.add_summary_field(texts.loan, entry.name.clone());
+            (format_day(self.language, from), document.recipient_lines.first().cloned().unwrap_or_default());
+        document.add_summary_field(texts.loan, entry.display_id.clone());
         document.add_summary_field(texts.rate, rate.clone());
-        let placeholders = [("name", name.as_str()), ("day", &day), ("loan", &entry.name), ("rate", &rate)];
+        let placeholders =
+            [("name", name.as_str()), ("day", &day), ("loan", &entry.display_id), ("rate", &rate)];
         if let Some(custom) = self.settings.custom_text("rate", self.language, &placeholders) {
-            document.text.push(custom);
+            document.opening_paragraphs.push(custom);
         } else {
-            document.text.push(self.format_greeting(&name));
-            document.text.push(fill!(texts.rate_text, date = day, loan = entry.name, rate));
+            document.opening_paragraphs.push(self.format_greeting(&name));
+            document.opening_paragraphs.push(fill!(
+                texts.rate_text,
+                date = day,
+                loan = entry.display_id,
+                rate
+            ));
         }
         let first = from.to_string();
         let upcoming = entry.loan.instalments.iter().filter(|row| row.due_on >= first);
@@ -71,8 +77,8 @@ impl DocumentSource<'_> {
             return Ok(None);
         }
         let product = self.current_product(loan)?;
-        let Some(product) =
-            product.filter(|product| product.fields["product_version"] != loan.product_version)
+        let Some(product) = product
+            .filter(|product| product.version_and_terms_json["product_version"] != loan.product_version)
         else {
             return Ok(None);
         };
@@ -81,7 +87,7 @@ impl DocumentSource<'_> {
             (None, Some("day")) => ("repricing", "daily_rate"),
             (None, _) => ("repricing", "annual_rate"),
         };
-        let change = product.fields.get(rule).filter(|change| change.get(rate).is_some());
+        let change = product.version_and_terms_json.get(rule).filter(|change| change.get(rate).is_some());
         let from = change.and_then(|change| Day::parse(change["from"].as_str()?));
         // A rate that staff set on that date prevails.
         let rate_since = loan.rate_since.as_deref().and_then(Day::parse);
@@ -122,7 +128,7 @@ impl DocumentSource<'_> {
         let mut document = self.new_addressed_document(account, texts.new_rate);
         document.file_name = format!("rate-{}-{from}", name.replace('/', "-"));
         let (day, holder) =
-            (format_day(self.language, from), document.holder.first().cloned().unwrap_or_default());
+            (format_day(self.language, from), document.recipient_lines.first().cloned().unwrap_or_default());
         document.add_summary_field(texts.account, name.clone());
         document.add_summary_field(texts.rate, rate.clone());
         if let Some(minimum) = terms.minimum {
@@ -130,7 +136,7 @@ impl DocumentSource<'_> {
         }
         for period in later {
             let date = format_day(self.language, period.on);
-            document.closing.push(fill!(
+            document.closing_paragraphs.push(fill!(
                 texts.deposit_rate_text,
                 date,
                 account = name,
@@ -139,10 +145,15 @@ impl DocumentSource<'_> {
         }
         let placeholders = [("name", holder.as_str()), ("day", &day), ("account", &name), ("rate", &rate)];
         if let Some(custom) = self.settings.custom_text("deposit_rate", self.language, &placeholders) {
-            document.text.push(custom);
+            document.opening_paragraphs.push(custom);
         } else {
-            document.text.push(self.format_greeting(&holder));
-            document.text.push(fill!(texts.deposit_rate_text, date = day, account = name, rate));
+            document.opening_paragraphs.push(self.format_greeting(&holder));
+            document.opening_paragraphs.push(fill!(
+                texts.deposit_rate_text,
+                date = day,
+                account = name,
+                rate
+            ));
         }
         Ok(document)
     }

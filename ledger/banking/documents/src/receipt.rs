@@ -58,9 +58,13 @@ impl DocumentSource<'_> {
         document.file_name = format!("receipt-{}", format_id(payment.get()));
         if let Some(reversal) = reversal {
             let date = self.format_booking_date(&reversal)?;
-            document.text.push(fill!(texts.reversed_by, date, payment = format_id(reversal.id.get())));
+            document.opening_paragraphs.push(fill!(
+                texts.reversed_by,
+                date,
+                payment = format_id(reversal.id.get())
+            ));
         } else if is_reversed {
-            document.text.push(texts.reversed.to_owned());
+            document.opening_paragraphs.push(texts.reversed.to_owned());
         }
         let (ledger, minor) = (transfer.ledger.get(), self.amount_paid(&transfer)?);
         document.add_summary_field(texts.made_on, self.format_booking_date(&transfer)?);
@@ -81,7 +85,7 @@ impl DocumentSource<'_> {
             document.add_summary_field(texts.what, self.describe_transfer_kind(&transfer));
         }
         document.add_summary_field(texts.number, format_id(transfer.id.get()));
-        document.closing.extend(self.settings.custom_text("receipt", self.language, &[]));
+        document.closing_paragraphs.extend(self.settings.custom_text("receipt", self.language, &[]));
         Ok(document)
     }
 

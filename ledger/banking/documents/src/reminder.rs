@@ -17,14 +17,14 @@ use fen_workflows::takings;
 /// The arrears of a loan of either kind.
 struct OverdueLoan {
     /// The loan id in display form.
-    name: String,
+    display_id: String,
     account: AccountId,
     ledger: u32,
-    overdue: i128,
+    overdue_amount: i128,
     days_past_due: u32,
     as_of: Option<Day>,
     /// Whether day-end is known to collect the arrears from the account.
-    is_collected: bool,
+    is_auto_collected: bool,
 }
 
 impl DocumentSource<'_> {
@@ -44,13 +44,13 @@ impl DocumentSource<'_> {
     fn build_instalment_reminder(&self, entry: &LoanWithAccount) -> Result<CustomerDocument, DocumentError> {
         let loan = &entry.loan;
         let mut document = self.build_reminder_letter(&OverdueLoan {
-            name: entry.name.clone(),
+            display_id: entry.display_id.clone(),
             account: entry.account,
             ledger: entry.ledger,
-            overdue: loan.overdue.total().0,
+            overdue_amount: loan.overdue.total().0,
             days_past_due: loan.days_past_due,
             as_of: Day::parse(&loan.as_of),
-            is_collected: loan.auto_debit == Some(true)
+            is_auto_collected: loan.auto_debit == Some(true)
                 && self.find_account_if_open(entry.account)?.is_some(),
         })?;
         let overdue =
@@ -70,13 +70,13 @@ impl DocumentSource<'_> {
         let account = AccountId::new(loan.account_id.0);
         let today = self.connection.day_end_status()?.business_date;
         let mut document = self.build_reminder_letter(&OverdueLoan {
-            name,
+            display_id: name,
             account,
             ledger: loan.ledger,
-            overdue: loan.overdue.0,
+            overdue_amount: loan.overdue.0,
             days_past_due: loan.days_past_due,
             as_of: today.and_then(|date| Day::from_number(date.get())),
-            is_collected: self.will_auto_debit_takings_arrears(account)?,
+            is_auto_collected: self.will_auto_debit_takings_arrears(account)?,
         })?;
         document.add_summary_field(
             DocumentLabels::of(self.language).open,
@@ -106,41 +106,43 @@ impl DocumentSource<'_> {
     }
 
     fn build_reminder_letter(&self, loan: &OverdueLoan) -> Result<CustomerDocument, DocumentError> {
-        if loan.overdue <= 0 {
+        if loan.overdue_amount <= 0 {
             return Err(DocumentError::NothingToReport(message!(
                 "error-loan-is-not-past-due",
-                loan = loan.name
+                loan = loan.display_id
             )));
         }
         let texts = DocumentLabels::of(self.language);
         let mut document = self.new_addressed_document(loan.account, texts.reminder);
         let date = loan.as_of.map_or_else(String::new, |day| day.to_string());
-        document.file_name = format!("reminder-{}-{date}", loan.name);
+        document.file_name = format!("reminder-{}-{date}", loan.display_id);
         let (amount, days) =
-            (format_money(loan.ledger, loan.overdue.unsigned_abs()), loan.days_past_due.to_string());
-        let (account, name) =
-            (format_account_number(loan.account), document.holder.first().cloned().unwrap_or_default());
+            (format_money(loan.ledger, loan.overdue_amount.unsigned_abs()), loan.days_past_due.to_string());
+        let (account, name) = (
+            format_account_number(loan.account),
+            document.recipient_lines.first().cloned().unwrap_or_default(),
+        );
         let day = loan.as_of.map_or_else(String::new, |day| format_day(self.language, day));
         document.add_summary_field(texts.made_on, day.clone());
-        document.add_summary_field(texts.loan, loan.name.clone());
+        document.add_summary_field(texts.loan, loan.display_id.clone());
         let placeholders = [
             ("name", name.as_str()),
             ("amount", &amount),
-            ("loan", &loan.name),
+            ("loan", &loan.display_id),
             ("days", &days),
             ("account", &account),
             ("day", &day),
         ];
         if let Some(custom) = self.settings.custom_text("reminder", self.language, &placeholders) {
-            document.text.push(custom);
+            document.opening_paragraphs.push(custom);
         } else {
-            document.text.push(self.format_greeting(&name));
-            document.text.push(if loan.is_collected {
-                fill!(texts.reminder_text, amount, loan = loan.name, days, account)
+            document.opening_paragraphs.push(self.format_greeting(&name));
+            document.opening_paragraphs.push(if loan.is_auto_collected {
+                fill!(texts.reminder_text, amount, loan = loan.display_id, days, account)
             } else {
-                fill!(texts.reminder_text_manual, amount, loan = loan.name, days, account)
+                fill!(texts.reminder_text_manual, amount, loan = loan.display_id, days, account)
             });
-            document.closing.push(texts.reminder_end.to_owned());
+            document.closing_paragraphs.push(texts.reminder_end.to_owned());
         }
         Ok(document)
     }

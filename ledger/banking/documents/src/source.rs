@@ -18,7 +18,7 @@ pub struct DocumentSource<'a> {
     /// The customer file that provides names, if there is one.
     pub customers: Option<&'a dyn CustomerFile>,
     /// The directory of the bank's payment files, which provide the purposes of payments.
-    pub files: Option<&'a Path>,
+    pub payment_files_dir: Option<&'a Path>,
     /// The bank's document settings.
     pub settings: &'a DocumentSettings,
     /// The document's language.
@@ -41,7 +41,7 @@ impl DocumentSource<'_> {
         CustomerDocument {
             language: self.language,
             title: title.to_owned(),
-            holder: lines.filter(|line| !line.is_empty()).collect(),
+            recipient_lines: lines.filter(|line| !line.is_empty()).collect(),
             named_customers: (!details.is_empty())
                 .then_some(customer::customer_number(account.get()))
                 .into_iter()

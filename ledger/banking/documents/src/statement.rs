@@ -64,10 +64,10 @@ impl DocumentSource<'_> {
         document.add_summary_field(labels.paid_in, sum(true));
         document.add_summary_field(labels.paid_out, sum(false));
         document.add_summary_field(labels.closing, net(statement.closing));
-        document.text.extend(self.settings.custom_text("statement", self.language, &[]));
-        document.text.extend(statement.faults.iter().map(|error| fill!(labels.damaged, error)));
+        document.opening_paragraphs.extend(self.settings.custom_text("statement", self.language, &[]));
+        document.opening_paragraphs.extend(statement.faults.iter().map(|error| fill!(labels.damaged, error)));
         if posted_lines.is_empty() {
-            document.closing.push(labels.nothing.to_owned());
+            document.closing_paragraphs.push(labels.nothing.to_owned());
             return Ok(document);
         }
         let headers = [
@@ -164,8 +164,9 @@ impl DocumentSource<'_> {
         named: &mut BTreeSet<u64>,
     ) -> Vec<String> {
         let labels = DocumentLabels::of(self.language);
-        let mut remittance_texts =
-            self.files.map(|directory| PaymentFiles::new(self.connection, directory).remittance_store());
+        let mut remittance_texts = self
+            .payment_files_dir
+            .map(|directory| PaymentFiles::new(self.connection, directory).remittance_store());
         let text_keys: Vec<u64> =
             lines.iter().map(|line| payment_purpose_key(line.transfer.id.get())).collect();
         // If the lookup fails, the statement has less detail but is still correct.
@@ -186,7 +187,7 @@ impl DocumentSource<'_> {
             let info = remittance_texts
                 .as_mut()
                 .and_then(|remittance_texts| remittance_texts.remittance_for_statement_line(line));
-            let details = info.as_ref().map(|info| info.texts.details.clone()).unwrap_or_default();
+            let details = info.as_ref().map(|info| info.payer_texts.details.clone()).unwrap_or_default();
             let mandate =
                 (!details.mandate_id.is_empty()).then(|| fill!(labels.mandate, mandate = details.mandate_id));
             let creditor = (!details.creditor_id.is_empty())

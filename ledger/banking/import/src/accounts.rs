@@ -36,7 +36,7 @@ pub(crate) struct ImportedAccounts {
     /// The index by id. An IBAN with and without spaces is the same account.
     by_id: HashMap<u128, u32>,
     /// The index by account number without leading zeros.
-    numbers: HashMap<Box<str>, u32>,
+    by_unpadded_number: HashMap<Box<str>, u32>,
     list: Vec<SourceFileAccount>,
 }
 
@@ -173,8 +173,13 @@ impl ImportedAccounts {
         }
         let digits = strip_leading_zeros(name).unwrap_or(name);
         let is_number = digits.bytes().all(|byte| byte.is_ascii_digit());
-        if let Some(other) = self.numbers.get(digits).filter(|_| is_number).map(|other| self.get(*other)) {
-            return Err(RowError::StrippedZeros { name: name.to_owned(), other: other.name.to_string() });
+        if let Some(other) =
+            self.by_unpadded_number.get(digits).filter(|_| is_number).map(|other| self.get(*other))
+        {
+            return Err(RowError::LeadingZerosStripped {
+                name: name.to_owned(),
+                other: other.name.to_string(),
+            });
         }
         let account = SourceFileAccount { name: name.into(), id, former_ids: former, ledger };
         let index = u32::try_from(self.list.len()).map_err(|_| RowError::TooManyAccounts)?;
@@ -182,7 +187,7 @@ impl ImportedAccounts {
         self.by_name.insert(name.into(), index);
         self.by_id.insert(id, index);
         if is_number {
-            self.numbers.insert(digits.into(), index);
+            self.by_unpadded_number.insert(digits.into(), index);
         }
         Ok(index)
     }

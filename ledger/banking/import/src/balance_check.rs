@@ -17,11 +17,11 @@ pub(crate) struct BalanceCheckedRow {
     /// The row.
     pub(crate) row: ResolvedRow,
     /// The previous printed balance plus the row's amount.
-    pub(crate) expected: i128,
+    pub(crate) expected_balance: i128,
     /// How that compares with the row's printed balance, or `None` if it has none.
-    pub(crate) agreement: Option<RunningBalanceMatch>,
+    pub(crate) balance_match: Option<RunningBalanceMatch>,
     /// The sum of the account's rows up to and including this one.
-    pub(crate) sum: i128,
+    pub(crate) running_sum: i128,
     /// Whether the account has an earlier printed balance.
     pub(crate) has_previous_balance: bool,
 }
@@ -29,7 +29,7 @@ pub(crate) struct BalanceCheckedRow {
 /// The running totals of one account.
 #[derive(Clone, Copy, Default)]
 struct RunningTotals {
-    printed: Option<i128>,
+    last_printed_balance: Option<i128>,
     sum: i128,
 }
 
@@ -39,43 +39,53 @@ pub struct BalanceCheckCounts {
     /// All rows.
     pub rows: u64,
     /// Rows whose printed balance matches.
-    pub agree: u64,
+    pub matching_rows: u64,
     /// Rows that differ within the source's rounding tolerance.
-    pub rounded: u64,
+    pub rows_within_tolerance: u64,
     /// Rows that differ by more.
-    pub breaks: u64,
+    pub mismatched_rows: u64,
     /// Rows without a printed balance.
-    pub unprinted: u64,
+    pub rows_without_balance: u64,
     /// Rows with a negative printed balance.
-    pub below_zero: u64,
+    pub negative_balance_rows: u64,
 }
 
 impl BalanceCheckCounts {
     fn count_row(&mut self, checked: &BalanceCheckedRow) {
         self.rows += 1;
-        match checked.agreement {
-            Some(RunningBalanceMatch::Exact) => self.agree += 1,
-            Some(RunningBalanceMatch::Rounded) => self.rounded += 1,
-            Some(RunningBalanceMatch::Breaks) => self.breaks += 1,
-            None => self.unprinted += 1,
+        match checked.balance_match {
+            Some(RunningBalanceMatch::Exact) => self.matching_rows += 1,
+            Some(RunningBalanceMatch::WithinTolerance) => self.rows_within_tolerance += 1,
+            Some(RunningBalanceMatch::Mismatch) => self.mismatched_rows += 1,
+            None => self.rows_without_balance += 1,
         }
-        self.below_zero += u64::from(checked.row.balance.is_some_and(|balance| balance < 0));
+        self.negative_balance_rows += u64::from(checked.row.balance.is_some_and(|balance| balance < 0));
     }
 }
 
 /// Checks running balances day by day.
 pub(crate) struct BalanceChecker {
-    order: RowOrder,
-    rounding: i128,
-    opening: OpeningRule,
-    running: Vec<RunningTotals>,
+    row_order: RowOrder,
+    rounding_tolerance: i128,
+    opening_balance_rule: OpeningRule,
+    running_totals: Vec<RunningTotals>,
     counts: BalanceCheckCounts,
 }
 
 impl BalanceChecker {
-    /// Creates a checker with a mapping's rules. `rounding` is in minor units.
-    pub(crate) fn new(order: RowOrder, rounding: i128, opening: OpeningRule) -> Self {
-        Self { order, rounding, opening, running: Vec::new(), counts: BalanceCheckCounts::default() }
+    /// Creates a checker with a mapping's rules. `rounding_tolerance` is in minor units.
+    pub(crate) fn new(
+        row_order: RowOrder,
+        rounding_tolerance: i128,
+        opening_balance_rule: OpeningRule,
+    ) -> Self {
+        Self {
+            row_order,
+            rounding_tolerance,
+            opening_balance_rule,
+            running_totals: Vec::new(),
+            counts: BalanceCheckCounts::default(),
+        }
     }
 
     /// Returns the counts so far.
@@ -85,12 +95,12 @@ impl BalanceChecker {
 
     /// Returns the sum of an account's rows so far.
     pub(crate) fn running_sum(&self, account: u32) -> i128 {
-        self.running.get(account as usize).map_or(0, |running| running.sum)
+        self.running_totals.get(account as usize).map_or(0, |running| running.sum)
     }
 
     /// Orders and checks the rows of one day, account by account.
     pub(crate) fn check_day_balances(&mut self, rows: Vec<ResolvedRow>) -> Vec<BalanceCheckedRow> {
-        match self.order {
+        match self.row_order {
             RowOrder::AsInTheFile => rows.into_iter().map(|row| self.check_row(row)).collect(),
             RowOrder::ByRunningBalance => {
                 let mut checked = Vec::with_capacity(rows.len());
@@ -118,38 +128,40 @@ impl BalanceChecker {
             return (0..group.len()).collect();
         }
         let opening = self.balance_before(first);
-        order_by_running_balance(opening, &printed, self.rounding)
+        order_by_running_balance(opening, &printed, self.rounding_tolerance)
     }
 
     fn running_totals(&mut self, account: u32) -> &mut RunningTotals {
         let index = account as usize;
-        if index >= self.running.len() {
-            self.running.resize(index + 1, RunningTotals::default());
+        if index >= self.running_totals.len() {
+            self.running_totals.resize(index + 1, RunningTotals::default());
         }
-        &mut self.running[index]
+        &mut self.running_totals[index]
     }
 
     /// Returns the printed balance before a row.
     fn balance_before(&mut self, row: &ResolvedRow) -> i128 {
-        let opening = match (self.opening, row.balance) {
+        let opening = match (self.opening_balance_rule, row.balance) {
             (OpeningRule::FromTheFirstRow, Some(balance)) => balance - row.amount,
             (OpeningRule::FromTheFirstRow, None) | (OpeningRule::Zero, _) => 0,
         };
-        self.running_totals(row.account).printed.unwrap_or(opening)
+        self.running_totals(row.account_index).last_printed_balance.unwrap_or(opening)
     }
 
     fn check_row(&mut self, row: ResolvedRow) -> BalanceCheckedRow {
-        let expected = self.balance_before(&row) + row.amount;
-        let comparison = row.balance.map(|balance| classify_difference(expected - balance, self.rounding));
-        let running = self.running_totals(row.account);
-        let has_previous_balance = running.printed.is_some();
-        running.printed = Some(row.balance.unwrap_or(expected));
+        let expected_balance = self.balance_before(&row) + row.amount;
+        let comparison = row
+            .balance
+            .map(|balance| classify_difference(expected_balance - balance, self.rounding_tolerance));
+        let running = self.running_totals(row.account_index);
+        let has_previous_balance = running.last_printed_balance.is_some();
+        running.last_printed_balance = Some(row.balance.unwrap_or(expected_balance));
         running.sum += row.amount;
         let checked = BalanceCheckedRow {
-            sum: running.sum,
+            running_sum: running.sum,
             row,
-            expected,
-            agreement: comparison,
+            expected_balance,
+            balance_match: comparison,
             has_previous_balance,
         };
         self.counts.count_row(&checked);
@@ -162,7 +174,7 @@ fn group_by_account(rows: Vec<ResolvedRow>) -> Vec<Vec<ResolvedRow>> {
     let mut groups: Vec<Vec<ResolvedRow>> = Vec::new();
     let mut group_of: HashMap<u32, usize> = HashMap::new();
     for row in rows {
-        let group = *group_of.entry(row.account).or_insert(groups.len());
+        let group = *group_of.entry(row.account_index).or_insert(groups.len());
         if group == groups.len() {
             groups.push(Vec::new());
         }
@@ -175,17 +187,17 @@ fn group_by_account(rows: Vec<ResolvedRow>) -> Vec<Vec<ResolvedRow>> {
 mod tests {
     use super::*;
 
-    fn sample_row(number: u64, account: u32, amount: i128, balance: Option<i128>) -> ResolvedRow {
+    fn sample_row(number: u64, account_index: u32, amount: i128, balance: Option<i128>) -> ResolvedRow {
         ResolvedRow {
             number,
             line: number + 1,
             key: number.to_string().into(),
             is_fee: false,
-            account,
+            account_index,
             day: 1,
             amount,
             balance,
-            contra: 0,
+            contra_rule_index: 0,
             code: 1,
             user_data: (0, 0, 0),
         }
@@ -207,18 +219,18 @@ mod tests {
         ];
         let checked = checker.check_day_balances(day);
         assert_eq!(row_numbers(&checked), [3, 1, 2, 4, 5]);
-        let comparison: Vec<_> = checked.iter().filter_map(|checked| checked.agreement).collect();
+        let comparison: Vec<_> = checked.iter().filter_map(|checked| checked.balance_match).collect();
         assert_eq!(
             comparison,
             [
                 RunningBalanceMatch::Exact,
                 RunningBalanceMatch::Exact,
                 RunningBalanceMatch::Exact,
-                RunningBalanceMatch::Rounded,
-                RunningBalanceMatch::Breaks
+                RunningBalanceMatch::WithinTolerance,
+                RunningBalanceMatch::Mismatch
             ]
         );
-        assert_eq!((checked[4].expected, checked[4].sum), (52, 42));
+        assert_eq!((checked[4].expected_balance, checked[4].running_sum), (52, 42));
         assert_eq!(checker.running_sum(3), 42);
     }
 
@@ -227,9 +239,9 @@ mod tests {
         let mut checker = BalanceChecker::new(RowOrder::ByRunningBalance, 0, OpeningRule::Zero);
         let checked =
             checker.check_day_balances(vec![sample_row(1, 0, 5, None), sample_row(2, 0, 5, Some(10))]);
-        assert_eq!(checked[0].agreement, None);
-        assert_eq!(checked[1].agreement, Some(RunningBalanceMatch::Exact));
-        assert_eq!(checker.counts().unprinted, 1);
+        assert_eq!(checked[0].balance_match, None);
+        assert_eq!(checked[1].balance_match, Some(RunningBalanceMatch::Exact));
+        assert_eq!(checker.counts().rows_without_balance, 1);
     }
 
     #[test]
@@ -237,8 +249,8 @@ mod tests {
         let mut checker = BalanceChecker::new(RowOrder::AsInTheFile, 0, OpeningRule::FromTheFirstRow);
         let checked =
             checker.check_day_balances(vec![sample_row(1, 0, 5, Some(105)), sample_row(2, 0, 5, Some(-1))]);
-        assert_eq!(checked[0].agreement, Some(RunningBalanceMatch::Exact));
-        assert_eq!(checked[1].agreement, Some(RunningBalanceMatch::Breaks));
-        assert_eq!(checker.counts().below_zero, 1);
+        assert_eq!(checked[0].balance_match, Some(RunningBalanceMatch::Exact));
+        assert_eq!(checked[1].balance_match, Some(RunningBalanceMatch::Mismatch));
+        assert_eq!(checker.counts().negative_balance_rows, 1);
     }
 }

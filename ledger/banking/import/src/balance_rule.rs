@@ -12,30 +12,31 @@ use fen_tabular::AmountFormat;
 /// point.
 pub(crate) fn plain_amount_format(mapping: &Mapping) -> AmountFormat {
     let decimals = mapping.amount.as_ref().map_or(0, |amount| amount.decimals);
-    AmountFormat { decimal: Some('.'), ..AmountFormat::with_decimals(decimals) }
+    AmountFormat { decimal_separator: Some('.'), ..AmountFormat::with_decimals(decimals) }
 }
 
 /// The rules for comparing printed balances.
 #[derive(Clone, Copy)]
 pub(crate) struct BalanceRule {
-    rounding: i128,
-    opening: OpeningRule,
+    rounding_tolerance: i128,
+    opening_balance_rule: OpeningRule,
 }
 
 impl BalanceRule {
     pub(crate) fn from_mapping(mapping: &Mapping) -> Result<Self, ImportError> {
         let Some(rule) = &mapping.balance else {
-            return Ok(Self { rounding: 0, opening: OpeningRule::Zero });
+            return Ok(Self { rounding_tolerance: 0, opening_balance_rule: OpeningRule::Zero });
         };
-        let rounding = rule.rounding.as_ref().map_or(Ok(0), |text| plain_amount_format(mapping).read(text));
-        let rounding = rounding.map_err(|error| {
+        let rounding_tolerance =
+            rule.rounding.as_ref().map_or(Ok(0), |text| plain_amount_format(mapping).read(text));
+        let rounding_tolerance = rounding_tolerance.map_err(|error| {
             ImportError::usage(format!("balance.rounding: {error}")).with_help(error.help())
         })?;
-        Ok(Self { rounding, opening: rule.opening })
+        Ok(Self { rounding_tolerance, opening_balance_rule: rule.opening })
     }
 
     pub(crate) fn build_checker(self, mapping: &Mapping) -> BalanceChecker {
-        BalanceChecker::new(mapping.order, self.rounding, self.opening)
+        BalanceChecker::new(mapping.order, self.rounding_tolerance, self.opening_balance_rule)
     }
 
     /// Makes one pass over the rows without posting, to detect from the printed balances whether they are
@@ -59,7 +60,7 @@ impl BalanceRule {
             checker
                 .check_day_balances(day)
                 .iter()
-                .for_each(|checked_row| evidence.observe_checked_row(checked_row, self.rounding));
+                .for_each(|checked_row| evidence.observe_checked_row(checked_row, self.rounding_tolerance));
         }
         match evidence.rejection_reason() {
             None => Ok(()),

@@ -38,11 +38,11 @@ const ROUNDING_EVIDENCE_ZEROS_MIN: usize = 3;
 #[derive(Default)]
 struct SpreadsheetRoundingDetector {
     /// The count of numbers that end in zeros as if rounded, and the first such number.
-    rounded: u64,
-    first: Option<(u64, String)>,
+    rounded_count: u64,
+    first_rounded_number: Option<(u64, String)>,
     /// The total number of those zeros.
-    zeros: usize,
-    has_exact: bool,
+    trailing_zero_count: usize,
+    has_unrounded_number: bool,
 }
 
 impl SpreadsheetRoundingDetector {
@@ -53,18 +53,19 @@ impl SpreadsheetRoundingDetector {
             return;
         }
         if cell[SPREADSHEET_PRECISION_DIGITS..].bytes().all(|byte| byte == b'0') {
-            self.rounded += 1;
-            self.zeros += cell.len() - SPREADSHEET_PRECISION_DIGITS;
-            self.first.get_or_insert_with(|| (line, cell.to_owned()));
+            self.rounded_count += 1;
+            self.trailing_zero_count += cell.len() - SPREADSHEET_PRECISION_DIGITS;
+            self.first_rounded_number.get_or_insert_with(|| (line, cell.to_owned()));
         } else {
-            self.has_exact = true;
+            self.has_unrounded_number = true;
         }
     }
 
     /// Returns a warning if several numbers in the key look rounded. Numbers that are times of day may
     /// legitimately end in zeros.
     fn rounded_key_warning(self) -> Option<String> {
-        let (line, number) = self.first.filter(|_| self.rounded > 1 && !self.has_exact)?;
+        let (line, number) =
+            self.first_rounded_number.filter(|_| self.rounded_count > 1 && !self.has_unrounded_number)?;
         Some(format!(
             "line {line}: {number} and all other long numbers in the key have only zeros after their \
              {SPREADSHEET_PRECISION_DIGITS}th digit: if a spreadsheet rounded them, rows already in the ledger \
@@ -74,8 +75,9 @@ impl SpreadsheetRoundingDetector {
 
     /// Returns a warning if account numbers look rounded. Each account must have been observed once.
     fn rounded_account_warning(self) -> Option<String> {
-        let (_, number) =
-            self.first.filter(|_| self.zeros >= ROUNDING_EVIDENCE_ZEROS_MIN && !self.has_exact)?;
+        let (_, number) = self.first_rounded_number.filter(|_| {
+            self.trailing_zero_count >= ROUNDING_EVIDENCE_ZEROS_MIN && !self.has_unrounded_number
+        })?;
         Some(format!(
             "account {number} has only zeros after its {SPREADSHEET_PRECISION_DIGITS}th digit: if a \
              spreadsheet rounded it, several customers' money goes to an account that belongs to \
@@ -95,9 +97,9 @@ pub(crate) struct FirstPassResult {
     /// A hash of the files and the mapping.
     pub(crate) fingerprint: String,
     /// The number of rows.
-    pub(crate) rows: u64,
+    pub(crate) row_count: u64,
     /// The number of rows that the mapping's `[[skip]]` rules matched.
-    pub(crate) skipped: u64,
+    pub(crate) skipped_row_count: u64,
     /// Lines that are not data rows.
     pub(crate) ignored_lines: Vec<SkippedLine>,
     /// Warnings for the user to review.
@@ -127,7 +129,7 @@ pub(crate) fn check_files(
                 }))
             }
         };
-        pass.read_file(path, SourceFile::open(path, mapping, signs, pass.rows, wrap_reader)?)?;
+        pass.read_file(path, SourceFile::open(path, mapping, signs, pass.row_count, wrap_reader)?)?;
     }
     progress(ProgressEvent::Finished);
     let mut fingerprint = Sha256::new();
@@ -157,16 +159,16 @@ fn detect_separators(files: &[PathBuf], mapping: &Mapping) -> Result<Option<Sepa
 struct FirstPass {
     spool: RowSpool,
     accounts: ImportedAccounts,
-    trend: RowOrderDetector,
-    debits: MinusSignInference,
-    fees: MinusSignInference,
-    rows: u64,
-    sections: u32,
-    skipped: u64,
-    bad: Vec<String>,
-    bad_count: u64,
+    row_order_detector: RowOrderDetector,
+    debit_sign_inference: MinusSignInference,
+    fee_sign_inference: MinusSignInference,
+    row_count: u64,
+    section_count: u32,
+    skipped_row_count: u64,
+    bad_row_messages: Vec<String>,
+    bad_row_count: u64,
     ignored_lines: Vec<SkippedLine>,
-    numbers: SpreadsheetRoundingDetector,
+    rounding_detector: SpreadsheetRoundingDetector,
     warnings: Vec<String>,
 }
 
@@ -176,16 +178,16 @@ impl FirstPass {
         Self {
             spool: RowSpool::new(spool_directory),
             accounts: ImportedAccounts::default(),
-            trend: RowOrderDetector::default(),
-            debits: MinusSignInference::new(minus),
-            fees: MinusSignInference::new(minus),
-            rows: 0,
-            sections: 0,
-            skipped: 0,
-            bad: Vec::new(),
-            bad_count: 0,
+            row_order_detector: RowOrderDetector::default(),
+            debit_sign_inference: MinusSignInference::new(minus),
+            fee_sign_inference: MinusSignInference::new(minus),
+            row_count: 0,
+            section_count: 0,
+            skipped_row_count: 0,
+            bad_row_messages: Vec::new(),
+            bad_row_count: 0,
             ignored_lines: Vec::new(),
-            numbers: SpreadsheetRoundingDetector::default(),
+            rounding_detector: SpreadsheetRoundingDetector::default(),
             warnings: Vec::new(),
         }
     }
@@ -195,12 +197,12 @@ impl FirstPass {
         // above and below.
         let mut non_data_lines: Vec<BadRow> = Vec::new();
         let mut sums = SummaryRowDetector::default();
-        let (mut good, bad_before, sections_before) = (0_u64, self.bad_count, self.sections);
+        let (mut good, bad_before, sections_before) = (0_u64, self.bad_row_count, self.section_count);
         while let Some(row) = source.next(&mut self.accounts) {
             match row {
                 Ok(ParsedRow { mut entry, summary: sum }) => {
-                    entry.section += sections_before;
-                    self.sections = entry.section + 1;
+                    entry.export_index += sections_before;
+                    self.section_count = entry.export_index + 1;
                     let entry = match sum {
                         Some((kind, text)) => sums.defer_possible_summary_row(kind, entry, text),
                         None => Some(entry),
@@ -239,12 +241,12 @@ impl FirstPass {
         for row in &non_data_lines {
             self.record_bad_row(row);
         }
-        self.skipped += source.skipped();
-        let bad_count = self.bad_count - bad_before;
+        self.skipped_row_count += source.skipped();
+        let bad_count = self.bad_row_count - bad_before;
         if bad_count > 0 {
             let message = plural(bad_count, "row is invalid", "rows are invalid");
             let message = format!("{}: {} {message}, nothing was imported", path.display(), count(bad_count));
-            return Err(ImportError::rejected(format!("{message}\n{}", self.bad.join("\n")))
+            return Err(ImportError::rejected(format!("{message}\n{}", self.bad_row_messages.join("\n")))
                 .with_help("correct the file, or the mapping's rules for these columns"));
         }
         Ok(())
@@ -253,12 +255,16 @@ impl FirstPass {
     /// Adds a row that moves money.
     fn add_row(&mut self, entry: ImportRow) -> Result<(), ImportError> {
         if entry.side == DirectionIndicator::Debit {
-            self.debits.record_debit_sign(entry.line, entry.amount);
+            self.debit_sign_inference.record_debit_sign(entry.line, entry.amount);
         }
-        self.fees.record_debit_sign(entry.line, entry.fee);
-        self.trend.observe_row(&entry);
-        entry.key.text.split(KEY_SEPARATOR).for_each(|cell| self.numbers.observe_number(entry.line, cell));
-        self.rows = self.rows.max(entry.number);
+        self.fee_sign_inference.record_debit_sign(entry.line, entry.fee);
+        self.row_order_detector.observe_row(&entry);
+        entry
+            .key
+            .text
+            .split(KEY_SEPARATOR)
+            .for_each(|cell| self.rounding_detector.observe_number(entry.line, cell));
+        self.row_count = self.row_count.max(entry.number);
         self.spool.push(entry)
     }
 
@@ -273,9 +279,9 @@ impl FirstPass {
     }
 
     fn record_bad_row(&mut self, row: &BadRow) {
-        self.bad_count += 1;
-        if self.bad.len() < BAD_ROWS_LISTED_MAX {
-            self.bad.push(format!("  line {}: {}", row.line, row.error));
+        self.bad_row_count += 1;
+        if self.bad_row_messages.len() < BAD_ROWS_LISTED_MAX {
+            self.bad_row_messages.push(format!("  line {}: {}", row.line, row.error));
         }
     }
 
@@ -291,24 +297,24 @@ impl FirstPass {
         let fee_contra = fee_contra
             .and_then(|record_bad_row| mapping.contra.iter().position(|rule| rule.name == *record_bad_row));
         let convention = FileConventions {
-            minus: minus(&self.debits, "")?,
-            fee_minus: minus(&self.fees, "fees: ")?,
-            fee_contra: fee_contra.and_then(|index| u32::try_from(index).ok()),
+            debit_minus_meaning: minus(&self.debit_sign_inference, "")?,
+            fee_minus_meaning: minus(&self.fee_sign_inference, "fees: ")?,
+            fee_contra_rule_index: fee_contra.and_then(|index| u32::try_from(index).ok()),
             fee_code: mapping.fee.as_ref().and_then(|fee| fee.code),
-            is_newest_first: self.trend.is_newest_first(),
+            is_newest_first: self.row_order_detector.is_newest_first(),
         };
         self.spool.finish()?;
         let mut accounts = SpreadsheetRoundingDetector::default();
         self.accounts.iter().for_each(|account| accounts.observe_number(0, &account.name));
         self.warnings.extend(accounts.rounded_account_warning());
-        self.warnings.extend(self.numbers.rounded_key_warning());
+        self.warnings.extend(self.rounding_detector.rounded_key_warning());
         Ok(FirstPassResult {
             spool: self.spool,
             convention,
             accounts: self.accounts,
             fingerprint,
-            rows: self.rows,
-            skipped: self.skipped,
+            row_count: self.row_count,
+            skipped_row_count: self.skipped_row_count,
             ignored_lines: self.ignored_lines,
             warnings: self.warnings,
         })

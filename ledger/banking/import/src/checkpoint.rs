@@ -25,11 +25,14 @@ pub(crate) struct CheckpointFile {
 #[serde(deny_unknown_fields)]
 struct ImportCheckpoint {
     /// The version of the posting order. A checkpoint with a different order counts different rows.
-    order: u8,
+    #[serde(rename = "order")]
+    posting_order_version: u8,
     /// The number of rows, in posting order, that are in the ledger.
-    rows: u64,
+    #[serde(rename = "rows")]
+    posted_row_count: u64,
     /// The id of the last of those rows, as upper and lower halves.
-    last: (u64, u64),
+    #[serde(rename = "last")]
+    last_row_id: (u64, u64),
 }
 
 impl CheckpointFile {
@@ -43,17 +46,21 @@ impl CheckpointFile {
     pub(crate) fn rows_already_imported(&self, records: ImportedKind, ledger: &ImportTarget) -> u64 {
         self.read()
             .filter(|checkpoint| {
-                checkpoint.order == POSTING_ORDER_VERSION
+                checkpoint.posting_order_version == POSTING_ORDER_VERSION
                     && is_last_row_in_ledger(checkpoint, records, ledger)
             })
-            .map_or(0, |checkpoint| checkpoint.rows)
+            .map_or(0, |checkpoint| checkpoint.posted_row_count)
     }
 
-    /// Records that the first `rows` rows are in the ledger. A failed write only costs time, and loses no
+    /// Records that the first `posted_row_count` rows are in the ledger. A failed write only costs time, and loses no
     /// rows.
-    pub(crate) fn write(&self, rows: u64, last: u128) {
+    pub(crate) fn write(&self, posted_row_count: u64, last: u128) {
         let Some(path) = &self.path else { return };
-        let checkpoint = ImportCheckpoint { order: POSTING_ORDER_VERSION, rows, last: split_id(last) };
+        let checkpoint = ImportCheckpoint {
+            posting_order_version: POSTING_ORDER_VERSION,
+            posted_row_count,
+            last_row_id: split_id(last),
+        };
         if let Ok(text) = serde_json::to_string(&checkpoint) {
             let temp_path = path.with_extension("new");
             let written = fs::write(&temp_path, text).and_then(|()| fs::rename(&temp_path, path));
@@ -80,7 +87,7 @@ fn is_last_row_in_ledger(
     records: ImportedKind,
     ledger: &ImportTarget,
 ) -> bool {
-    let id = u128::from(checkpoint.last.0) << 64 | u128::from(checkpoint.last.1);
+    let id = u128::from(checkpoint.last_row_id.0) << 64 | u128::from(checkpoint.last_row_id.1);
     match records {
         ImportedKind::Transfers => ledger.transfer(TransferId::new(id)).is_ok_and(|found| found.is_some()),
         ImportedKind::Accounts => ledger.account(AccountId::new(id)).is_ok_and(|found| found.is_some()),

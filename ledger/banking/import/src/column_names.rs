@@ -7,24 +7,24 @@ use fen_terms::Currency;
 /// The meaning of a column.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum ColumnRole {
-    Key,
+    RowKey,
     Date,
     Account,
-    Text,
+    Description,
     Amount,
     Credit,
     Debit,
-    Sign,
+    DebitCreditIndicator,
     Fee,
     Balance,
     Currency,
-    State,
+    TransactionStatus,
 }
 
 /// Column names in order of confidence. If two are present, the earlier one is used.
 const COLUMN_NAMES: [(ColumnRole, &[&str]); 12] = [
     (
-        ColumnRole::Key,
+        ColumnRole::RowKey,
         &[
             "transaction id",
             "transaction number",
@@ -125,7 +125,7 @@ const COLUMN_NAMES: [(ColumnRole, &[&str]); 12] = [
         ],
     ),
     (
-        ColumnRole::Text,
+        ColumnRole::Description,
         &[
             "description",
             "text",
@@ -284,7 +284,7 @@ const COLUMN_NAMES: [(ColumnRole, &[&str]); 12] = [
         ],
     ),
     (
-        ColumnRole::Sign,
+        ColumnRole::DebitCreditIndicator,
         &[
             "debit/credit",
             "credit/debit",
@@ -355,7 +355,10 @@ const COLUMN_NAMES: [(ColumnRole, &[&str]); 12] = [
             "通貨",
         ],
     ),
-    (ColumnRole::State, &["state", "status", "transaction status", "交易状态", "当前状态", "статус"]),
+    (
+        ColumnRole::TransactionStatus,
+        &["state", "status", "transaction status", "交易状态", "当前状态", "статус"],
+    ),
 ];
 
 /// Values in a direction column.

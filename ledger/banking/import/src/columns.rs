@@ -7,9 +7,9 @@ use std::io::Read;
 
 /// A mapping key whose column cannot be found in the file.
 #[derive(Debug, thiserror::Error)]
-#[error("{key}: {error}")]
+#[error("{mapping_key}: {error}")]
 pub(super) struct UnresolvedColumnError {
-    key: &'static str,
+    mapping_key: &'static str,
     error: ColumnError,
 }
 
@@ -32,9 +32,9 @@ pub(super) struct ColumnIndexes {
     pub(super) amount: Option<AmountColumns>,
     pub(super) account: Option<usize>,
     pub(super) ledger: Option<usize>,
-    pub(super) contra: RuleMatcher,
-    pub(super) code: RuleMatcher,
-    pub(super) skip: RuleMatcher,
+    pub(super) contra_rules: RuleMatcher,
+    pub(super) code_rules: RuleMatcher,
+    pub(super) skip_rules: RuleMatcher,
     pub(super) user_data: [Option<usize>; 3],
     pub(super) balance: Option<usize>,
     pub(super) fee: Option<usize>,
@@ -43,7 +43,7 @@ pub(super) struct ColumnIndexes {
 /// The amount's column and the source of its direction.
 pub(super) enum AmountColumns {
     Signed(usize),
-    BySign(usize, usize),
+    WithDirectionColumn(usize, usize),
     TwoColumns { credit: usize, debit: usize },
 }
 
@@ -51,7 +51,7 @@ impl AmountColumns {
     /// Returns the columns that contain amounts.
     pub(super) fn columns(&self) -> Vec<usize> {
         match self {
-            Self::Signed(column) | Self::BySign(column, _) => vec![*column],
+            Self::Signed(column) | Self::WithDirectionColumn(column, _) => vec![*column],
             Self::TwoColumns { credit, debit } => vec![*credit, *debit],
         }
     }
@@ -141,7 +141,7 @@ impl ColumnIndexes {
         table: &TableReader<R>,
     ) -> Result<Self, UnresolvedColumnError> {
         let resolve = |key: &'static str, column: &ColumnRef| {
-            column_index(table, column).map_err(|error| UnresolvedColumnError { key, error })
+            column_index(table, column).map_err(|error| UnresolvedColumnError { mapping_key: key, error })
         };
         let resolve_optional = |key: &'static str, column: &Option<ColumnRef>| {
             column.as_ref().map(|column| resolve(key, column)).transpose()
@@ -164,7 +164,7 @@ impl ColumnIndexes {
             None => None,
             Some(amount) => Some(match (&amount.column, &amount.sign) {
                 (Some(column), None) => AmountColumns::Signed(resolve("amount.column", column)?),
-                (Some(column), Some(sign)) => AmountColumns::BySign(
+                (Some(column), Some(sign)) => AmountColumns::WithDirectionColumn(
                     resolve("amount.column", column)?,
                     resolve("amount.sign.column", &sign.column)?,
                 ),
@@ -181,13 +181,13 @@ impl ColumnIndexes {
             amount,
             account: resolve_optional("account.column", &mapping.account.column)?,
             ledger: resolve_optional("ledger.column", &mapping.ledger.column)?,
-            contra: rules("contra.when", mapping.contra.iter().map(|rule| &rule.when).collect())?,
-            code: rules("code.when", mapping.code.iter().map(|rule| &rule.when).collect())?,
-            skip: rules("skip.when", mapping.skip.iter().map(|rule| &rule.when).collect())?,
+            contra_rules: rules("contra.when", mapping.contra.iter().map(|rule| &rule.when).collect())?,
+            code_rules: rules("code.when", mapping.code.iter().map(|rule| &rule.when).collect())?,
+            skip_rules: rules("skip.when", mapping.skip.iter().map(|rule| &rule.when).collect())?,
             user_data: [
-                resolve_optional("user_data.number_128", &mapping.user_data.wide)?,
-                resolve_optional("user_data.number_64", &mapping.user_data.long)?,
-                resolve_optional("user_data.number_32", &mapping.user_data.short)?,
+                resolve_optional("user_data.number_128", &mapping.user_data.number_128)?,
+                resolve_optional("user_data.number_64", &mapping.user_data.number_64)?,
+                resolve_optional("user_data.number_32", &mapping.user_data.number_32)?,
             ],
             balance: mapping
                 .balance

@@ -12,7 +12,7 @@ pub(crate) enum DateError {
     #[error(
         "'{text}' is a spreadsheet's serial number for {day}: format the column as a date in the spreadsheet"
     )]
-    SerialNumber { text: String, day: Day },
+    SpreadsheetSerialDate { text: String, day: Day },
     #[error("'{0}' has a two-digit year: use %y instead of %Y in date.format")]
     TwoDigitYear(String),
     #[error("{0} is before 1970-01-02, the earliest supported date")]
@@ -28,7 +28,7 @@ pub(crate) enum DateError {
 /// order.
 pub(super) fn read_date(text: &str, format: &str) -> Result<u32, DateError> {
     let invalid = || match parse_serial_date(text) {
-        Some(day) => DateError::SerialNumber { text: text.to_owned(), day },
+        Some(day) => DateError::SpreadsheetSerialDate { text: text.to_owned(), day },
         None => DateError::Malformed { text: text.to_owned(), format: format.to_owned() },
     };
     let date = parse(text, format).ok_or_else(invalid)?;

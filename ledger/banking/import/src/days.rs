@@ -10,7 +10,7 @@ pub(crate) struct RowsByDay<'s> {
     rows: SpooledRows<'s>,
     next: Option<ImportRow>,
     convention: FileConventions,
-    overlapping: u64,
+    overlapping_row_count: u64,
 }
 
 impl<'s> RowsByDay<'s> {
@@ -18,7 +18,7 @@ impl<'s> RowsByDay<'s> {
     pub(crate) fn new(spool: &'s RowSpool, convention: FileConventions) -> Result<Self, ImportError> {
         let mut rows = spool.sorted_rows()?;
         let next = rows.next()?;
-        Ok(Self { rows, next, convention, overlapping: 0 })
+        Ok(Self { rows, next, convention, overlapping_row_count: 0 })
     }
 
     /// Returns the rows of the next non-empty day in the bank's posting order, or an empty list at the end.
@@ -32,7 +32,7 @@ impl<'s> RowsByDay<'s> {
         }
         let count = day.len();
         let mut day = remove_overlapping_rows(day);
-        self.overlapping += (count - day.len()) as u64;
+        self.overlapping_row_count += (count - day.len()) as u64;
         if self.convention.is_newest_first {
             day.reverse();
         }
@@ -41,14 +41,14 @@ impl<'s> RowsByDay<'s> {
 
     /// Returns the number of rows dropped so far because another export in the import also contains them.
     pub(crate) fn overlapping(&self) -> u64 {
-        self.overlapping
+        self.overlapping_row_count
     }
 }
 
 /// Removes a day's rows that occur in several exports. Of identical rows, it keeps the highest count found in
 /// any one export.
 fn remove_overlapping_rows(day: Vec<ImportRow>) -> Vec<ImportRow> {
-    if day.iter().all(|entry| Some(entry.section) == day.first().map(|first| first.section)) {
+    if day.iter().all(|entry| Some(entry.export_index) == day.first().map(|first| first.export_index)) {
         return day;
     }
     // For each distinct row: how many were kept, and how many the current export has contained so far.
@@ -56,15 +56,15 @@ fn remove_overlapping_rows(day: Vec<ImportRow>) -> Vec<ImportRow> {
     // A spreadsheet may have re-saved one of the exports. If a row has no seconds, the seconds of other rows
     // must be ignored.
     let minute_key =
-        |entry: &ImportRow| (entry.key.as_saved_by_spreadsheet(false), entry.account, entry.amount);
+        |entry: &ImportRow| (entry.key.as_saved_by_spreadsheet(false), entry.account_index, entry.amount);
     let minutes: HashSet<_> = day.iter().filter(|entry| entry.key.has_no_seconds()).map(minute_key).collect();
     let is_new = |entry: &ImportRow| {
         let row = Some(minute_key(entry)).filter(|row| minutes.contains(row));
-        let row =
-            row.unwrap_or_else(|| (entry.key.as_saved_by_spreadsheet(true), entry.account, entry.amount));
-        let (kept, section, count) = seen.entry(row).or_insert((0_u32, entry.section, 0_u32));
-        if *section != entry.section {
-            (*section, *count) = (entry.section, 0);
+        let row = row
+            .unwrap_or_else(|| (entry.key.as_saved_by_spreadsheet(true), entry.account_index, entry.amount));
+        let (kept, section, count) = seen.entry(row).or_insert((0_u32, entry.export_index, 0_u32));
+        if *section != entry.export_index {
+            (*section, *count) = (entry.export_index, 0);
         }
         *count += 1;
         let is_new = *count > *kept;
@@ -84,14 +84,14 @@ mod tests {
         let entry = |number: u64, section, key: &str| ImportRow {
             number,
             line: number,
-            section,
+            export_index: section,
             day: 1,
-            account: 0,
+            account_index: 0,
             amount: -250,
             side: DirectionIndicator::Signed,
             fee: 0,
             balance: None,
-            contra: 0,
+            contra_rule_index: 0,
             code: 1,
             user_data: (0, 0, 0),
             key: key.into(),

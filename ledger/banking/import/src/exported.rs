@@ -60,22 +60,22 @@ pub fn detect_export_kind(path: &Path) -> Result<Option<ExportKind>, ImportError
 #[derive(Default)]
 pub struct ImportSummary {
     /// Accounts created.
-    pub accounts: u64,
+    pub accounts_created: u64,
     /// Journal records created.
-    pub transfers: u64,
+    pub transfers_created: u64,
     /// Loan events applied.
-    pub loans: u64,
+    pub loan_events_applied: u64,
     /// Records that the ledger already had.
-    pub present: u64,
+    pub existing_count: u64,
     /// Records that the ledger rejected.
-    pub rejected: u64,
+    pub rejected_count: u64,
     /// The line and reason of the first rejections.
     pub rejections: Vec<String>,
 }
 
 impl ImportSummary {
     fn record_rejection(&mut self, line: u64, reason: &str) {
-        self.rejected += 1;
+        self.rejected_count += 1;
         if self.rejections.len() < LISTED_REJECTIONS_MAX {
             self.rejections.push(format!("line {line}: {reason}"));
         }

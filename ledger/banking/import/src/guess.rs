@@ -54,7 +54,7 @@ fn first_rows(mapping: &Mapping, checked: &FirstPassResult) -> Result<Vec<[Strin
         rows.extend(day.iter().take(PREVIEW_ROWS - rows.len()).map(|row| {
             [
                 format_day_number(row.day),
-                checked.accounts.get(row.account).name.to_string(),
+                checked.accounts.get(row.account_index).name.to_string(),
                 form.write(row.amount),
                 row.balance.map(|balance| form.write(balance)).unwrap_or_default(),
                 row.display_key().to_string(),

@@ -248,9 +248,9 @@ pub(super) struct KeyFormat {
     /// The columns of the key.
     pub(super) columns: Vec<usize>,
     /// The date column and its format.
-    pub(super) date: (usize, String),
+    pub(super) date_column: (usize, String),
     /// The amount columns.
-    pub(super) amounts: Vec<usize>,
+    pub(super) amount_columns: Vec<usize>,
     /// The amount format of the file.
     pub(super) input_format: AmountFormat,
     /// The amount format of the mapping, which is independent of the file's.
@@ -280,33 +280,38 @@ impl KeyFormat {
     }
 
     fn normalize_key_cell<'r>(&self, column: usize, raw: &'r str, row_date: Date) -> KeyCell<'r> {
-        if self.amounts.contains(&column) {
+        if self.amount_columns.contains(&column) {
             let amount = self.input_format.read(raw);
             let normalized = amount.map_or_else(
                 |_| normalize_preserving_case(raw),
                 |minor| Cow::Owned(self.output_format.format_with_thousands_separator(minor)),
             );
-            return KeyCell { raw, normalized, legacy: None, zeros: None };
+            return KeyCell { raw, normalized, legacy_normalized: None, trailing_zeros_variant: None };
         }
-        if column == self.date.0 {
+        if column == self.date_column.0 {
             let (normalized, legacy) = self.normalize_date_cell(raw);
-            return KeyCell { raw, normalized, legacy, zeros: None };
+            return KeyCell { raw, normalized, legacy_normalized: legacy, trailing_zeros_variant: None };
         }
-        let normalized = normalize_cell(raw, &self.date.1, row_date);
+        let normalized = normalize_cell(raw, &self.date_column.1, row_date);
         let legacy =
             parse_formatted_integer(raw).map_or_else(|| normalize_preserving_case(raw), |(digits, _)| digits);
         let legacy = (legacy != normalized).then(|| legacy.into_owned());
-        KeyCell { raw, zeros: toggle_trailing_zeros(&normalized), normalized, legacy }
+        KeyCell {
+            raw,
+            trailing_zeros_variant: toggle_trailing_zeros(&normalized),
+            normalized,
+            legacy_normalized: legacy,
+        }
     }
 
     /// Returns the row's normalised date and time, and their form in release 0.2.0 if that differs.
     fn normalize_date_cell<'r>(&self, cell: &'r str) -> (Cow<'r, str>, Option<String>) {
-        if let Some(day) = canonical_date(cell, &self.date.1) {
+        if let Some(day) = canonical_date(cell, &self.date_column.1) {
             return (Cow::Owned(day), None);
         }
         let with_time = || {
             let (date, time) = cell.split_once([' ', 'T'])?;
-            Some(canonical_date(date, &self.date.1)? + " " + &normalize_time(time)?)
+            Some(canonical_date(date, &self.date_column.1)? + " " + &normalize_time(time)?)
         };
         let legacy = normalize_preserving_case(cell);
         match with_time().filter(|normalized| **normalized != *legacy) {
@@ -323,9 +328,9 @@ struct KeyCell<'r> {
     /// The normalised form.
     normalized: Cow<'r, str>,
     /// The normalised form of release 0.2.0, if it differs.
-    legacy: Option<String>,
+    legacy_normalized: Option<String>,
     /// The variant with different trailing decimal zeros.
-    zeros: Option<String>,
+    trailing_zeros_variant: Option<String>,
 }
 
 impl KeyCell<'_> {
@@ -334,11 +339,11 @@ impl KeyCell<'_> {
     }
 
     fn legacy(&self) -> Option<&str> {
-        self.legacy.as_deref()
+        self.legacy_normalized.as_deref()
     }
 
     fn with_trailing_zeros_toggled(&self) -> Option<&str> {
-        self.zeros.as_deref()
+        self.trailing_zeros_variant.as_deref()
     }
 }
 
@@ -362,17 +367,20 @@ mod tests {
     use fen_tabular::{TableConfig, TableReader};
 
     fn parse_row_keys(file: &str) -> Vec<RowKey> {
-        let comma =
-            AmountFormat { decimal: Some(','), thousands: Some('.'), ..AmountFormat::with_decimals(2) };
+        let comma = AmountFormat {
+            decimal_separator: Some(','),
+            thousands_separator: Some('.'),
+            ..AmountFormat::with_decimals(2)
+        };
         let is_comma = file.contains(",5");
         let form = KeyFormat {
             columns: vec![0, 1, 2, 3],
-            date: (0, "%d.%m.%Y".to_owned()),
-            amounts: vec![2],
+            date_column: (0, "%d.%m.%Y".to_owned()),
+            amount_columns: vec![2],
             input_format: if is_comma {
                 comma
             } else {
-                AmountFormat { decimal: Some('.'), ..AmountFormat::with_decimals(2) }
+                AmountFormat { decimal_separator: Some('.'), ..AmountFormat::with_decimals(2) }
             },
             output_format: comma,
         };

@@ -49,7 +49,7 @@ struct ImportedLoan {
     account: u128,
     disbursed_on: Day,
     principal: i128,
-    paid: i128,
+    total_repaid: i128,
     terms: SpecifiedTerms,
 }
 
@@ -72,9 +72,9 @@ enum LoanRowError {
 #[derive(Default)]
 pub struct LoanImportSummary {
     /// Loans created.
-    pub loans: u64,
+    pub created_count: u64,
     /// Loans that the ledger already had.
-    pub present: u64,
+    pub existing_count: u64,
     /// The first rejected loans.
     pub rejected: Vec<RejectedLoan>,
     /// The number of all rejected loans.
@@ -147,11 +147,11 @@ impl LoanImport {
     }
 
     /// Imports the loans into the ledger.
-    pub fn post(&self, books: &ImportTarget) -> Result<LoanImportSummary, ImportError> {
+    pub fn post(&self, target: &ImportTarget) -> Result<LoanImportSummary, ImportError> {
         let as_of = parse_day(&self.mapping.as_of, "%Y-%m-%d")
             .map_err(|error| ImportError::rejected(error.to_string()))?;
         let mut migration =
-            LoanMigration { books, mapping: &self.mapping, as_of, summary: LoanImportSummary::default() };
+            LoanMigration { target, mapping: &self.mapping, as_of, summary: LoanImportSummary::default() };
         migration.ensure_business_date()?;
         for loans in self.loans.chunks(LOANS_PER_COMMAND_MAX) {
             migration.import_batch(loans)?;
@@ -169,7 +169,7 @@ fn read(path: &Path, mapping: &LoanMapping) -> Result<Vec<ImportedLoan>, ImportE
     let form = TableConfig {
         encoding: mapping.file.encoding(),
         delimiter: mapping.file.delimiter.and_then(|delimiter| u8::try_from(delimiter).ok()),
-        columns: mapping.column_names(),
+        expected_column_names: mapping.column_names(),
         allow_short_rows: true,
         ..TableConfig::default()
     };
@@ -197,8 +197,8 @@ fn parse_loan_row(
 ) -> Result<ImportedLoan, LoanRowError> {
     let currency = Currency::from_number(mapping.ledger);
     let form = AmountFormat {
-        decimal: mapping.decimal,
-        thousands: mapping.thousands,
+        decimal_separator: mapping.decimal,
+        thousands_separator: mapping.thousands,
         currency: currency.map(Currency::code),
         ..AmountFormat::with_decimals(currency.map_or(0, Currency::decimals))
     };
@@ -211,7 +211,7 @@ fn parse_loan_row(
         let cell = row.cell(column);
         let digits = match parse_formatted_integer(cell) {
             Some((digits, IntegerFormat::WithDecimals)) => digits,
-            Some((_, IntegerFormat::Grouped(_))) | None => Cow::Borrowed(cell),
+            Some((_, IntegerFormat::WithThousandsSeparator(_))) | None => Cow::Borrowed(cell),
         };
         let invalid = |_| LoanRowError::InvalidInteger(cell.to_owned());
         digits.parse::<u64>().map(u128::from).map_err(invalid)
@@ -235,7 +235,7 @@ fn parse_loan_row(
         account: number(columns.account)?,
         disbursed_on: day(columns.date)?,
         principal: amount(columns.amount)?,
-        paid: columns.paid.map_or(Ok(0), amount)?,
+        total_repaid: columns.total_repaid.map_or(Ok(0), amount)?,
         terms,
     })
 }
@@ -247,7 +247,7 @@ fn parse_day(text: &str, format: &str) -> Result<Day, DateError> {
 
 /// A loan import in progress.
 struct LoanMigration<'a> {
-    books: &'a ImportTarget,
+    target: &'a ImportTarget,
     mapping: &'a LoanMapping,
     /// The date on which the file's amounts were current.
     as_of: Day,
@@ -271,13 +271,13 @@ impl LoanMigration<'_> {
     /// Checks the business date. A ledger that has none starts on the day after the file's as-of date.
     fn ensure_business_date(&self) -> Result<(), ImportError> {
         let as_of = self.as_of;
-        match self.books.business_date()? {
+        match self.target.business_date()? {
             Some(today) if today <= as_of.to_string() => Err(ImportError::rejected(format!(
                 "the ledger's business date is {today}, but the loans are as of {as_of}"
             ))
             .with_help(format!("close the days up to {as_of} first: fen day-end run --through {as_of}"))),
             Some(_) => Ok(()),
-            None => Ok(self.books.run_day_end(business_date(as_of)).map(drop)?),
+            None => Ok(self.target.run_day_end(business_date(as_of)).map(drop)?),
         }
     }
 
@@ -288,7 +288,7 @@ impl LoanMigration<'_> {
         let mut accounts: Vec<Account> =
             loans.iter().map(|loan| account(AccountId::new(loan.account), mapping.account_code)).collect();
         accounts.push(account(contra, mapping.contra.code));
-        self.books.create_accounts(&accounts)?;
+        self.target.create_accounts(&accounts)?;
 
         let disbursements = loans.iter().map(|loan| LoanOrder {
             id: self.event_id(loan, "paid out"),
@@ -302,12 +302,12 @@ impl LoanMigration<'_> {
                 ..Opening::default()
             })),
         });
-        let statuses = status_names(&self.books.apply_loan_events(&disbursements.collect::<Vec<_>>())?);
+        let statuses = status_names(&self.target.apply_loan_events(&disbursements.collect::<Vec<_>>())?);
         let mut accepted = Vec::with_capacity(loans.len());
         for (loan, status) in loans.iter().zip(statuses) {
             match status.as_str() {
-                "created" => self.summary.loans += 1,
-                "exists" => self.summary.present += 1,
+                "created" => self.summary.created_count += 1,
+                "exists" => self.summary.existing_count += 1,
                 _ => {
                     self.summary.record_rejection(loan, "", status);
                     continue;
@@ -338,7 +338,7 @@ impl LoanMigration<'_> {
             user_data_128: loan.id,
             ..Transfer::default()
         });
-        let statuses = status_names(&self.books.create_transfers(&events.collect::<Vec<_>>())?);
+        let statuses = status_names(&self.target.create_transfers(&events.collect::<Vec<_>>())?);
         self.record_failures(loans.iter().copied().zip(statuses), "its principal could not be migrated");
         Ok(())
     }
@@ -349,13 +349,14 @@ impl LoanMigration<'_> {
         loans: &[&ImportedLoan],
         contra: AccountId,
     ) -> Result<(), ImportError> {
-        let found = self.books.run_report(report_query::Loans(loans.iter().map(|loan| loan.id).collect()))?;
+        let found =
+            self.target.run_report(report_query::Loans(loans.iter().map(|loan| loan.id).collect()))?;
         let mut events = Vec::new();
         let mut payers = Vec::new();
         for (loan, found) in loans.iter().zip(&found) {
             let already_paid = found.as_ref().map_or(0, |found| found.paid.total().0 + found.overpaid.0);
             let instalments = found.as_ref().map_or(&[][..], |found| &found.instalments);
-            let payments = repayments_to_post(instalments, loan.paid, already_paid, self.as_of);
+            let payments = repayments_to_post(instalments, loan.total_repaid, already_paid, self.as_of);
             for (number, (on, minor)) in payments.into_iter().enumerate() {
                 let amount = Amount::new(minor.unsigned_abs());
                 events.push(LoanOrder {
@@ -369,7 +370,7 @@ impl LoanMigration<'_> {
         }
         for (events, payers) in events.chunks(LOANS_PER_COMMAND_MAX).zip(payers.chunks(LOANS_PER_COMMAND_MAX))
         {
-            let statuses = status_names(&self.books.apply_loan_events(events)?);
+            let statuses = status_names(&self.target.apply_loan_events(events)?);
             self.record_failures(payers.iter().copied().zip(statuses), "a repayment could not be migrated");
         }
         Ok(())

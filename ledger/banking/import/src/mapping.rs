@@ -19,7 +19,8 @@ use uuid::Uuid;
 pub(crate) struct Mapping {
     /// The kind of record that each row represents.
     #[serde(default)]
-    pub(crate) records: ImportedKind,
+    #[serde(rename = "records")]
+    pub(crate) record_kind: ImportedKind,
     /// A UUID, or any text chosen by the bank. Transfer ids are derived from it and the row's key.
     pub(crate) namespace: String,
     /// The columns that together identify a row permanently.
@@ -56,7 +57,8 @@ pub(crate) struct Mapping {
     #[serde(default)]
     pub(crate) skip: Vec<SkipRule>,
     /// Whether rows with the same key are separate payments.
-    pub(crate) equal_rows: Option<EqualRows>,
+    #[serde(rename = "equal_rows")]
+    pub(crate) duplicate_key_policy: Option<EqualRows>,
 }
 
 /// The bank's fee for a row, posted as a separate transfer that debits the account.
@@ -84,10 +86,10 @@ pub(crate) struct SkipRule {
 pub(crate) enum EqualRows {
     /// They are separate payments, such as two coffees on one day.
     #[serde(rename = "are several payments")]
-    Several,
+    SeparatePayments,
     /// They are duplicates of one bank reference. The second row is omitted and reported.
     #[serde(rename = "are one payment")]
-    One,
+    SamePayment,
 }
 
 /// The meaning of a minus sign when a word or a column already gives the direction.
@@ -95,10 +97,10 @@ pub(crate) enum EqualRows {
 pub(crate) enum MinusMeaning {
     /// It repeats the direction: a withdrawal is printed as -400.00 in the debit column.
     #[serde(rename = "repeats the direction")]
-    Repeats,
+    ConfirmsDirection,
     /// It reverses the direction: -400.00 in the debit column is a refund.
     #[serde(rename = "reverses the row")]
-    Reverses,
+    ReversesDirection,
 }
 
 /// The kind of record that each row represents.
@@ -211,7 +213,8 @@ pub(crate) struct AmountRule {
     pub(crate) thousands: Option<char>,
     /// Whether CR and DR next to an amount give its direction.
     #[serde(default)]
-    pub(crate) marks: bool,
+    #[serde(rename = "marks")]
+    pub(crate) has_cr_dr_suffix: bool,
     /// The meaning of a minus sign when a word or a column gives the direction. Detected from the file if not
     /// specified.
     pub(crate) minus: Option<MinusMeaning>,
@@ -291,16 +294,14 @@ pub(crate) type RowCondition = BTreeMap<String, Vec<String>>;
 /// Values stored with the transfer for lookups.
 #[derive(Deserialize, Default, Debug)]
 #[serde(deny_unknown_fields, default)]
+#[allow(clippy::struct_field_names, reason = "the fields are named after the keys of the mapping file")]
 pub(crate) struct UserDataRule {
     /// A column of integers, stored in `user_data_128`.
-    #[serde(rename = "number_128")]
-    pub(crate) wide: Option<ColumnRef>,
+    pub(crate) number_128: Option<ColumnRef>,
     /// A column of integers, stored in `user_data_64`.
-    #[serde(rename = "number_64")]
-    pub(crate) long: Option<ColumnRef>,
+    pub(crate) number_64: Option<ColumnRef>,
     /// A column of integers, stored in `user_data_32`.
-    #[serde(rename = "number_32")]
-    pub(crate) short: Option<ColumnRef>,
+    pub(crate) number_32: Option<ColumnRef>,
 }
 
 /// The running balance that the source printed after the row.
@@ -395,7 +396,7 @@ impl Mapping {
         if self.account.code == 0 || fee_code == Some(0) || self.code.iter().any(|rule| rule.number == 0) {
             return Err(MappingError::ZeroCode);
         }
-        match (self.records, &self.amount) {
+        match (self.record_kind, &self.amount) {
             (ImportedKind::Transfers, Some(amount)) => {
                 amount.validate()?;
                 self.check_transfers()
@@ -438,7 +439,8 @@ impl Mapping {
         let amount_columns =
             [amount.column.as_ref(), amount.credit_column.as_ref(), amount.debit_column.as_ref(), balance];
         let key_has_amount = || self.key.iter().any(|column| amount_columns.contains(&Some(column)));
-        self.equal_rows.map_or_else(key_has_amount, |specified| specified == EqualRows::Several)
+        self.duplicate_key_policy
+            .map_or_else(key_has_amount, |specified| specified == EqualRows::SeparatePayments)
     }
 
     /// Returns the columns referenced by all mapping keys except the rule conditions.
@@ -455,7 +457,9 @@ impl Mapping {
         columns.extend(self.balance.as_ref().map(|rule| &rule.column));
         columns.extend(self.fee.as_ref().map(|rule| &rule.column));
         columns.extend(
-            [&self.user_data.wide, &self.user_data.long, &self.user_data.short].into_iter().flatten(),
+            [&self.user_data.number_128, &self.user_data.number_64, &self.user_data.number_32]
+                .into_iter()
+                .flatten(),
         );
         columns
     }

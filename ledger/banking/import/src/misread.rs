@@ -15,10 +15,10 @@ const ROWS_PER_TOLERATED_SIGN_ERROR: u64 = 20;
 pub(crate) struct MappingMismatchDetector {
     /// The number of rows that follow another balance of their account, and how many of those are
     /// inconsistent.
-    checked: u64,
-    broken: u64,
-    debits: SignCheckCounts,
-    credits: SignCheckCounts,
+    checked_row_count: u64,
+    inconsistent_row_count: u64,
+    debit_sign_counts: SignCheckCounts,
+    credit_sign_counts: SignCheckCounts,
 }
 
 /// Counts for the rows that move money in one direction.
@@ -28,28 +28,29 @@ struct SignCheckCounts {
     consistent: u64,
     /// Rows whose balance would be consistent with the opposite sign, and the line of the first one.
     inverted: u64,
-    line: u64,
+    first_inverted_line: u64,
 }
 
 impl MappingMismatchDetector {
     /// Adds a row to the evidence. `rounding` is the source's rounding tolerance.
     pub(crate) fn observe_checked_row(&mut self, checked_row: &BalanceCheckedRow, rounding: i128) {
         let row = &checked_row.row;
-        let (Some(agreement), Some(balance)) = (checked_row.agreement, row.balance) else { return };
-        let is_broken = agreement == RunningBalanceMatch::Breaks;
-        self.checked += u64::from(checked_row.has_previous_balance);
-        self.broken += u64::from(checked_row.has_previous_balance && is_broken);
+        let (Some(agreement), Some(balance)) = (checked_row.balance_match, row.balance) else { return };
+        let is_broken = agreement == RunningBalanceMatch::Mismatch;
+        self.checked_row_count += u64::from(checked_row.has_previous_balance);
+        self.inconsistent_row_count += u64::from(checked_row.has_previous_balance && is_broken);
         if row.amount == 0 {
             return;
         }
-        let direction = if row.amount < 0 { &mut self.debits } else { &mut self.credits };
-        let inverted = checked_row.expected - 2 * row.amount;
+        let direction =
+            if row.amount < 0 { &mut self.debit_sign_counts } else { &mut self.credit_sign_counts };
+        let inverted = checked_row.expected_balance - 2 * row.amount;
         if !is_broken {
             direction.consistent += 1;
         } else if (inverted - balance).unsigned_abs() <= rounding.unsigned_abs() {
             direction.inverted += 1;
             if direction.inverted == 1 {
-                direction.line = row.line;
+                direction.first_inverted_line = row.line;
             }
         }
     }
@@ -57,25 +58,26 @@ impl MappingMismatchDetector {
     /// Returns the reason why nothing may be posted and a hint, or `None` if at most isolated balances are
     /// inconsistent.
     pub(crate) fn rejection_reason(&self) -> Option<(String, &'static str)> {
-        for (direction, parsed_as, actual) in
-            [(self.credits, "deposits", "withdrawals"), (self.debits, "withdrawals", "deposits")]
-        {
+        for (direction, parsed_as, actual) in [
+            (self.credit_sign_counts, "deposits", "withdrawals"),
+            (self.debit_sign_counts, "withdrawals", "deposits"),
+        ] {
             if direction.inverted * ROWS_PER_TOLERATED_SIGN_ERROR > direction.inverted + direction.consistent
             {
-                let SignCheckCounts { inverted, line, .. } = direction;
+                let SignCheckCounts { inverted, first_inverted_line, .. } = direction;
                 return Some((
                     format!(
                         "by the printed balances, {inverted} {parsed_as} are {actual} (the first on \
-                         line {line}): the mapping inverts their sign"
+                         line {first_inverted_line}): the mapping inverts their sign"
                     ),
                     "correct amount.sign, amount.credit_column and amount.debit_column, or amount.minus in the mapping",
                 ));
             }
         }
-        let Self { checked, broken, .. } = self;
-        (*broken > 1 && broken * 2 > *checked).then(|| {
+        let Self { checked_row_count, inconsistent_row_count, .. } = self;
+        (*inconsistent_row_count > 1 && inconsistent_row_count * 2 > *checked_row_count).then(|| {
             (
-                format!("{broken} of {checked} printed balances do not follow from the rows"),
+                format!("{inconsistent_row_count} of {checked_row_count} printed balances do not follow from the rows"),
                 "check the mapping's [amount] and [balance]; if only the order within a day is lost, \
                  set order = \"by running balance\"",
             )
@@ -98,11 +100,11 @@ mod tests {
             line: number,
             key: "".into(),
             is_fee: false,
-            account: 0,
+            account_index: 0,
             day: 1,
             amount,
             balance: Some(balance),
-            contra: 0,
+            contra_rule_index: 0,
             code: 1,
             user_data: (0, 0, 0),
         });

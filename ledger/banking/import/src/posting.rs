@@ -41,9 +41,9 @@ pub struct PostingCounts {
     /// Rows posted by this import.
     pub created: u64,
     /// Rows that were already in the ledger.
-    pub present: u64,
+    pub already_posted: u64,
     /// Posted rows that were booked after their own date, because the ledger had later entries.
-    pub late: u64,
+    pub booked_late: u64,
     /// Rows omitted because another row has the same key.
     pub duplicates: u64,
     /// Rows rejected by the ledger.
@@ -51,7 +51,7 @@ pub struct PostingCounts {
     /// Accounts opened by this import, including the bank's own.
     pub accounts_opened: u64,
     /// The first rejected and duplicate rows.
-    pub not_posted: Vec<UnpostedRow>,
+    pub unposted_samples: Vec<UnpostedRow>,
 }
 
 /// A row that was not posted, and the reason.
@@ -69,14 +69,14 @@ pub struct UnpostedRow {
 
 /// A row that is being posted.
 struct QueuedRow {
-    row: u64,
+    row_number: u64,
     line: u64,
     day: u32,
     key: Box<str>,
     /// Other ids that the row may have in the ledger.
-    alternatives: Option<Box<AlternativeIds>>,
+    alternative_ids: Option<Box<AlternativeIds>>,
     /// The number of times that the ledger has rejected it before.
-    rejections: u16,
+    rejection_count: u16,
 }
 
 /// A transfer and the row that it comes from.
@@ -87,61 +87,62 @@ pub(crate) struct BatchPoster<'a> {
     ledger: &'a ImportTarget,
     mapping: &'a Mapping,
     customer_flags: AccountFlags,
-    batch: usize,
-    skip: u64,
-    seen: u64,
+    batch_size: usize,
+    rows_to_skip: u64,
+    rows_seen: u64,
     timestamps: TimestampGenerator,
-    day_field: OriginalDateField,
-    opened: HashSet<u128>,
+    original_date_field: OriginalDateField,
+    opened_account_ids: HashSet<u128>,
     account_names: HashMap<u128, String>,
     accounts: Vec<Account>,
     transfers: Vec<QueuedTransfer>,
-    openings: Vec<(Account, QueuedRow)>,
+    queued_account_rows: Vec<(Account, QueuedRow)>,
     /// Rows to retry under their next id, because the previous one is consumed.
     retries: Vec<QueuedTransfer>,
     /// The zero paddings found so far in rows that are in the ledger.
-    paddings: Vec<ZeroPadding>,
+    known_zero_paddings: Vec<ZeroPadding>,
     /// Transfer ids claimed by rows of this import, as their own or as an alternative id. No other row may
     /// match them.
-    claimed: HashSet<TransferId>,
-    probes: usize,
+    claimed_transfer_ids: HashSet<TransferId>,
+    padding_lookups_left: usize,
     counts: PostingCounts,
 }
 
 impl<'a> BatchPoster<'a> {
-    /// Creates a poster. The first `skip` rows are known to be in the ledger already.
+    /// Creates a poster. The first `rows_to_skip` rows are known to be in the ledger already.
     pub(crate) fn new(
         ledger: &'a ImportTarget,
         mapping: &'a Mapping,
-        batch: usize,
-        skip: u64,
+        batch_size: usize,
+        rows_to_skip: u64,
     ) -> Result<Self, ImportError> {
-        let batch = batch.clamp(1, EVENTS_MAX);
+        let batch_size = batch_size.clamp(1, EVENTS_MAX);
         Ok(Self {
             ledger,
             mapping,
             customer_flags: account_flags(&mapping.account.flags)?,
-            batch,
-            skip,
-            seen: 0,
+            batch_size,
+            rows_to_skip,
+            rows_seen: 0,
             timestamps: TimestampGenerator::new(ledger.latest_timestamps()?),
-            day_field: OriginalDateField::smallest_unused_field(&mapping.user_data),
-            opened: HashSet::new(),
+            original_date_field: OriginalDateField::smallest_unused_field(&mapping.user_data),
+            opened_account_ids: HashSet::new(),
             account_names: HashMap::new(),
             accounts: Vec::new(),
-            transfers: Vec::with_capacity(batch),
-            openings: Vec::new(),
+            transfers: Vec::with_capacity(batch_size),
+            queued_account_rows: Vec::new(),
             retries: Vec::new(),
-            paddings: Vec::new(),
-            claimed: HashSet::new(),
-            probes: leading_zeros::ZERO_PADDING_LOOKUPS_MAX,
-            counts: PostingCounts { present: skip, ..PostingCounts::default() },
+            known_zero_paddings: Vec::new(),
+            claimed_transfer_ids: HashSet::new(),
+            padding_lookups_left: leading_zeros::ZERO_PADDING_LOOKUPS_MAX,
+            counts: PostingCounts { already_posted: rows_to_skip, ..PostingCounts::default() },
         })
     }
 
     /// Returns whether the ledger has history that rows may already be part of.
     pub(crate) fn has_history(&self) -> bool {
-        self.timestamps.until.only_now || self.timestamps.until.transfers > Timestamp::ZERO
+        self.timestamps.latest_in_ledger.requires_current_time
+            || self.timestamps.latest_in_ledger.transfers > Timestamp::ZERO
     }
 
     /// Returns the outcome counts so far.
@@ -157,14 +158,14 @@ impl<'a> BatchPoster<'a> {
         accounts: &ImportedAccounts,
     ) -> Result<bool, ImportError> {
         self.timestamps.set_day(row.day);
-        match self.mapping.records {
+        match self.mapping.record_kind {
             ImportedKind::Transfers if id.is_duplicate => {
                 self.counts.count_outcome(RowOutcome::Duplicate, QueuedRow::from_row(row), "exists");
             }
             ImportedKind::Transfers => self.push_transfer(row, id, accounts),
             ImportedKind::Accounts => self.push_account(row, accounts)?,
         }
-        let is_full = self.transfers.len() + self.openings.len() >= self.batch;
+        let is_full = self.transfers.len() + self.queued_account_rows.len() >= self.batch_size;
         if is_full {
             self.flush()?;
         }
@@ -174,37 +175,37 @@ impl<'a> BatchPoster<'a> {
     /// Adds an account row. The bank's own accounts of its ledger are opened first, so that they are the
     /// oldest.
     fn push_account(&mut self, row: &ResolvedRow, accounts: &ImportedAccounts) -> Result<(), ImportError> {
-        let imported = accounts.get(row.account);
+        let imported = accounts.get(row.account_index);
         let mapping = self.mapping;
         for rule in &mapping.contra {
             let id = derive_contra_account_id(imported.ledger, rule.number);
-            if !self.opened.contains(&id) {
+            if !self.opened_account_ids.contains(&id) {
                 self.flush()?;
                 self.queue_account_opening(id, imported.ledger, rule.code, AccountFlags::NONE, &rule.name);
                 self.flush()?;
             }
         }
-        if !self.opened.insert(imported.id) {
+        if !self.opened_account_ids.insert(imported.id) {
             self.counts.count_outcome(RowOutcome::Duplicate, QueuedRow::from_row(row), "exists");
             return Ok(());
         }
         let timestamp = self.timestamps.next_account_timestamp();
-        self.seen += 1;
-        if self.seen > self.skip {
+        self.rows_seen += 1;
+        if self.rows_seen > self.rows_to_skip {
             let account = Account {
                 user_data_128: row.user_data.0,
                 user_data_64: row.user_data.1,
                 user_data_32: row.user_data.2,
                 ..imported_account(imported.id, imported.ledger, row.code, self.customer_flags, timestamp)
             };
-            self.openings.push((account, QueuedRow::from_row(row)));
+            self.queued_account_rows.push((account, QueuedRow::from_row(row)));
         }
         Ok(())
     }
 
     fn push_transfer(&mut self, row: &ResolvedRow, row_id: RowId, accounts: &ImportedAccounts) {
-        let imported = accounts.get(row.account);
-        let rule = &self.mapping.contra[row.contra as usize];
+        let imported = accounts.get(row.account_index);
+        let rule = &self.mapping.contra[row.contra_rule_index as usize];
         let contra = derive_contra_account_id(imported.ledger, rule.number);
         self.queue_account_opening(contra, imported.ledger, rule.code, AccountFlags::NONE, &rule.name);
         self.queue_account_opening(
@@ -216,8 +217,8 @@ impl<'a> BatchPoster<'a> {
         );
         let (debit, credit) = if row.amount < 0 { (imported.id, contra) } else { (contra, imported.id) };
         let timestamp = self.timestamps.next_transfer_timestamp();
-        self.seen += 1;
-        if self.seen <= self.skip {
+        self.rows_seen += 1;
+        if self.rows_seen <= self.rows_to_skip {
             return;
         }
         let transfer = Transfer {
@@ -235,13 +236,13 @@ impl<'a> BatchPoster<'a> {
             ..Transfer::default()
         };
         self.transfers
-            .push((transfer, QueuedRow { alternatives: row_id.alternatives, ..QueuedRow::from_row(row) }));
+            .push((transfer, QueuedRow { alternative_ids: row_id.alternatives, ..QueuedRow::from_row(row) }));
     }
 
     /// Posts the collected rows, opening accounts before the transfers that need them.
     pub(crate) fn flush(&mut self) -> Result<(), ImportError> {
         self.flush_account_rows()?;
-        for batch in std::mem::take(&mut self.accounts).chunks(self.batch) {
+        for batch in std::mem::take(&mut self.accounts).chunks(self.batch_size) {
             let statuses = self.open_accounts(batch.to_vec())?;
             for (account, (status, _)) in batch.iter().zip(statuses) {
                 if status == CreateAccountStatus::Created {
@@ -265,27 +266,28 @@ impl<'a> BatchPoster<'a> {
     /// Counts a row as rejected or, if its id was consumed by an earlier rejection, retries it under the next
     /// id, since the cause may be gone.
     fn reject_or_retry(&mut self, (transfer, pending): QueuedTransfer, status: CreateTransferStatus) {
-        if status != CreateTransferStatus::IdAlreadyFailed || pending.rejections >= ATTEMPTS_MAX {
+        if status != CreateTransferStatus::IdAlreadyFailed || pending.rejection_count >= ATTEMPTS_MAX {
             self.counts.count_outcome(RowOutcome::Rejected, pending, status.name());
             return;
         }
         let id = TransferId::new(RowId::retry_id(transfer.id.get()));
-        let pending = QueuedRow { alternatives: None, rejections: pending.rejections + 1, ..pending };
+        let pending =
+            QueuedRow { alternative_ids: None, rejection_count: pending.rejection_count + 1, ..pending };
         self.retries.push((Transfer { id, ..transfer }, pending));
     }
 
     /// Opens the accounts that are themselves rows.
     fn flush_account_rows(&mut self) -> Result<(), ImportError> {
-        let (accounts, pending): (Vec<Account>, Vec<QueuedRow>) = self.openings.drain(..).unzip();
+        let (accounts, pending): (Vec<Account>, Vec<QueuedRow>) = self.queued_account_rows.drain(..).unzip();
         let statuses = self.open_accounts(accounts)?;
         for (pending, (status, is_late)) in pending.into_iter().zip(statuses) {
             let row_outcome = match status == CreateAccountStatus::Created {
                 true => RowOutcome::Created,
-                false if status == CreateAccountStatus::Exists => RowOutcome::Present,
+                false if status == CreateAccountStatus::Exists => RowOutcome::AlreadyExists,
                 false => RowOutcome::Rejected,
             };
             self.counts.accounts_opened += u64::from(row_outcome == RowOutcome::Created);
-            self.counts.late += u64::from(row_outcome == RowOutcome::Created && is_late);
+            self.counts.booked_late += u64::from(row_outcome == RowOutcome::Created && is_late);
             self.counts.count_outcome(row_outcome, pending, status.name());
         }
         Ok(())
@@ -313,7 +315,7 @@ impl<'a> BatchPoster<'a> {
                 }
             }
             if status == CreateAccountStatus::Created {
-                let until = &mut self.timestamps.until;
+                let until = &mut self.timestamps.latest_in_ledger;
                 until.accounts = until.accounts.max(timestamp);
                 if is_late || is_overtaken {
                     // The account's rows must be booked after it.
@@ -328,7 +330,7 @@ impl<'a> BatchPoster<'a> {
     /// Moves the timestamps of new accounts past the ledger's latest one where necessary. Returns which
     /// accounts were late.
     fn adjust_account_timestamps(&self, accounts: &mut [Account]) -> Result<Vec<bool>, ImportError> {
-        let mut last = self.timestamps.until.accounts;
+        let mut last = self.timestamps.latest_in_ledger.accounts;
         let overtaken = accounts.iter().filter(|account| account.timestamp <= last);
         let ids: Vec<AccountId> = overtaken.map(|account| account.id).collect();
         let lookup_transfers = if ids.is_empty() { Vec::new() } else { self.ledger.accounts(ids.clone())? };
@@ -350,12 +352,13 @@ impl<'a> BatchPoster<'a> {
         &mut self,
         requested: Vec<QueuedTransfer>,
     ) -> Result<Vec<QueuedTransfer>, ImportError> {
-        let until = self.timestamps.until;
-        let may_exist = |transfer: &Transfer| until.only_now || transfer.timestamp <= until.transfers;
-        if self.claimed.len() >= MATCHED_TRANSFER_IDS_MAX {
-            self.claimed.clear();
+        let until = self.timestamps.latest_in_ledger;
+        let may_exist =
+            |transfer: &Transfer| until.requires_current_time || transfer.timestamp <= until.transfers;
+        if self.claimed_transfer_ids.len() >= MATCHED_TRANSFER_IDS_MAX {
+            self.claimed_transfer_ids.clear();
         }
-        self.claimed.extend(requested.iter().map(|(transfer, _)| transfer.id));
+        self.claimed_transfer_ids.extend(requested.iter().map(|(transfer, _)| transfer.id));
         let own_match = requested.iter().map(|(transfer, _)| transfer).filter(|transfer| may_exist(transfer));
         let own_match: Vec<TransferId> = own_match.map(|transfer| transfer.id).collect();
         if own_match.is_empty() {
@@ -364,7 +367,7 @@ impl<'a> BatchPoster<'a> {
         let found = self.lookup_transfers(&own_match)?;
         let alternatives = |(transfer, pending): &QueuedTransfer| -> Vec<TransferId> {
             let is_unmatched = may_exist(transfer) && !found.contains_key(&transfer.id);
-            let alternative_ids = pending.alternatives.iter().filter(|_| is_unmatched);
+            let alternative_ids = pending.alternative_ids.iter().filter(|_| is_unmatched);
             alternative_ids
                 .flat_map(|alternative_ids| alternative_ids.unpadded_ids())
                 .map(TransferId::new)
@@ -375,7 +378,7 @@ impl<'a> BatchPoster<'a> {
         let mut new = Vec::with_capacity(requested.len());
         for ((transfer, pending), alternatives) in requested.into_iter().zip(alternatives) {
             let other = || {
-                let ids = alternatives.iter().filter(|id| !self.claimed.contains(id));
+                let ids = alternatives.iter().filter(|id| !self.claimed_transfer_ids.contains(id));
                 ids.filter_map(|id| {
                     Some((*id, Transfer { id: transfer.id, ..*found_by_alternative.get(id)? }))
                 })
@@ -384,13 +387,13 @@ impl<'a> BatchPoster<'a> {
             let own_match =
                 found.get(&transfer.id).map(|lookup_transfers| (lookup_transfers.id, *lookup_transfers));
             let lookup_transfers = own_match.or_else(other).map(|(id, lookup_transfers)| {
-                self.claimed.insert(id);
+                self.claimed_transfer_ids.insert(id);
                 lookup_transfers
             });
             match lookup_transfers {
                 Some(lookup_transfers) if self.is_same_transfer(&lookup_transfers, &transfer) => {
                     let row_outcome = RowOutcome::for_existing_transfer(
-                        self.day_field.belongs_to_day(&lookup_transfers, pending.day),
+                        self.original_date_field.belongs_to_day(&lookup_transfers, pending.day),
                     );
                     self.counts.count_outcome(row_outcome, pending, "exists");
                 }
@@ -416,7 +419,7 @@ impl<'a> BatchPoster<'a> {
         let plain = |transfer: &Transfer| Transfer {
             flags: transfer.flags.without(TransferFlags::IMPORTED),
             timestamp: Timestamp::ZERO,
-            ..self.day_field.store_original_date(*transfer, 0)
+            ..self.original_date_field.store_original_date(*transfer, 0)
         };
         plain(existing) == plain(requested)
     }
@@ -427,15 +430,19 @@ impl<'a> BatchPoster<'a> {
         &mut self,
         requested: Vec<QueuedTransfer>,
     ) -> Result<Vec<QueuedTransfer>, ImportError> {
-        if self.timestamps.until.only_now || requested.is_empty() {
+        if self.timestamps.latest_in_ledger.requires_current_time || requested.is_empty() {
             return Ok(requested);
         }
-        let mut last = self.timestamps.until.transfers;
+        let mut last = self.timestamps.latest_in_ledger.transfers;
         let with_valid_timestamp = |(transfer, pending): &QueuedTransfer| {
             let is_late = transfer.timestamp <= last;
             last = transfer.timestamp.max(timestamp_after(last));
             let transfer = Transfer { timestamp: last, ..*transfer };
-            if is_late { self.day_field.store_original_date(transfer, pending.day) } else { transfer }
+            if is_late {
+                self.original_date_field.store_original_date(transfer, pending.day)
+            } else {
+                transfer
+            }
         };
         let transfers: Vec<Transfer> = requested.iter().map(with_valid_timestamp).collect();
         let outcomes = self.ledger.create_transfers(&transfers)?;
@@ -449,17 +456,17 @@ impl<'a> BatchPoster<'a> {
             let row_outcome = match outcome.status == CreateTransferStatus::Created {
                 true => RowOutcome::Created,
                 false if outcome.status != CreateTransferStatus::Exists => RowOutcome::Rejected,
-                false => {
-                    RowOutcome::for_existing_transfer(self.day_field.belongs_to_day(&booked, pending.day))
-                }
+                false => RowOutcome::for_existing_transfer(
+                    self.original_date_field.belongs_to_day(&booked, pending.day),
+                ),
             };
             if row_outcome == RowOutcome::Rejected {
                 self.reject_or_retry((original, pending), outcome.status);
                 continue;
             }
             if row_outcome == RowOutcome::Created {
-                self.timestamps.until.transfers = transfer.timestamp;
-                self.counts.late += u64::from(transfer.timestamp != original.timestamp);
+                self.timestamps.latest_in_ledger.transfers = transfer.timestamp;
+                self.counts.booked_late += u64::from(transfer.timestamp != original.timestamp);
             }
             self.counts.count_outcome(row_outcome, pending, outcome.status.name());
         }
@@ -474,18 +481,18 @@ impl<'a> BatchPoster<'a> {
         let at_current_time = |(transfer, pending): &QueuedTransfer| Transfer {
             flags: transfer.flags.without(TransferFlags::IMPORTED),
             timestamp: Timestamp::ZERO,
-            ..self.day_field.store_original_date(*transfer, pending.day)
+            ..self.original_date_field.store_original_date(*transfer, pending.day)
         };
         let transfers: Vec<Transfer> = requested.iter().map(at_current_time).collect();
         let outcomes = self.ledger.create_transfers(&transfers)?;
         for (row, outcome) in requested.into_iter().zip(outcomes) {
-            let until = &mut self.timestamps.until;
+            let until = &mut self.timestamps.latest_in_ledger;
             until.transfers = until.transfers.max(outcome.timestamp);
             if outcome.status != CreateTransferStatus::Created {
                 self.reject_or_retry(row, outcome.status);
                 continue;
             }
-            self.counts.late += 1;
+            self.counts.booked_late += 1;
             self.counts.count_outcome(RowOutcome::Created, row.1, outcome.status.name());
         }
         Ok(())
@@ -493,11 +500,11 @@ impl<'a> BatchPoster<'a> {
 
     /// Queues an account for opening if this import has not seen it before.
     fn queue_account_opening(&mut self, id: u128, ledger: u32, code: u16, flags: AccountFlags, name: &str) {
-        if !self.opened.insert(id) {
+        if !self.opened_account_ids.insert(id) {
             return;
         }
         let timestamp = self.timestamps.next_account_timestamp();
-        if self.seen >= self.skip {
+        if self.rows_seen >= self.rows_to_skip {
             self.account_names.insert(id, name.to_owned());
             self.accounts.push(imported_account(id, ledger, code, flags, timestamp));
         }
@@ -517,12 +524,12 @@ impl<'a> BatchPoster<'a> {
 impl QueuedRow {
     fn from_row(row: &ResolvedRow) -> Self {
         Self {
-            row: row.number,
+            row_number: row.number,
             line: row.line,
             day: row.day,
             key: row.display_key(),
-            alternatives: None,
-            rejections: 0,
+            alternative_ids: None,
+            rejection_count: 0,
         }
     }
 }
@@ -531,7 +538,7 @@ impl QueuedRow {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum RowOutcome {
     Created,
-    Present,
+    AlreadyExists,
     Duplicate,
     Rejected,
 }
@@ -539,7 +546,7 @@ enum RowOutcome {
 impl RowOutcome {
     /// Classifies an existing transfer: it is either this row, or a row of another date with the same key.
     fn for_existing_transfer(is_of_its_day: bool) -> Self {
-        if is_of_its_day { Self::Present } else { Self::Duplicate }
+        if is_of_its_day { Self::AlreadyExists } else { Self::Duplicate }
     }
 }
 
@@ -547,15 +554,15 @@ impl PostingCounts {
     fn count_outcome(&mut self, row_outcome: RowOutcome, pending: QueuedRow, status: &'static str) {
         match row_outcome {
             RowOutcome::Created => self.created += 1,
-            RowOutcome::Present => self.present += 1,
+            RowOutcome::AlreadyExists => self.already_posted += 1,
             RowOutcome::Duplicate => self.duplicates += 1,
             RowOutcome::Rejected => self.rejected += 1,
         }
         if matches!(row_outcome, RowOutcome::Duplicate | RowOutcome::Rejected)
-            && self.not_posted.len() < LISTED_UNPOSTED_ROWS_MAX
+            && self.unposted_samples.len() < LISTED_UNPOSTED_ROWS_MAX
         {
-            self.not_posted.push(UnpostedRow {
-                row: pending.row,
+            self.unposted_samples.push(UnpostedRow {
+                row: pending.row_number,
                 line: pending.line,
                 key: pending.key,
                 status,

@@ -33,9 +33,11 @@ pub struct Difference {
     /// The amount. Positive values credit the account.
     pub amount: String,
     /// The previous printed balance plus the amount.
-    pub expected: String,
+    #[serde(rename = "expected")]
+    pub expected_balance: String,
     /// The balance that the source printed.
-    pub printed: String,
+    #[serde(rename = "printed")]
+    pub printed_balance: String,
     /// The printed balance minus the expected one.
     pub differs_by: String,
     /// `rounding` or `break`.
@@ -46,14 +48,14 @@ pub struct Difference {
 
 /// Writes differences as they are found.
 pub(crate) struct BalanceMismatchReport {
-    form: AmountFormat,
+    amount_format: AmountFormat,
     file: Option<(PathBuf, csv::Writer<BufWriter<File>>)>,
-    breaks: Vec<Difference>,
+    mismatches: Vec<Difference>,
 }
 
 impl BalanceMismatchReport {
     /// Starts a report. Without a path no file is written, but breaks are still collected.
-    pub(crate) fn new(path: Option<PathBuf>, form: AmountFormat) -> Result<Self, ImportError> {
+    pub(crate) fn new(path: Option<PathBuf>, amount_format: AmountFormat) -> Result<Self, ImportError> {
         let file = match path {
             None => None,
             Some(path) => {
@@ -64,7 +66,7 @@ impl BalanceMismatchReport {
                 Some((path, csv::Writer::from_writer(BufWriter::new(file))))
             }
         };
-        Ok(Self { form, file, breaks: Vec::new() })
+        Ok(Self { amount_format, file, mismatches: Vec::new() })
     }
 
     /// Records a row if its balance differs.
@@ -73,9 +75,9 @@ impl BalanceMismatchReport {
         checked: &BalanceCheckedRow,
         accounts: &ImportedAccounts,
     ) -> Result<(), ImportError> {
-        let kind = match checked.agreement {
-            Some(RunningBalanceMatch::Rounded) => "rounding",
-            Some(RunningBalanceMatch::Breaks) => "break",
+        let kind = match checked.balance_match {
+            Some(RunningBalanceMatch::WithinTolerance) => "rounding",
+            Some(RunningBalanceMatch::Mismatch) => "break",
             Some(RunningBalanceMatch::Exact) | None => return Ok(()),
         };
         let row = &checked.row;
@@ -84,14 +86,14 @@ impl BalanceMismatchReport {
             row: row.number,
             line: row.line,
             key: row.display_key(),
-            account: accounts.get(row.account).name.clone(),
+            account: accounts.get(row.account_index).name.clone(),
             date: format_day_number(row.day),
-            amount: self.form.write(row.amount),
-            expected: self.form.write(checked.expected),
-            printed: self.form.write(printed),
-            differs_by: self.form.write(printed - checked.expected),
+            amount: self.amount_format.write(row.amount),
+            expected_balance: self.amount_format.write(checked.expected_balance),
+            printed_balance: self.amount_format.write(printed),
+            differs_by: self.amount_format.write(printed - checked.expected_balance),
             kind,
-            ledger_balance: self.form.write(checked.sum),
+            ledger_balance: self.amount_format.write(checked.running_sum),
         };
         if let Some((path, writer)) = &mut self.file {
             let text = |text: &str| escape_formula_cell(text).into();
@@ -102,17 +104,17 @@ impl BalanceMismatchReport {
             };
             writer.serialize(&cells).map_err(|error| write_error(path, &error))?;
         }
-        if kind == "break" && self.breaks.len() < LISTED_BALANCE_MISMATCHES_MAX {
-            self.breaks.push(difference);
+        if kind == "break" && self.mismatches.len() < LISTED_BALANCE_MISMATCHES_MAX {
+            self.mismatches.push(difference);
         }
         Ok(())
     }
 
     /// Closes the file. Returns the collected breaks and the path of the full report.
     pub(crate) fn close(self) -> Result<(Vec<Difference>, Option<PathBuf>), ImportError> {
-        let Some((path, mut writer)) = self.file else { return Ok((self.breaks, None)) };
+        let Some((path, mut writer)) = self.file else { return Ok((self.mismatches, None)) };
         writer.flush().map_err(|error| write_error(&path, &error.into()))?;
-        Ok((self.breaks, Some(path)))
+        Ok((self.mismatches, Some(path)))
     }
 }
 
@@ -165,27 +167,27 @@ pub struct SkippedLine {
 /// The result of an import.
 pub struct ImportOutcome {
     /// The kind of record that the rows represent.
-    pub records: ImportedKind,
+    pub record_kind: ImportedKind,
     /// The results of checking the printed balances.
     pub balance_counts: BalanceCheckCounts,
     /// The outcome counts of the rows.
-    pub posted: PostingCounts,
+    pub posting_counts: PostingCounts,
     /// Lines that are not data rows.
     pub skipped_lines: Vec<SkippedLine>,
     /// The number of rows matched by the mapping's `[[skip]]` rules.
-    pub skipped: u64,
+    pub skipped_row_count: u64,
     /// The number of rows that appear in several files and were imported once.
-    pub overlapping: u64,
+    pub overlapping_row_count: u64,
     /// The number of customer accounts in the file.
-    pub accounts: u64,
+    pub account_count: u64,
     /// The number of those whose ledger balance equals the sum of their rows.
-    pub accounts_agree: u64,
+    pub reconciled_account_count: u64,
     /// The totals of each ledger.
     pub totals: Vec<LedgerTotals>,
     /// Rows that break the running balance.
-    pub breaks: Vec<Difference>,
+    pub balance_mismatches: Vec<Difference>,
     /// The report file that lists every differing row.
-    pub report: Option<PathBuf>,
+    pub report_path: Option<PathBuf>,
     /// The digest of the entire ledger. Not available from a cluster.
-    pub digest: Option<String>,
+    pub ledger_digest: Option<String>,
 }

@@ -23,11 +23,11 @@ pub(crate) struct ImportRow {
     /// The one-based line on which the row starts in its file.
     pub(crate) line: u64,
     /// The export that the row belongs to. Two exports may overlap.
-    pub(crate) section: u32,
+    pub(crate) export_index: u32,
     /// Days since 1970-01-01.
     pub(crate) day: u32,
     /// The customer's account: an index into [`super::accounts::ImportedAccounts`].
-    pub(crate) account: u32,
+    pub(crate) account_index: u32,
     /// The amount in minor units, with its printed sign.
     pub(crate) amount: i128,
     /// The indication of the amount's direction.
@@ -37,7 +37,7 @@ pub(crate) struct ImportRow {
     /// The balance that the source printed after the row.
     pub(crate) balance: Option<i128>,
     /// The contra account: an index into the mapping's contra rules.
-    pub(crate) contra: u32,
+    pub(crate) contra_rule_index: u32,
     /// The transfer's code.
     pub(crate) code: u16,
     /// The user data stored with the transfer.
@@ -58,7 +58,7 @@ pub(crate) struct ResolvedRow {
     /// Whether this entry is the fee of its source row.
     pub(crate) is_fee: bool,
     /// The customer's account.
-    pub(crate) account: u32,
+    pub(crate) account_index: u32,
     /// Days since 1970-01-01.
     pub(crate) day: u32,
     /// The amount in minor units. Credits to the account are positive.
@@ -66,7 +66,7 @@ pub(crate) struct ResolvedRow {
     /// The balance that the source printed after the row.
     pub(crate) balance: Option<i128>,
     /// The contra account: an index into the mapping's contra rules.
-    pub(crate) contra: u32,
+    pub(crate) contra_rule_index: u32,
     /// The transfer's code.
     pub(crate) code: u16,
     /// The user data stored with the transfer.
@@ -87,10 +87,10 @@ impl ResolvedRow {
 /// both forms, the meaning is ambiguous and the file is rejected.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct MinusSignInference {
-    specified: Option<MinusMeaning>,
+    configured_meaning: Option<MinusMeaning>,
     /// The lines of the first debit with a minus and the first without.
-    minus: Option<u64>,
-    unsigned_line: Option<u64>,
+    first_minus_line: Option<u64>,
+    first_unsigned_line: Option<u64>,
 }
 
 /// The error for a file that has debits both with and without a minus.
@@ -106,27 +106,27 @@ pub(crate) struct AmbiguousMinusError {
 
 impl MinusSignInference {
     /// Creates the state with the meaning that the mapping specifies, if any.
-    pub(crate) fn new(specified: Option<MinusMeaning>) -> Self {
-        Self { specified, ..Self::default() }
+    pub(crate) fn new(configured_meaning: Option<MinusMeaning>) -> Self {
+        Self { configured_meaning, ..Self::default() }
     }
 
     /// Records an amount that is marked as a debit. Credits need no rule: a credit with a minus debits the
     /// account under either meaning.
     pub(crate) fn record_debit_sign(&mut self, line: u64, amount: i128) {
         if amount != 0 {
-            let seen = if amount < 0 { &mut self.minus } else { &mut self.unsigned_line };
+            let seen = if amount < 0 { &mut self.first_minus_line } else { &mut self.first_unsigned_line };
             seen.get_or_insert(line);
         }
     }
 
     /// Returns the meaning of a minus in this file.
     pub(crate) fn minus_meaning(&self) -> Result<MinusMeaning, AmbiguousMinusError> {
-        match (self.specified, self.minus, self.unsigned_line) {
+        match (self.configured_meaning, self.first_minus_line, self.first_unsigned_line) {
             (Some(specified), _, _) => Ok(specified),
             (None, Some(minus_line), Some(unsigned_line)) => {
                 Err(AmbiguousMinusError { minus_line, unsigned_line })
             }
-            (None, _, _) => Ok(MinusMeaning::Repeats),
+            (None, _, _) => Ok(MinusMeaning::ConfirmsDirection),
         }
     }
 }
@@ -134,8 +134,8 @@ impl MinusSignInference {
 /// Returns the effect of a debit on the account, which is negative unless the debit is a reversal.
 fn signed_debit_amount(amount: i128, minus: MinusMeaning) -> i128 {
     match minus {
-        MinusMeaning::Reverses => -amount,
-        MinusMeaning::Repeats => -amount.abs(),
+        MinusMeaning::ReversesDirection => -amount,
+        MinusMeaning::ConfirmsDirection => -amount.abs(),
     }
 }
 
@@ -143,11 +143,11 @@ fn signed_debit_amount(amount: i128, minus: MinusMeaning) -> i128 {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct FileConventions {
     /// The meaning of a minus on an amount marked as a debit.
-    pub(crate) minus: MinusMeaning,
+    pub(crate) debit_minus_meaning: MinusMeaning,
     /// The meaning of a minus in the fee column.
-    pub(crate) fee_minus: MinusMeaning,
+    pub(crate) fee_minus_meaning: MinusMeaning,
     /// The contra rule for fees. Defaults to the row's own rule.
-    pub(crate) fee_contra: Option<u32>,
+    pub(crate) fee_contra_rule_index: Option<u32>,
     /// The code for fees. Defaults to the row's own code.
     pub(crate) fee_code: Option<u16>,
     /// Whether the newest row of a day comes first.
@@ -169,18 +169,18 @@ impl ImportRow {
         self,
         convention: &FileConventions,
     ) -> impl Iterator<Item = ResolvedRow> {
-        let amount = self.signed_amount(convention.minus);
-        let fee_amount = signed_debit_amount(self.fee, convention.fee_minus);
+        let amount = self.signed_amount(convention.debit_minus_meaning);
+        let fee_amount = signed_debit_amount(self.fee, convention.fee_minus_meaning);
         let row = ResolvedRow {
             number: self.number,
             line: self.line,
             key: self.key,
             is_fee: false,
-            account: self.account,
+            account_index: self.account_index,
             day: self.day,
             amount,
             balance: self.balance.map(|balance| balance - fee_amount),
-            contra: self.contra,
+            contra_rule_index: self.contra_rule_index,
             code: self.code,
             user_data: self.user_data,
         };
@@ -188,7 +188,7 @@ impl ImportRow {
             is_fee: true,
             amount: fee_amount,
             balance: self.balance,
-            contra: convention.fee_contra.unwrap_or(self.contra),
+            contra_rule_index: convention.fee_contra_rule_index.unwrap_or(self.contra_rule_index),
             code: convention.fee_code.unwrap_or(self.code),
             ..row.clone()
         });
@@ -204,14 +204,14 @@ mod tests {
         ImportRow {
             number: line,
             line,
-            section: 0,
+            export_index: 0,
             day: 1,
-            account: 0,
+            account_index: 0,
             amount,
             side,
             fee: 0,
             balance: None,
-            contra: 0,
+            contra_rule_index: 0,
             code: 1,
             user_data: (0, 0, 0),
             key: "k".into(),
@@ -239,11 +239,11 @@ mod tests {
         let ambiguous = signed_amounts(None, &[debit(400), debit(-35)]).unwrap_err();
         assert!(ambiguous.to_string().contains("whether a minus reverses a debit"), "{ambiguous}");
         assert_eq!(
-            signed_amounts(Some(MinusMeaning::Reverses), &[debit(400), debit(-35)]),
+            signed_amounts(Some(MinusMeaning::ReversesDirection), &[debit(400), debit(-35)]),
             Ok(vec![-400, 35])
         );
         assert_eq!(
-            signed_amounts(Some(MinusMeaning::Repeats), &[debit(400), debit(-35)]),
+            signed_amounts(Some(MinusMeaning::ConfirmsDirection), &[debit(400), debit(-35)]),
             Ok(vec![-400, -35])
         );
         assert_eq!(signed_amounts(None, &[sample_row(1, DirectionIndicator::Signed, -5)]), Ok(vec![-5]));
@@ -254,15 +254,15 @@ mod tests {
         let entry =
             ImportRow { fee: 50, balance: Some(950), ..sample_row(2, DirectionIndicator::Signed, -1_000) };
         let convention = FileConventions {
-            minus: MinusMeaning::Repeats,
-            fee_minus: MinusMeaning::Repeats,
-            fee_contra: Some(3),
+            debit_minus_meaning: MinusMeaning::ConfirmsDirection,
+            fee_minus_meaning: MinusMeaning::ConfirmsDirection,
+            fee_contra_rule_index: Some(3),
             fee_code: Some(9),
             is_newest_first: false,
         };
         let rows: Vec<ResolvedRow> = entry.into_resolved_rows(&convention).collect();
-        assert_eq!((rows[0].amount, rows[0].balance, rows[0].contra), (-1_000, Some(1_000), 0));
+        assert_eq!((rows[0].amount, rows[0].balance, rows[0].contra_rule_index), (-1_000, Some(1_000), 0));
         assert_eq!((rows[1].amount, rows[1].balance), (-50, Some(950)));
-        assert_eq!((rows[1].contra, rows[1].code, &*rows[1].display_key()), (3, 9, "k (fee)"));
+        assert_eq!((rows[1].contra_rule_index, rows[1].code, &*rows[1].display_key()), (3, 9, "k (fee)"));
     }
 }

@@ -9,7 +9,7 @@ use thiserror::Error;
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub(crate) enum RowError {
     #[error("{}", table_error_message(.0))]
-    Table(TableError),
+    Csv(TableError),
     #[error("{location}: {error}")]
     Cell { location: CellLocation, error: CellError },
     #[error("no contra rule matches this row")]
@@ -24,7 +24,7 @@ pub(crate) enum RowError {
         "account '{name}' also appears as '{other}': a spreadsheet has stripped leading zeros; import the \
          bank's original files, or save the column as text"
     )]
-    StrippedZeros { name: String, other: String },
+    LeadingZerosStripped { name: String, other: String },
     #[error("too many accounts in one file")]
     TooManyAccounts,
 }
@@ -90,12 +90,12 @@ pub(crate) fn table_error_message(error: &TableError) -> String {
             format!(
                 "{}; if so, set file.encoding = \"{}\"",
                 error.message(),
-                encoding.likely.name().to_lowercase()
+                encoding.likely_encoding.name().to_lowercase()
             )
         }
-        TableError::Columns { .. }
+        TableError::TooManyCells { .. }
         | TableError::Truncated { .. }
-        | TableError::TooLong { .. }
+        | TableError::RowTooLong { .. }
         | TableError::Unreadable { .. } => error.message(),
     }
 }

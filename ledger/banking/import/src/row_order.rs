@@ -9,11 +9,11 @@ use crate::row::ImportRow;
 /// The ordering evidence collected so far.
 #[derive(Default, Debug)]
 pub(crate) struct RowOrderDetector {
-    last: Vec<Option<LastRow>>,
-    rising: u64,
-    falling: u64,
-    forward: u64,
-    backward: u64,
+    last_row_by_account: Vec<Option<LastRow>>,
+    ascending_date_count: u64,
+    descending_date_count: u64,
+    forward_balance_matches: u64,
+    backward_balance_matches: u64,
 }
 
 /// The most recently seen row of an account.
@@ -27,26 +27,27 @@ struct LastRow {
 impl RowOrderDetector {
     /// Records the next row of the file.
     pub(crate) fn observe_row(&mut self, entry: &ImportRow) {
-        let index = entry.account as usize;
-        if index >= self.last.len() {
-            self.last.resize(index + 1, None);
+        let index = entry.account_index as usize;
+        if index >= self.last_row_by_account.len() {
+            self.last_row_by_account.resize(index + 1, None);
         }
         let current = LastRow { day: entry.day, amount: entry.amount, balance: entry.balance };
-        let Some(last) = self.last[index].replace(current) else { return };
-        self.rising += u64::from(current.day > last.day);
-        self.falling += u64::from(current.day < last.day);
+        let Some(last) = self.last_row_by_account[index].replace(current) else { return };
+        self.ascending_date_count += u64::from(current.day > last.day);
+        self.descending_date_count += u64::from(current.day < last.day);
         if let (Some(before), Some(after)) = (last.balance, current.balance) {
             // The direction of an amount may not be known yet, so compare magnitudes.
             let explains =
                 |from: i128, to: i128, amount: i128| amount != 0 && (to - from).abs() == amount.abs();
-            self.forward += u64::from(explains(before, after, current.amount));
-            self.backward += u64::from(explains(after, before, last.amount));
+            self.forward_balance_matches += u64::from(explains(before, after, current.amount));
+            self.backward_balance_matches += u64::from(explains(after, before, last.amount));
         }
     }
 
     /// Returns whether the newest row comes first.
     pub(crate) fn is_newest_first(&self) -> bool {
-        (self.falling, self.backward) > (self.rising, self.forward)
+        (self.descending_date_count, self.backward_balance_matches)
+            > (self.ascending_date_count, self.forward_balance_matches)
     }
 }
 
@@ -57,21 +58,21 @@ mod tests {
 
     fn is_newest_first(rows: &[(u32, u32, i128, Option<i128>)]) -> bool {
         let mut detector = RowOrderDetector::default();
-        for ((account, day, amount, balance), number) in rows.iter().copied().zip(1..) {
+        for ((account_index, day, amount, balance), number) in rows.iter().copied().zip(1..) {
             let user_data = (0, 0, 0);
-            let (side, fee, contra, code) = (DirectionIndicator::Signed, 0, 0, 1);
+            let (side, fee, contra_rule_index, code) = (DirectionIndicator::Signed, 0, 0, 1);
             let key = "".into();
             detector.observe_row(&ImportRow {
                 number,
                 line: number,
-                section: 0,
+                export_index: 0,
                 day,
-                account,
+                account_index,
                 amount,
                 side,
                 fee,
                 balance,
-                contra,
+                contra_rule_index,
                 code,
                 user_data,
                 key,

@@ -24,7 +24,7 @@ pub struct PostingOptions<'a> {
     /// The data directory of an embedded ledger. Progress marks and reports are stored in it.
     pub data_directory: Option<&'a Path>,
     /// The report file, if it is not to be stored in the data directory.
-    pub report: Option<&'a Path>,
+    pub report_path: Option<&'a Path>,
     /// Rows per batch, from 1 to [`EVENTS_MAX`].
     pub batch_size: usize,
 }
@@ -32,8 +32,8 @@ pub struct PostingOptions<'a> {
 /// Files that have been validated against a mapping and are ready to be posted.
 pub struct CheckedImport {
     mapping: Mapping,
-    rule: BalanceRule,
-    checked: FirstPassResult,
+    balance_rule: BalanceRule,
+    first_pass: FirstPassResult,
 }
 
 impl CheckedImport {
@@ -47,22 +47,22 @@ impl CheckedImport {
         progress: &ImportProgress,
     ) -> Result<Self, ImportError> {
         let mapping = Mapping::read(map, text)?;
-        let rule = BalanceRule::from_mapping(&mapping)?;
-        let checked = check_files(files, &mapping, text, spool_directory, progress)?;
-        rule.check_mapping_against_balances(&mapping, &checked)?;
-        Ok(Self { mapping, rule, checked })
+        let balance_rule = BalanceRule::from_mapping(&mapping)?;
+        let first_pass = check_files(files, &mapping, text, spool_directory, progress)?;
+        balance_rule.check_mapping_against_balances(&mapping, &first_pass)?;
+        Ok(Self { mapping, balance_rule, first_pass })
     }
 
     /// Returns the number of rows.
     pub fn row_count(&self) -> u64 {
-        self.checked.rows
+        self.first_pass.row_count
     }
 
     /// Returns warnings for the user to review.
     pub fn warnings(&self) -> Vec<String> {
         let ambiguous_name =
-            self.checked.accounts.ambiguous_name_warning().filter(|_| self.mapping.account.id.is_none());
-        ambiguous_name.into_iter().chain(self.checked.warnings.iter().cloned()).collect()
+            self.first_pass.accounts.ambiguous_name_warning().filter(|_| self.mapping.account.id.is_none());
+        ambiguous_name.into_iter().chain(self.first_pass.warnings.iter().cloned()).collect()
     }
 
     /// Posts the rows that the ledger does not have yet, and reads the accounts back.
@@ -72,46 +72,46 @@ impl CheckedImport {
         options: PostingOptions<'_>,
         progress: &ImportProgress,
     ) -> Result<ImportOutcome, ImportError> {
-        let Self { mapping, rule, mut checked } = self;
-        checked.accounts.resolve_legacy_account_ids(ledger)?;
+        let Self { mapping, balance_rule, mut first_pass } = self;
+        first_pass.accounts.resolve_legacy_account_ids(ledger)?;
         if mapping.account.id != Some(AccountNaming::Number) {
             let namespace = mapping.id_namespace();
-            checked.accounts.resolve_leading_zeros(ledger, &|name| derive_account_id(namespace, name))?;
+            first_pass.accounts.resolve_leading_zeros(ledger, &|name| derive_account_id(namespace, name))?;
         }
         let imports = imports_directory(options.data_directory)?;
         let report_path = options
-            .report
+            .report_path
             .map(Path::to_owned)
-            .or_else(|| imports.as_ref().map(|dir| dir.join(checked.fingerprint.clone() + ".csv")));
-        let mark = CheckpointFile::new(imports.as_deref(), &checked.fingerprint);
-        let skip = mark.rows_already_imported(mapping.records, ledger);
-        let posting = BatchPoster::new(ledger, &mapping, options.batch_size, skip)?;
-        let has_history = posting.has_history();
+            .or_else(|| imports.as_ref().map(|dir| dir.join(first_pass.fingerprint.clone() + ".csv")));
+        let checkpoint_file = CheckpointFile::new(imports.as_deref(), &first_pass.fingerprint);
+        let skip = checkpoint_file.rows_already_imported(mapping.record_kind, ledger);
+        let poster = BatchPoster::new(ledger, &mapping, options.batch_size, skip)?;
+        let has_history = poster.has_history();
         let mut import = RunningImport {
-            posting,
-            balance_checker: rule.build_checker(&mapping),
+            poster,
+            balance_checker: balance_rule.build_checker(&mapping),
             report: BalanceMismatchReport::new(report_path, plain_amount_format(&mapping))?,
-            names: IdAssigner::new(mapping.id_namespace(), mapping.keeps_identical_rows(), has_history),
-            mark,
+            id_assigner: IdAssigner::new(mapping.id_namespace(), mapping.keeps_identical_rows(), has_history),
+            checkpoint_file,
         };
-        let overlapping = import.post_rows(&mapping, &checked, progress)?;
+        let overlapping_row_count = import.post_rows(&mapping, &first_pass, progress)?;
 
-        let (accounts_agree, totals) = import.reconcile_accounts(ledger, &mapping, &checked)?;
-        let (breaks, report_path) = import.report.close()?;
-        let posted = import.posting.outcome_counts().clone();
+        let (reconciled_account_count, totals) = import.reconcile_accounts(ledger, &mapping, &first_pass)?;
+        let (balance_mismatches, report_path) = import.report.close()?;
+        let posting_counts = import.poster.outcome_counts().clone();
         Ok(ImportOutcome {
-            records: mapping.records,
+            record_kind: mapping.record_kind,
             balance_counts: import.balance_checker.counts(),
-            posted,
-            skipped_lines: checked.ignored_lines.clone(),
-            skipped: checked.skipped,
-            overlapping,
-            accounts: checked.accounts.len() as u64,
-            accounts_agree,
+            posting_counts,
+            skipped_lines: first_pass.ignored_lines.clone(),
+            skipped_row_count: first_pass.skipped_row_count,
+            overlapping_row_count,
+            account_count: first_pass.accounts.len() as u64,
+            reconciled_account_count,
             totals,
-            breaks,
-            report: report_path,
-            digest: ledger.ledger_digest_hex()?,
+            balance_mismatches,
+            report_path,
+            ledger_digest: ledger.ledger_digest_hex()?,
         })
     }
 }
@@ -129,11 +129,11 @@ fn imports_directory(data: Option<&Path>) -> Result<Option<PathBuf>, ImportError
 
 /// A running import.
 struct RunningImport<'a> {
-    posting: BatchPoster<'a>,
+    poster: BatchPoster<'a>,
     balance_checker: BalanceChecker,
     report: BalanceMismatchReport,
-    names: IdAssigner,
-    mark: CheckpointFile,
+    id_assigner: IdAssigner,
+    checkpoint_file: CheckpointFile,
 }
 
 impl RunningImport<'_> {
@@ -144,7 +144,7 @@ impl RunningImport<'_> {
         checked: &FirstPassResult,
         progress: &ImportProgress,
     ) -> Result<u64, ImportError> {
-        progress(ProgressEvent::Posting { rows: checked.rows });
+        progress(ProgressEvent::Posting { rows: checked.row_count });
         let mut days = RowsByDay::new(&checked.spool, checked.convention)?;
         let mut last = None;
         loop {
@@ -153,18 +153,18 @@ impl RunningImport<'_> {
                 break;
             }
             let day = self.balance_checker.check_day_balances(day);
-            let names = self.names.assign_ids_for_day(&day);
+            let names = self.id_assigner.assign_ids_for_day(&day);
             for (checked_row, name) in day.iter().zip(names) {
                 self.report.record_row(checked_row, &checked.accounts)?;
                 let id = row_id_in_ledger(checked_row, &name, mapping, checked);
-                if self.posting.push(&checked_row.row, name, &checked.accounts)? {
+                if self.poster.push(&checked_row.row, name, &checked.accounts)? {
                     self.save_progress(id);
                 }
                 last = Some(id);
                 progress(ProgressEvent::Advanced(1));
             }
         }
-        self.posting.flush()?;
+        self.poster.flush()?;
         if let Some(last) = last {
             self.save_progress(last);
         }
@@ -175,11 +175,11 @@ impl RunningImport<'_> {
     /// Records the import's progress, unless a row was rejected, in which case every later import must
     /// encounter that row again.
     fn save_progress(&self, last: u128) {
-        let posted = self.posting.outcome_counts();
+        let posted = self.poster.outcome_counts();
         if posted.rejected + posted.duplicates == 0 {
-            self.mark.write(posted.created + posted.present, last);
+            self.checkpoint_file.write(posted.created + posted.already_posted, last);
         } else {
-            self.mark.remove();
+            self.checkpoint_file.remove();
         }
     }
 
@@ -228,8 +228,8 @@ fn row_id_in_ledger(
     mapping: &Mapping,
     checked: &FirstPassResult,
 ) -> u128 {
-    match mapping.records {
+    match mapping.record_kind {
         ImportedKind::Transfers => name.id,
-        ImportedKind::Accounts => checked.accounts.get(checked_row.row.account).id,
+        ImportedKind::Accounts => checked.accounts.get(checked_row.row.account_index).id,
     }
 }

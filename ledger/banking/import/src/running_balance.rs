@@ -30,17 +30,17 @@ pub(crate) enum RunningBalanceMatch {
     /// They match exactly.
     Exact,
     /// They differ by no more than the source's own rounding.
-    Rounded,
+    WithinTolerance,
     /// They differ by more: the order is ambiguous, or a row is missing.
-    Breaks,
+    Mismatch,
 }
 
 /// Classifies a difference relative to the source's rounding.
 pub(crate) fn classify_difference(difference: i128, rounding: i128) -> RunningBalanceMatch {
     match difference.unsigned_abs() {
         0 => RunningBalanceMatch::Exact,
-        size if size <= rounding.unsigned_abs() => RunningBalanceMatch::Rounded,
-        _ => RunningBalanceMatch::Breaks,
+        size if size <= rounding.unsigned_abs() => RunningBalanceMatch::WithinTolerance,
+        _ => RunningBalanceMatch::Mismatch,
     }
 }
 
@@ -50,8 +50,8 @@ type MismatchCounts = (u32, u32);
 fn count_mismatches(balance_before: i128, row: AmountAndBalance, rounding: i128) -> MismatchCounts {
     match classify_difference(balance_before + row.amount - row.balance, rounding) {
         RunningBalanceMatch::Exact => (0, 0),
-        RunningBalanceMatch::Rounded => (0, 1),
-        RunningBalanceMatch::Breaks => (1, 0),
+        RunningBalanceMatch::WithinTolerance => (0, 1),
+        RunningBalanceMatch::Mismatch => (1, 0),
     }
 }
 
@@ -177,8 +177,8 @@ mod tests {
         // Row 1 first gives one rounding difference and then a match; row 0 first gives one break.
         let day = sample_rows(&[(10, 109), (90, 99)]);
         assert_eq!(order_by_running_balance(10, &day, 1), [1, 0]);
-        assert_eq!(classify_difference(1, 1), RunningBalanceMatch::Rounded);
-        assert_eq!(classify_difference(-2, 1), RunningBalanceMatch::Breaks);
+        assert_eq!(classify_difference(1, 1), RunningBalanceMatch::WithinTolerance);
+        assert_eq!(classify_difference(-2, 1), RunningBalanceMatch::Mismatch);
         assert_eq!(classify_difference(0, 0), RunningBalanceMatch::Exact);
     }
 

@@ -54,40 +54,40 @@ pub(crate) struct ParsedRow {
 pub(crate) struct SourceFile<'m> {
     table: TableReader<Box<dyn Read>>,
     parser: RowParser<'m>,
-    rows: u64,
-    skipped: u64,
+    row_count: u64,
+    skipped_row_count: u64,
     /// Descriptions of the first row in another currency, and of the first row that the bank has not booked
     /// yet.
     foreign_currency_row: Option<String>,
-    pending: Option<String>,
+    first_unbooked_row: Option<String>,
 }
 
 /// Parses cells into values.
 struct RowParser<'m> {
     mapping: &'m Mapping,
-    form: AmountFormat,
-    key: KeyFormat,
+    amount_format: AmountFormat,
+    key_format: KeyFormat,
     namespace: Uuid,
     column_indices: ColumnIndexes,
-    columns: Vec<String>,
-    credit: AcceptedValues,
-    debit: AcceptedValues,
+    column_names: Vec<String>,
+    credit_indicators: AcceptedValues,
+    debit_indicators: AcceptedValues,
     ledgers: Vec<(AcceptedValues, u32)>,
     /// The latest date that a row may have.
-    last_day: u32,
+    latest_allowed_day: u32,
     /// The index of a currency column that the mapping does not use, and the currency that the mapping
     /// specifies.
-    currency: Option<(usize, Currency)>,
+    unmapped_currency_column: Option<(usize, Currency)>,
 }
 
 impl<'m> SourceFile<'m> {
     /// Opens a file and locates the mapping's columns. `wrap_reader` observes the bytes as they are read, and
-    /// `rows` is the number of rows read from earlier files.
+    /// `row_count` is the number of rows read from earlier files.
     pub(crate) fn open(
         path: &Path,
         mapping: &'m Mapping,
         signs: Option<Separators>,
-        rows: u64,
+        row_count: u64,
         wrap_reader: impl FnOnce(File) -> Box<dyn Read>,
     ) -> Result<Self, ImportError> {
         let file = File::open(path).map_err(|error| {
@@ -112,20 +112,27 @@ impl<'m> SourceFile<'m> {
         let today = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_secs() / 86_400);
         let parser = RowParser {
             mapping,
-            form: amount_format(mapping, signs),
-            key: key_format(mapping, signs, &column_indices),
+            amount_format: amount_format(mapping, signs),
+            key_format: key_format(mapping, signs, &column_indices),
             namespace: mapping.id_namespace(),
             column_indices,
-            columns: table.header().to_vec(),
-            credit: AcceptedValues::new(sign.map_or(&none, |sign| &sign.credit)),
-            debit: AcceptedValues::new(sign.map_or(&none, |sign| &sign.debit)),
+            column_names: table.header().to_vec(),
+            credit_indicators: AcceptedValues::new(sign.map_or(&none, |sign| &sign.credit)),
+            debit_indicators: AcceptedValues::new(sign.map_or(&none, |sign| &sign.debit)),
             ledgers: ledgers
                 .map(|(name, number)| (AcceptedValues::new(std::slice::from_ref(name)), *number))
                 .collect(),
-            last_day: u32::try_from(today + ROW_DATE_DAYS_AHEAD_MAX).unwrap_or(u32::MAX),
-            currency: currency_column(table.header()).zip(specified),
+            latest_allowed_day: u32::try_from(today + ROW_DATE_DAYS_AHEAD_MAX).unwrap_or(u32::MAX),
+            unmapped_currency_column: currency_column(table.header()).zip(specified),
         };
-        Ok(Self { table, parser, rows, skipped: 0, foreign_currency_row: None, pending: None })
+        Ok(Self {
+            table,
+            parser,
+            row_count,
+            skipped_row_count: 0,
+            foreign_currency_row: None,
+            first_unbooked_row: None,
+        })
     }
 
     /// Returns the next row or its error, or `None` at the end of the file.
@@ -135,20 +142,20 @@ impl<'m> SourceFile<'m> {
                 Ok(None) => return None,
                 Ok(Some(row)) => row,
                 Err(error) => {
-                    self.rows += 1;
+                    self.row_count += 1;
                     return Some(Err(BadRow {
                         line: error.line(),
-                        error: RowError::Table(error),
+                        error: RowError::Csv(error),
                         non_transaction_text: None,
                     }));
                 }
             };
-            if self.parser.column_indices.skip.first_match(row).is_some() {
-                self.skipped += 1;
+            if self.parser.column_indices.skip_rules.first_match(row).is_some() {
+                self.skipped_row_count += 1;
                 continue;
             }
-            self.rows += 1;
-            let parsed = self.parser.parse_row(row, self.rows, accounts);
+            self.row_count += 1;
+            let parsed = self.parser.parse_row(row, self.row_count, accounts);
             let cells = || row.cells().filter(|cell| !cell.is_empty()).collect::<Vec<_>>().join(" ");
             let kind = row.cells().find_map(summary_kind);
             if parsed.is_ok() && kind.is_none() {
@@ -157,8 +164,10 @@ impl<'m> SourceFile<'m> {
                     .foreign_currency_row
                     .take()
                     .or_else(|| self.parser.foreign_currency(row).map(describe));
-                self.pending =
-                    self.pending.take().or_else(|| row.cells().find(|cell| is_pending(cell)).map(describe));
+                self.first_unbooked_row = self
+                    .first_unbooked_row
+                    .take()
+                    .or_else(|| row.cells().find(|cell| is_pending(cell)).map(describe));
             }
             return Some(match parsed {
                 Ok(entry) => Ok(ParsedRow { entry, summary: kind.map(|kind| (kind, cells())) }),
@@ -173,14 +182,14 @@ impl<'m> SourceFile<'m> {
 
     /// Returns the warnings that the user should review before the rows are posted.
     pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
-        let specified = self.parser.currency.map_or("", |(_, currency)| currency.code());
+        let specified = self.parser.unmapped_currency_column.map_or("", |(_, currency)| currency.code());
         let foreign_currency_row = self.foreign_currency_row.as_ref().map(|row| {
             format!(
                 "{row} is not in {specified}, the currency that the mapping assumes for all amounts: set \
                  ledger.column and .values, or exclude such rows with [[skip]]"
             )
         });
-        let pending = self.pending.as_ref().map(|row| {
+        let pending = self.first_unbooked_row.as_ref().map(|row| {
             format!(
                 "{row}: the bank has not booked this row yet, and may export it again with a different \
                  date or text: exclude such rows with [[skip]]"
@@ -191,7 +200,7 @@ impl<'m> SourceFile<'m> {
 
     /// Returns the number of rows that the mapping's `[[skip]]` rules excluded.
     pub(crate) fn skipped(&self) -> u64 {
-        self.skipped
+        self.skipped_row_count
     }
 
     /// Passes every amount in the file to `seen`.
@@ -207,7 +216,7 @@ impl<'m> SourceFile<'m> {
                     }
                 }
                 // This error is reported in the main pass.
-                Err(TableError::Columns { .. }) => {}
+                Err(TableError::TooManyCells { .. }) => {}
                 Ok(None) | Err(_) => return,
             }
         }
@@ -223,7 +232,7 @@ impl RowParser<'_> {
     ) -> Result<ImportRow, RowError> {
         let day = read_date(row.cell(self.column_indices.date), &self.mapping.date.format)
             .map_err(|error| self.column_error(self.column_indices.date, CellError::Date(error)))?;
-        if day > self.last_day {
+        if day > self.latest_allowed_day {
             return Err(self.column_error(self.column_indices.date, CellError::FutureDate(day)));
         }
         let ledger = self.parse_ledger(row)?;
@@ -231,46 +240,50 @@ impl RowParser<'_> {
         if name.is_empty() {
             return Err(self.account_error(CellError::MissingAccount));
         }
-        let contra = match self.mapping.records {
+        let contra = match self.mapping.record_kind {
             ImportedKind::Transfers => {
-                self.column_indices.contra.first_match(row).ok_or(RowError::NoContraRule)?
+                self.column_indices.contra_rules.first_match(row).ok_or(RowError::NoContraRule)?
             }
             ImportedKind::Accounts => 0,
         };
-        let form = AmountFormat { currency: Currency::from_number(ledger).map(Currency::code), ..self.form };
+        let form = AmountFormat {
+            currency: Currency::from_number(ledger).map(Currency::code),
+            ..self.amount_format
+        };
         let (amount, side) = self.parse_amount_and_side(row, &form)?;
         self.reject_truncated_key(row)?;
         let parse_row = ImportRow {
             number,
             line: row.line(),
-            section: row.section(),
+            export_index: row.section(),
             day,
-            account: 0,
+            account_index: 0,
             amount,
             side,
             fee: self.parse_optional_amount(row, self.column_indices.fee, &form)?.unwrap_or_default(),
             balance: self.parse_optional_amount(row, self.column_indices.balance, &form)?,
-            contra: u32::try_from(contra).map_err(|_| RowError::TooManyContraRules)?,
+            contra_rule_index: u32::try_from(contra).map_err(|_| RowError::TooManyContraRules)?,
             code: self.resolve_record_code(row)?,
             user_data: (
                 self.parse_user_data(row, 0)?,
                 self.parse_user_data(row, 1)?,
                 self.parse_user_data(row, 2)?,
             ),
-            key: self.key.build_key(row, day),
+            key: self.key_format.build_key(row, day),
         };
         // Do this last, so that a title above the rows does not create an account.
-        let account =
+        let account_index =
             accounts.find_or_add(&normalize_preserving_case(name), ledger, || self.account_ids(name))?;
-        Ok(ImportRow { account, ..parse_row })
+        Ok(ImportRow { account_index, ..parse_row })
     }
 
     /// Rejects a row if a spreadsheet has truncated a value in one of its key columns.
     fn reject_truncated_key(&self, row: TableRow<'_>) -> Result<(), RowError> {
-        let is_text_column =
-            |column: &&usize| **column != self.key.date.0 && !self.key.amounts.contains(column);
+        let is_text_column = |column: &&usize| {
+            **column != self.key_format.date_column.0 && !self.key_format.amount_columns.contains(column)
+        };
         match self
-            .key
+            .key_format
             .columns
             .iter()
             .filter(is_text_column)
@@ -285,7 +298,7 @@ impl RowParser<'_> {
 
     /// Returns a row's currency if it differs from the mapping's single currency.
     fn foreign_currency<'r>(&self, row: TableRow<'r>) -> Option<&'r str> {
-        let (column, specified) = self.currency?;
+        let (column, specified) = self.unmapped_currency_column?;
         let cell = row.cell(column);
         let is_other = cell != specified.code()
             && Currency::from_code(&cell.to_uppercase()).is_some_and(|currency| currency != specified);
@@ -294,7 +307,7 @@ impl RowParser<'_> {
 
     /// Locates an error by its column's name or number.
     fn column_error(&self, index: usize, error: CellError) -> RowError {
-        let location = match self.columns.get(index) {
+        let location = match self.column_names.get(index) {
             Some(name) => CellLocation::Named(name.clone()),
             None => CellLocation::Numbered(index + 1),
         };
@@ -358,7 +371,10 @@ impl RowParser<'_> {
                     Ok(_) | Err(_) => invalid(CellError::InvalidAccountNumber(name.to_owned())),
                 }
             }
-            (None, Some((digits, IntegerFormat::WithDecimals | IntegerFormat::Grouped(',')))) => {
+            (
+                None,
+                Some((digits, IntegerFormat::WithDecimals | IntegerFormat::WithThousandsSeparator(','))),
+            ) => {
                 invalid(CellError::ReformattedAccount { name: name.to_owned(), digits: digits.into_owned() })
             }
             (None | Some(AccountNaming::Derived), _) => {
@@ -380,7 +396,7 @@ impl RowParser<'_> {
     }
 
     fn resolve_record_code(&self, row: TableRow<'_>) -> Result<u16, RowError> {
-        match (self.column_indices.code.first_match(row), self.mapping.records) {
+        match (self.column_indices.code_rules.first_match(row), self.mapping.record_kind) {
             (Some(rule), ImportedKind::Transfers | ImportedKind::Accounts) => {
                 Ok(self.mapping.code[rule].number)
             }
@@ -414,11 +430,14 @@ impl RowParser<'_> {
             Some(AmountColumns::Signed(column)) => {
                 Ok((self.parse_amount(row, *column, form)?, DirectionIndicator::Signed))
             }
-            Some(AmountColumns::BySign(column, sign)) => {
+            Some(AmountColumns::WithDirectionColumn(column, sign)) => {
                 let amount = self.parse_amount(row, *column, form)?;
                 let cell = row.cell(*sign);
-                let value = CellValue::normalized_for_matching(cell, [&self.credit, &self.debit].into_iter());
-                match (self.credit.contains(&value), self.debit.contains(&value)) {
+                let value = CellValue::normalized_for_matching(
+                    cell,
+                    [&self.credit_indicators, &self.debit_indicators].into_iter(),
+                );
+                match (self.credit_indicators.contains(&value), self.debit_indicators.contains(&value)) {
                     (true, _) => Ok((amount, DirectionIndicator::Credit)),
                     (false, true) => Ok((amount, DirectionIndicator::Debit)),
                     (false, false) => Err(self.column_error(*sign, CellError::UnknownSign(cell.to_owned()))),
@@ -485,8 +504,8 @@ fn table_config(mapping: &Mapping) -> TableConfig {
         delimiter: mapping.file.delimiter.and_then(byte),
         quote: byte(mapping.file.quote).unwrap_or(b'"'),
         header: if mapping.file.header { HeaderRow::Named } else { HeaderRow::None },
-        columns: mapping.column_names(),
-        width: mapping.max_column_number(),
+        expected_column_names: mapping.column_names(),
+        numbered_column_count: mapping.max_column_number(),
         allow_short_rows: true,
         ..TableConfig::default()
     }
@@ -496,8 +515,8 @@ fn key_format(mapping: &Mapping, signs: Option<Separators>, column_indices: &Col
     let amounts = column_indices.amount.iter().flat_map(AmountColumns::columns);
     KeyFormat {
         columns: column_indices.key.clone(),
-        date: (column_indices.date, mapping.date.format.clone()),
-        amounts: amounts.chain(column_indices.balance).chain(column_indices.fee).collect(),
+        date_column: (column_indices.date, mapping.date.format.clone()),
+        amount_columns: amounts.chain(column_indices.balance).chain(column_indices.fee).collect(),
         input_format: amount_format(mapping, signs),
         output_format: amount_format(mapping, None),
     }
@@ -506,13 +525,13 @@ fn key_format(mapping: &Mapping, signs: Option<Separators>, column_indices: &Col
 /// Returns the number format of the mapping's amounts. `signs` are the separators detected in the file.
 pub(crate) fn amount_format(mapping: &Mapping, signs: Option<Separators>) -> AmountFormat {
     let Some(amount) = &mapping.amount else { return AmountFormat::with_decimals(0) };
-    let decimal = configured_decimal_separator(mapping).or(signs.map(|signs| signs.decimal));
+    let decimal_separator = configured_decimal_separator(mapping).or(signs.map(|signs| signs.decimal));
     let detected =
         signs.map(|signs| signs.thousands).filter(|_| configured_decimal_separator(mapping).is_none());
     AmountFormat {
-        decimal,
-        thousands: amount.thousands.or(detected),
-        marks: amount.marks,
+        decimal_separator,
+        thousands_separator: amount.thousands.or(detected),
+        allows_cr_dr_suffix: amount.has_cr_dr_suffix,
         ..AmountFormat::with_decimals(amount.decimals)
     }
 }

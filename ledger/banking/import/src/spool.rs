@@ -24,11 +24,11 @@ const FIXED_FIELDS_BYTES: usize = 16 * 7 + 12;
 
 /// An external sorter of import rows. See the module documentation.
 pub(crate) struct RowSpool {
-    run: Vec<ImportRow>,
-    run_rows: usize,
+    buffered_rows: Vec<ImportRow>,
+    rows_per_run: usize,
     parent_dir: PathBuf,
     directory: Option<TempDir>,
-    files: Vec<PathBuf>,
+    run_files: Vec<PathBuf>,
 }
 
 impl RowSpool {
@@ -36,18 +36,18 @@ impl RowSpool {
     pub(crate) fn new(parent_dir: Option<&Path>) -> Self {
         let parent_dir = parent_dir.map_or_else(std::env::temp_dir, Path::to_path_buf);
         Self {
-            run: Vec::new(),
-            run_rows: ROWS_PER_SORTED_RUN,
+            buffered_rows: Vec::new(),
+            rows_per_run: ROWS_PER_SORTED_RUN,
             parent_dir,
             directory: None,
-            files: Vec::new(),
+            run_files: Vec::new(),
         }
     }
 
     /// Adds a row.
     pub(crate) fn push(&mut self, entry: ImportRow) -> Result<(), ImportError> {
-        self.run.push(entry);
-        if self.run.len() < self.run_rows {
+        self.buffered_rows.push(entry);
+        if self.buffered_rows.len() < self.rows_per_run {
             return Ok(());
         }
         self.write_sorted_run().map_err(|error| self.temporary_file_error(&error))
@@ -55,8 +55,8 @@ impl RowSpool {
 
     /// Finishes the input and sorts the last run.
     pub(crate) fn finish(&mut self) -> Result<(), ImportError> {
-        self.run.sort_by_key(sort_key);
-        if self.files.is_empty() {
+        self.buffered_rows.sort_by_key(sort_key);
+        if self.run_files.is_empty() {
             return Ok(());
         }
         self.write_sorted_run().map_err(|error| self.temporary_file_error(&error))
@@ -75,26 +75,30 @@ impl RowSpool {
             self.directory = Some(TempDir::with_prefix_in("sorting-", &self.parent_dir)?);
         }
         let Some(directory) = &self.directory else { return Ok(()) };
-        let path = directory.path().join(self.files.len().to_string());
+        let path = directory.path().join(self.run_files.len().to_string());
         let mut file = BufWriter::with_capacity(1 << 18, File::create(&path)?);
-        self.run.sort_by_key(sort_key);
-        for entry in self.run.drain(..) {
+        self.buffered_rows.sort_by_key(sort_key);
+        for entry in self.buffered_rows.drain(..) {
             write(&mut file, &entry)?;
         }
         file.flush()?;
-        self.files.push(path);
+        self.run_files.push(path);
         Ok(())
     }
 
     /// Iterates over all rows, oldest day first and in file order within a day.
     pub(crate) fn sorted_rows(&self) -> Result<SpooledRows<'_>, ImportError> {
-        let mut rows =
-            SpooledRows { memory: self.run.iter(), runs: Vec::new(), next: BinaryHeap::new(), spool: self };
-        for path in &self.files {
+        let mut rows = SpooledRows {
+            in_memory_rows: self.buffered_rows.iter(),
+            run_readers: Vec::new(),
+            merge_heap: BinaryHeap::new(),
+            spool: self,
+        };
+        for path in &self.run_files {
             let file = File::open(path).map_err(|error| self.temporary_file_error(&error))?;
-            rows.runs.push(BufReader::with_capacity(1 << 16, file));
+            rows.run_readers.push(BufReader::with_capacity(1 << 16, file));
         }
-        for run in 0..rows.runs.len() {
+        for run in 0..rows.run_readers.len() {
             rows.refill_from_run(run)?;
         }
         Ok(rows)
@@ -108,16 +112,16 @@ fn sort_key(entry: &ImportRow) -> (u32, u64) {
 
 /// A merging iterator over the rows of a [`RowSpool`].
 pub(crate) struct SpooledRows<'s> {
-    memory: std::slice::Iter<'s, ImportRow>,
-    runs: Vec<BufReader<File>>,
-    next: BinaryHeap<Reverse<SortedRunHead>>,
+    in_memory_rows: std::slice::Iter<'s, ImportRow>,
+    run_readers: Vec<BufReader<File>>,
+    merge_heap: BinaryHeap<Reverse<SortedRunHead>>,
     spool: &'s RowSpool,
 }
 
 /// The first unconsumed row of a run.
 struct SortedRunHead {
     entry: ImportRow,
-    run: usize,
+    run_index: usize,
 }
 
 impl PartialEq for SortedRunHead {
@@ -143,17 +147,18 @@ impl Ord for SortedRunHead {
 impl SpooledRows<'_> {
     /// Returns the next row.
     pub(crate) fn next(&mut self) -> Result<Option<ImportRow>, ImportError> {
-        if self.runs.is_empty() {
-            return Ok(self.memory.next().cloned());
+        if self.run_readers.is_empty() {
+            return Ok(self.in_memory_rows.next().cloned());
         }
-        let Some(Reverse(next)) = self.next.pop() else { return Ok(None) };
-        self.refill_from_run(next.run)?;
+        let Some(Reverse(next)) = self.merge_heap.pop() else { return Ok(None) };
+        self.refill_from_run(next.run_index)?;
         Ok(Some(next.entry))
     }
 
-    fn refill_from_run(&mut self, run: usize) -> Result<(), ImportError> {
-        let entry = read(&mut self.runs[run]).map_err(|error| self.spool.temporary_file_error(&error))?;
-        self.next.extend(entry.map(|entry| Reverse(SortedRunHead { entry, run })));
+    fn refill_from_run(&mut self, run_index: usize) -> Result<(), ImportError> {
+        let entry = read(&mut self.run_readers[run_index])
+            .map_err(|error| self.spool.temporary_file_error(&error))?;
+        self.merge_heap.extend(entry.map(|entry| Reverse(SortedRunHead { entry, run_index })));
         Ok(())
     }
 }
@@ -170,10 +175,10 @@ fn write(file: &mut impl Write, entry: &ImportRow) -> io::Result<()> {
     let mut head = Vec::with_capacity(FIXED_FIELDS_BYTES);
     head.extend(entry.number.to_le_bytes());
     head.extend(entry.line.to_le_bytes());
-    head.extend(entry.section.to_le_bytes());
+    head.extend(entry.export_index.to_le_bytes());
     head.extend(entry.day.to_le_bytes());
-    head.extend(entry.account.to_le_bytes());
-    head.extend(entry.contra.to_le_bytes());
+    head.extend(entry.account_index.to_le_bytes());
+    head.extend(entry.contra_rule_index.to_le_bytes());
     head.extend(entry.code.to_le_bytes());
     head.extend([side, u8::from(entry.balance.is_some())]);
     head.extend(entry.amount.to_le_bytes());
@@ -202,10 +207,10 @@ fn read(file: &mut impl Read) -> io::Result<Option<ImportRow>> {
     let entry = ImportRow {
         number: u64::from_le_bytes(take_bytes(&mut rest)?),
         line: u64::from_le_bytes(take_bytes(&mut rest)?),
-        section: u32::from_le_bytes(take_bytes(&mut rest)?),
+        export_index: u32::from_le_bytes(take_bytes(&mut rest)?),
         day: u32::from_le_bytes(take_bytes(&mut rest)?),
-        account: u32::from_le_bytes(take_bytes(&mut rest)?),
-        contra: u32::from_le_bytes(take_bytes(&mut rest)?),
+        account_index: u32::from_le_bytes(take_bytes(&mut rest)?),
+        contra_rule_index: u32::from_le_bytes(take_bytes(&mut rest)?),
         code: u16::from_le_bytes(take_bytes(&mut rest)?),
         side: DirectionIndicator::Signed,
         balance: None,
@@ -266,14 +271,14 @@ mod tests {
         ImportRow {
             number,
             line: number + 1,
-            section: 4,
+            export_index: 4,
             day,
-            account: 7,
+            account_index: 7,
             amount: -i128::from(number),
             side: DirectionIndicator::Debit,
             fee: 3,
             balance: number.is_multiple_of(2).then_some(-5),
-            contra: 2,
+            contra_rule_index: 2,
             code: 9,
             user_data: (u128::MAX, 5, 6),
             key: RowKey {
@@ -290,8 +295,8 @@ mod tests {
         let days = [3, 1, 2, 1, 3, 2, 2, 1, 5, 4, 1];
         let mut expected: Vec<ImportRow> =
             days.into_iter().zip(1..).map(|(day, number)| sample_row(number, day)).collect();
-        for run_rows in [1, 2, 3, 100] {
-            let mut spool = RowSpool { run_rows, ..RowSpool::new(Some(directory.path())) };
+        for rows_per_run in [1, 2, 3, 100] {
+            let mut spool = RowSpool { rows_per_run, ..RowSpool::new(Some(directory.path())) };
             expected.sort_by_key(|entry| entry.number);
             for entry in &expected {
                 spool.push(entry.clone()).unwrap();

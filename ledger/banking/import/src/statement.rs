@@ -38,18 +38,18 @@ pub fn read_statements(
         }
         for checked_row in balance_checker.check_day_balances(day) {
             let row = &checked_row.row;
-            let Some(statement) = statements.get_mut(row.account as usize) else { continue };
+            let Some(statement) = statements.get_mut(row.account_index as usize) else { continue };
             let booked_on = i32::try_from(row.day).ok().and_then(Day::from_number).unwrap_or(Day::MAX);
             statement.entries.push(BankStatementEntry {
                 booked_on,
                 amount: row.amount,
                 references: row.key.raw_text().split(KEY_SEPARATOR).map(str::to_owned).collect(),
                 text: row.display_key().to_string(),
-                parts: Vec::new(),
+                batched_payments: Vec::new(),
             });
             if let Some(balance) = row.balance {
-                statement.opening.get_or_insert((booked_on, balance - row.amount));
-                statement.closing = Some((booked_on, balance));
+                statement.opening_balance.get_or_insert((booked_on, balance - row.amount));
+                statement.closing_balance = Some((booked_on, balance));
             }
         }
     }

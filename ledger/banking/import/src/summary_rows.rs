@@ -20,9 +20,9 @@ const TOTAL_LABEL_BYTES_MAX: usize = 12;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum SummaryRowKind {
     /// The account's balance before the rows.
-    Opening,
+    OpeningBalance,
     /// The account's balance after the rows.
-    Closing,
+    ClosingBalance,
     /// The sum of the rows.
     Total,
 }
@@ -117,10 +117,10 @@ pub(crate) fn summary_kind(cell: &str) -> Option<SummaryRowKind> {
     }
     let is_in = |names: &[&str]| names.iter().any(|name| name.eq_ignore_ascii_case(cell));
     if is_in(&OPENING_LABELS) {
-        return Some(SummaryRowKind::Opening);
+        return Some(SummaryRowKind::OpeningBalance);
     }
     if is_in(&CLOSING_LABELS) {
-        return Some(SummaryRowKind::Closing);
+        return Some(SummaryRowKind::ClosingBalance);
     }
     (cell.len() <= TOTAL_LABEL_BYTES_MAX && is_total_label(cell)).then_some(SummaryRowKind::Total)
 }
@@ -128,8 +128,8 @@ pub(crate) fn summary_kind(cell: &str) -> Option<SummaryRowKind> {
 /// The totals of a file's rows, and the candidate summary rows.
 #[derive(Default)]
 pub(crate) struct SummaryRowDetector {
-    rows: Vec<(SummaryRowKind, ImportRow, String)>,
-    count: u64,
+    candidate_rows: Vec<(SummaryRowKind, ImportRow, String)>,
+    row_count: u64,
     credits: i128,
     debits: i128,
 }
@@ -137,7 +137,7 @@ pub(crate) struct SummaryRowDetector {
 impl SummaryRowDetector {
     /// Adds an ordinary row to the totals.
     pub(crate) fn add_to_totals(&mut self, entry: &ImportRow) {
-        self.count += 1;
+        self.row_count += 1;
         let is_debit = entry.side == DirectionIndicator::Debit || entry.amount < 0;
         let sum = if is_debit { &mut self.debits } else { &mut self.credits };
         *sum = sum.saturating_add(entry.amount.saturating_abs());
@@ -150,29 +150,32 @@ impl SummaryRowDetector {
         entry: ImportRow,
         text: String,
     ) -> Option<ImportRow> {
-        if self.rows.len() >= DEFERRED_SUMMARY_ROWS_MAX {
+        if self.candidate_rows.len() >= DEFERRED_SUMMARY_ROWS_MAX {
             return Some(entry);
         }
-        self.rows.push((kind, entry, text));
+        self.candidate_rows.push((kind, entry, text));
         None
     }
 
     /// Classifies the candidates at the end of the file. Returns the rows that are real transactions, and the
     /// skipped rows with their accounts.
     pub(crate) fn finish(self) -> (Vec<ImportRow>, Vec<(u32, SkippedLine)>) {
-        let has_closing = self.rows.iter().any(|(kind, ..)| *kind == SummaryRowKind::Closing);
+        let has_closing =
+            self.candidate_rows.iter().any(|(kind, ..)| *kind == SummaryRowKind::ClosingBalance);
         let sums = [self.credits, self.debits, (self.credits - self.debits).abs()];
         let is_summary = |kind: SummaryRowKind, entry: &ImportRow| match kind {
-            SummaryRowKind::Opening | SummaryRowKind::Closing => has_closing && self.count > 0,
+            SummaryRowKind::OpeningBalance | SummaryRowKind::ClosingBalance => {
+                has_closing && self.row_count > 0
+            }
             // A single payment trivially equals the sum.
             SummaryRowKind::Total => {
-                self.count > 1 && entry.amount != 0 && sums.contains(&entry.amount.saturating_abs())
+                self.row_count > 1 && entry.amount != 0 && sums.contains(&entry.amount.saturating_abs())
             }
         };
         let (mut rows, mut skipped) = (Vec::new(), Vec::new());
-        for (kind, entry, text) in self.rows {
+        for (kind, entry, text) in self.candidate_rows {
             if is_summary(kind, &entry) {
-                skipped.push((entry.account, SkippedLine { line: entry.line, text }));
+                skipped.push((entry.account_index, SkippedLine { line: entry.line, text }));
             } else {
                 rows.push(entry);
             }
@@ -189,14 +192,14 @@ mod tests {
         ImportRow {
             number: line,
             line,
-            section: 0,
+            export_index: 0,
             day: 1,
-            account: 0,
+            account_index: 0,
             amount,
             side: DirectionIndicator::Signed,
             fee: 0,
             balance: None,
-            contra: 0,
+            contra_rule_index: 0,
             code: 1,
             user_data: (0, 0, 0),
             key: "k".into(),

@@ -41,7 +41,7 @@ impl ImportTarget {
         Ok(LatestTimestamps {
             accounts: accounts.first().map_or(Timestamp::ZERO, |account| account.timestamp),
             transfers: last.max(before),
-            only_now: day_start == Some(None),
+            requires_current_time: day_start == Some(None),
         })
     }
 

@@ -19,7 +19,7 @@ pub(crate) struct LatestTimestamps {
     pub(crate) transfers: Timestamp,
     /// Whether rows can be posted only at the current time, because days are closed and the boundary is
     /// unknown.
-    pub(crate) only_now: bool,
+    pub(crate) requires_current_time: bool,
 }
 
 /// Generates timestamps. A day's accounts use the nanoseconds of its first second, and its rows use those
@@ -27,21 +27,21 @@ pub(crate) struct LatestTimestamps {
 #[derive(Debug)]
 pub(crate) struct TimestampGenerator {
     day: u32,
-    accounts: u64,
-    transfers: u64,
-    pub(crate) until: LatestTimestamps,
+    day_account_count: u64,
+    day_transfer_count: u64,
+    pub(crate) latest_in_ledger: LatestTimestamps,
 }
 
 impl TimestampGenerator {
     /// Creates a generator for a ledger with the given latest timestamps.
-    pub(crate) fn new(until: LatestTimestamps) -> Self {
-        Self { day: 0, accounts: 0, transfers: 0, until }
+    pub(crate) fn new(latest_in_ledger: LatestTimestamps) -> Self {
+        Self { day: 0, day_account_count: 0, day_transfer_count: 0, latest_in_ledger }
     }
 
     /// Sets the day of the following rows.
     pub(crate) fn set_day(&mut self, day: u32) {
         if self.day != day {
-            (self.day, self.accounts, self.transfers) = (day, 0, 0);
+            (self.day, self.day_account_count, self.day_transfer_count) = (day, 0, 0);
         }
     }
 
@@ -51,14 +51,14 @@ impl TimestampGenerator {
 
     /// Returns the timestamp of the day's next account, based on the file alone.
     pub(crate) fn next_account_timestamp(&mut self) -> Timestamp {
-        self.accounts += 1;
-        Timestamp::new(self.day_start_ns() + self.accounts - 1)
+        self.day_account_count += 1;
+        Timestamp::new(self.day_start_ns() + self.day_account_count - 1)
     }
 
     /// Returns the timestamp of the day's next row, based on the file alone.
     pub(crate) fn next_transfer_timestamp(&mut self) -> Timestamp {
-        self.transfers += 1;
-        Timestamp::new(self.day_start_ns() + NANOSECONDS_PER_SECOND + self.transfers - 1)
+        self.day_transfer_count += 1;
+        Timestamp::new(self.day_start_ns() + NANOSECONDS_PER_SECOND + self.day_transfer_count - 1)
     }
 }
 
@@ -76,11 +76,11 @@ fn days_since_epoch(timestamp: Timestamp) -> u64 {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum OriginalDateField {
     /// `user_data_32`
-    Short,
+    UserData32,
     /// `user_data_64`
-    Long,
+    UserData64,
     /// `user_data_128`
-    Wide,
+    UserData128,
     /// No field is available: the mapping uses all three user data fields.
     None,
 }
@@ -88,10 +88,10 @@ pub(crate) enum OriginalDateField {
 impl OriginalDateField {
     /// Returns the smallest field that a mapping leaves free.
     pub(crate) fn smallest_unused_field(rule: &UserDataRule) -> Self {
-        match (&rule.short, &rule.long, &rule.wide) {
-            (None, _, _) => Self::Short,
-            (Some(_), None, _) => Self::Long,
-            (Some(_), Some(_), None) => Self::Wide,
+        match (&rule.number_32, &rule.number_64, &rule.number_128) {
+            (None, _, _) => Self::UserData32,
+            (Some(_), None, _) => Self::UserData64,
+            (Some(_), Some(_), None) => Self::UserData128,
             (Some(_), Some(_), Some(_)) => Self::None,
         }
     }
@@ -99,9 +99,9 @@ impl OriginalDateField {
     /// Returns the transfer with `day` stored in the field. Zero clears it.
     pub(crate) fn store_original_date(self, transfer: Transfer, day: u32) -> Transfer {
         match self {
-            Self::Short => Transfer { user_data_32: day, ..transfer },
-            Self::Long => Transfer { user_data_64: u64::from(day), ..transfer },
-            Self::Wide => Transfer { user_data_128: u128::from(day), ..transfer },
+            Self::UserData32 => Transfer { user_data_32: day, ..transfer },
+            Self::UserData64 => Transfer { user_data_64: u64::from(day), ..transfer },
+            Self::UserData128 => Transfer { user_data_128: u128::from(day), ..transfer },
             Self::None => transfer,
         }
     }
@@ -110,9 +110,9 @@ impl OriginalDateField {
     /// date.
     pub(crate) fn belongs_to_day(self, transfer: &Transfer, day: u32) -> bool {
         let stored_day = match self {
-            Self::Short => u128::from(transfer.user_data_32),
-            Self::Long => u128::from(transfer.user_data_64),
-            Self::Wide => transfer.user_data_128,
+            Self::UserData32 => u128::from(transfer.user_data_32),
+            Self::UserData64 => u128::from(transfer.user_data_64),
+            Self::UserData128 => transfer.user_data_128,
             Self::None => 0,
         };
         if stored_day == 0 {
@@ -131,7 +131,9 @@ mod tests {
     fn original_day_is_preserved_when_posted_late() {
         let booked =
             Transfer { timestamp: Timestamp::new(20 * NANOSECONDS_PER_DAY + 5), ..Transfer::default() };
-        for field in [OriginalDateField::Short, OriginalDateField::Long, OriginalDateField::Wide] {
+        for field in
+            [OriginalDateField::UserData32, OriginalDateField::UserData64, OriginalDateField::UserData128]
+        {
             assert!(field.belongs_to_day(&booked, 20));
             let late = field.store_original_date(booked, 7);
             assert!(field.belongs_to_day(&late, 7) && !field.belongs_to_day(&late, 20));

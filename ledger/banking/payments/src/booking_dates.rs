@@ -19,7 +19,7 @@ pub struct RescheduledItems {
     /// The booking date, or `None` if the rules require the items to be rejected.
     pub booked_on: Option<Day>,
     /// The number of items.
-    pub items: u64,
+    pub item_count: u64,
     /// The reason for the change.
     pub reason: DateShiftReason,
 }
@@ -67,7 +67,7 @@ pub struct LateSubmission {
 impl LateSubmission {
     /// Returns the arrival of a submitted file, unless all its due items can be executed at once.
     pub(crate) fn from_submission(rules: &PaymentFileRules, submission: &Submission<'_>) -> Option<Self> {
-        let executes_from = rules.earliest_business_day(submission.today, submission.now);
+        let executes_from = rules.earliest_business_day(submission.today, submission.local_time);
         (executes_from > submission.today).then_some(Self { received_on: submission.today, executes_from })
     }
 
@@ -86,13 +86,14 @@ impl FileInspection {
     #[must_use]
     pub fn for_new_ledger(mut self, rules: &PaymentFileRules) -> Self {
         let loans = |(day, [_, loans]): (&Day, &[u64; 2])| (*loans > 0).then_some(*day);
-        let first = self.checked.days.iter().find_map(loans);
+        let first = self.validation_summary.item_counts_by_date.iter().find_map(loans);
         let first = first.filter(|day| {
-            rules.dates.past == PastDatePolicy::AsStated && is_before_first_item_date(*day, &self.file)
+            rules.dates.past_date_policy == PastDatePolicy::AsStated
+                && is_before_first_item_date(*day, &self.registry_record)
         });
         if let Some(day) = first {
-            self.file.first_on = BusinessDate::new(day.number());
-            self.starts_on = Some(day);
+            self.registry_record.first_on = BusinessDate::new(day.number());
+            self.initial_business_date = Some(day);
         }
         self
     }
@@ -103,12 +104,13 @@ impl FileInspection {
         rules: &PaymentFileRules,
         submission: &Submission<'_>,
     ) -> Vec<RescheduledItems> {
-        let today = self.starts_on.unwrap_or(submission.today);
-        let earliest =
-            self.starts_on.unwrap_or_else(|| rules.earliest_business_day(submission.today, submission.now));
+        let today = self.initial_business_date.unwrap_or(submission.today);
+        let earliest = self
+            .initial_business_date
+            .unwrap_or_else(|| rules.earliest_business_day(submission.today, submission.local_time));
         let holidays = rules.holiday_calendar().unwrap_or_default();
         let mut rescheduled_items = Vec::new();
-        for (&requested_on, &[transfers, loans]) in &self.checked.days {
+        for (&requested_on, &[transfers, loans]) in &self.validation_summary.item_counts_by_date {
             let rolled = holidays.rolled(requested_on);
             let booked_on = rolled.max(earliest);
             let is_past = rolled < today;
@@ -120,19 +122,20 @@ impl FileInspection {
                 DateShiftReason::CutOff
             };
             // A loan that is valued from its own date is never moved, regardless of when it is entered.
-            let keeps_day = is_past && rules.dates.past == PastDatePolicy::AsStated;
-            let items = if keeps_day { transfers } else { transfers + loans };
-            let instant = self.checked.instant_days.get(&requested_on).copied().unwrap_or(0);
-            let instant = if self.checked.executes_instantly() { instant } else { 0 };
-            let is_rejected = is_past && rules.dates.past == PastDatePolicy::Refuse;
+            let keeps_day = is_past && rules.dates.past_date_policy == PastDatePolicy::AsStated;
+            let item_count = if keeps_day { transfers } else { transfers + loans };
+            let instant =
+                self.validation_summary.instant_counts_by_date.get(&requested_on).copied().unwrap_or(0);
+            let instant = if self.validation_summary.executes_instantly() { instant } else { 0 };
+            let is_rejected = is_past && rules.dates.past_date_policy == PastDatePolicy::Refuse;
             let groups = [
                 (instant, requested_on.max(today), DateShiftReason::Past),
-                (items - instant, booked_on, reason),
+                (item_count - instant, booked_on, reason),
             ];
-            for (items, booked_on, reason) in groups {
-                if booked_on != requested_on && items > 0 {
+            for (item_count, booked_on, reason) in groups {
+                if booked_on != requested_on && item_count > 0 {
                     let booked_on = (!is_rejected).then_some(booked_on);
-                    rescheduled_items.push(RescheduledItems { requested_on, booked_on, items, reason });
+                    rescheduled_items.push(RescheduledItems { requested_on, booked_on, item_count, reason });
                 }
             }
         }
@@ -148,7 +151,7 @@ fn is_before_first_item_date(day: Day, file: &BatchFile) -> bool {
 /// file's loans start.
 pub(crate) fn initial_business_date(file: &BatchFile, rules: &PaymentFileRules, calendar: Day) -> Day {
     let first_on = Day::from_number(file.first_on.get()).filter(|_| !file.first_on.is_zero());
-    match (rules.dates.past, first_on) {
+    match (rules.dates.past_date_policy, first_on) {
         (PastDatePolicy::AsStated, Some(first_on)) => first_on.min(calendar),
         (PastDatePolicy::AsStated | PastDatePolicy::Today | PastDatePolicy::Refuse, _) => calendar,
     }

@@ -32,46 +32,47 @@ pub const FILE_ITEMS_MAX: u64 = 1 << 30;
 #[derive(Clone, Debug)]
 pub struct CheckedFile {
     /// The file's header.
-    pub head: FileHeader,
+    pub header: FileHeader,
     /// The file format.
     pub format: PaymentFileFormat,
     /// The number of items.
-    pub items: u64,
+    pub item_count: u64,
     /// The sum of the items in major units, regardless of currency.
-    pub sum: ControlSum,
+    pub control_sum: ControlSum,
     /// The sum in minor units if there is one currency, otherwise zero.
-    pub minor: u128,
+    pub total_minor_units: u128,
     /// The sum in minor units for each currency, by numeric code.
     pub currency_sums: BTreeMap<u32, u128>,
     /// The numeric code of that currency, or zero.
     pub ledger: u32,
     /// The earliest execution date, if every item specifies one.
-    pub first_on: Option<Day>,
+    pub first_execution_date: Option<Day>,
     /// Whether all items are for the same day.
-    pub is_one_day: bool,
+    pub has_single_execution_date: bool,
     /// The dates that items specify, each with its number of transfers and of loan events.
-    pub days: BTreeMap<Day, [u64; 2]>,
+    pub item_counts_by_date: BTreeMap<Day, [u64; 2]>,
     /// The number of instant transfers on each of those dates that has any.
-    pub instant_days: BTreeMap<Day, u64>,
+    pub instant_counts_by_date: BTreeMap<Day, u64>,
     /// The number of items of each kind: transfers, disbursements, repayments.
     pub action_counts: [u64; 3],
     /// Whether any item requests the amount due, which a control sum cannot include in advance.
     pub requests_amount_due: bool,
     /// The number of items that cannot be executed as written.
-    pub errors: u64,
+    pub invalid_item_count: u64,
     /// The first few invalid items, with their 1-based positions.
-    pub listed_errors: Vec<(u64, String, ItemError)>,
+    pub error_samples: Vec<(u64, String, ItemError)>,
     /// Hashes of candidate duplicates: items with the same id, instruction and block.
-    pub duplicates: HashSet<u64>,
+    pub duplicate_hashes: HashSet<u64>,
     /// Hashes of the ids that several items share.
-    pub shared_ids: HashSet<u64>,
+    pub repeated_id_hashes: HashSet<u64>,
 }
 
 impl CheckedFile {
     /// Returns whether instant transfers are executed without waiting for a business day. In an all-or-nothing
     /// file they wait for any other items.
     pub(crate) fn executes_instantly(&self) -> bool {
-        self.head.acceptance == Acceptance::Items || self.instant_days.values().sum::<u64>() == self.items
+        self.header.acceptance_mode == Acceptance::Items
+            || self.instant_counts_by_date.values().sum::<u64>() == self.item_count
     }
 
     /// Returns the total of each currency in major units, with the currency's code.
@@ -93,14 +94,14 @@ pub fn validate_file(
     let mut validator = FileValidator::default();
     while let Some(record) = source.next_element()? {
         match record {
-            FileElement::Header(head) => validator.head = *head,
+            FileElement::Header(head) => validator.header = *head,
             FileElement::Block(block) => {
                 validator.verify_block_totals()?;
                 validator.block = *block;
             }
             FileElement::Item(item) => {
                 validator.validate_item(&item)?;
-                on_progress(validator.items);
+                on_progress(validator.item_count);
             }
         }
     }
@@ -110,33 +111,33 @@ pub fn validate_file(
 
 #[derive(Default)]
 struct FileValidator {
-    head: FileHeader,
+    header: FileHeader,
     block: PaymentBlock,
-    block_items: u64,
+    block_item_count: u64,
     block_sum: ControlSum,
-    items: u64,
-    sum: ControlSum,
-    minor: u128,
+    item_count: u64,
+    control_sum: ControlSum,
+    total_minor_units: u128,
     currency_sums: BTreeMap<u32, u128>,
     ledger: Option<u32>,
-    first_on: Option<Day>,
+    first_execution_date: Option<Day>,
     has_immediate_items: bool,
-    last_on: Option<Day>,
-    days: BTreeMap<Day, [u64; 2]>,
-    instant_days: BTreeMap<Day, u64>,
+    last_execution_date: Option<Day>,
+    item_counts_by_date: BTreeMap<Day, [u64; 2]>,
+    instant_counts_by_date: BTreeMap<Day, u64>,
     action_counts: [u64; 3],
     requests_amount_due: bool,
-    errors: u64,
-    listed_errors: Vec<(u64, String, ItemError)>,
+    invalid_item_count: u64,
+    error_samples: Vec<(u64, String, ItemError)>,
     id_hashes: DuplicateDetector,
     full_key_hashes: DuplicateDetector,
 }
 
 impl FileValidator {
     fn validate_item(&mut self, item: &PaymentItem) -> Result<(), FileError> {
-        self.items += 1;
-        self.block_items += 1;
-        if self.items > FILE_ITEMS_MAX {
+        self.item_count += 1;
+        self.block_item_count += 1;
+        if self.item_count > FILE_ITEMS_MAX {
             return Err(FileError::malformed("", format!("more than {FILE_ITEMS_MAX} items"))
                 .with_help("split the file"));
         }
@@ -159,9 +160,10 @@ impl FileValidator {
         let sum = item.control_sum();
         let overflow =
             || FileError::with_reason(Reason::AmountInvalid, "", "the sum of the items is too large");
-        self.sum = self.sum.checked_add(sum).ok_or_else(overflow)?;
+        self.control_sum = self.control_sum.checked_add(sum).ok_or_else(overflow)?;
         self.block_sum = self.block_sum.checked_add(sum).ok_or_else(overflow)?;
-        self.minor = self.minor.checked_add(item.specified_amount()).ok_or_else(overflow)?;
+        self.total_minor_units =
+            self.total_minor_units.checked_add(item.specified_amount()).ok_or_else(overflow)?;
         if item.amount != 0 {
             // This cannot overflow, because the sum over all currencies did not.
             *self.currency_sums.entry(item.ledger).or_default() += item.specified_amount();
@@ -169,15 +171,17 @@ impl FileValidator {
         if item.amount != 0 && *self.ledger.get_or_insert(item.ledger) != item.ledger {
             self.ledger = Some(0);
         }
-        match item.on {
+        match item.execution_date {
             Some(on) => {
-                self.first_on = Some(self.first_on.map_or(on, |first| first.min(on)));
-                self.last_on = self.last_on.max(Some(on));
-                if self.days.len() < DISTINCT_ITEM_DATES_MAX || self.days.contains_key(&on) {
-                    self.days.entry(on).or_default()
+                self.first_execution_date = Some(self.first_execution_date.map_or(on, |first| first.min(on)));
+                self.last_execution_date = self.last_execution_date.max(Some(on));
+                if self.item_counts_by_date.len() < DISTINCT_ITEM_DATES_MAX
+                    || self.item_counts_by_date.contains_key(&on)
+                {
+                    self.item_counts_by_date.entry(on).or_default()
                         [usize::from(item.operation != ItemOperation::Transfer)] += 1;
                     if item.is_instant {
-                        *self.instant_days.entry(on).or_default() += 1;
+                        *self.instant_counts_by_date.entry(on).or_default() += 1;
                     }
                 }
             }
@@ -187,24 +191,27 @@ impl FileValidator {
     }
 
     fn record_item_error(&mut self, id: &str, error: ItemError) {
-        self.errors += 1;
-        if self.listed_errors.len() < LISTED_ERRORS_MAX {
-            self.listed_errors.push((self.items, id.to_owned(), error));
+        self.invalid_item_count += 1;
+        if self.error_samples.len() < LISTED_ERRORS_MAX {
+            self.error_samples.push((self.item_count, id.to_owned(), error));
         }
     }
 
     fn verify_block_totals(&mut self) -> Result<(), FileError> {
         let location = format!("block '{}'", self.block.id);
-        let verified =
-            verify_totals(&location, (self.block.items, self.block_items), (self.block.sum, self.block_sum));
+        let verified = verify_totals(
+            &location,
+            (self.block.declared_item_count, self.block_item_count),
+            (self.block.declared_control_sum, self.block_sum),
+        );
         verified.map_err(|error| self.with_likely_cause(error))?;
-        (self.block_items, self.block_sum) = (0, ControlSum::default());
+        (self.block_item_count, self.block_sum) = (0, ControlSum::default());
         Ok(())
     }
 
     /// Adds the likely cause to a control sum mismatch, which is usually an amount that cannot be parsed.
     fn with_likely_cause(&self, error: FileError) -> FileError {
-        let invalid_amount = self.listed_errors.iter().find(|(_, _, error)| {
+        let invalid_amount = self.error_samples.iter().find(|(_, _, error)| {
             [Reason::AmountInvalid, Reason::AmountZero, Reason::AmountNotAllowed].contains(&error.reason)
         });
         match invalid_amount {
@@ -223,40 +230,43 @@ impl FileValidator {
     }
 
     fn finish(self, format: PaymentFileFormat) -> Result<CheckedFile, FileError> {
-        if self.items == 0 {
+        if self.item_count == 0 {
             return Err(FileError::malformed("", message!("error-file-has-no-items")));
         }
-        let verified =
-            verify_totals("group header", (self.head.items, self.items), (self.head.sum, self.sum));
+        let verified = verify_totals(
+            "group header",
+            (self.header.declared_item_count, self.item_count),
+            (self.header.declared_control_sum, self.control_sum),
+        );
         verified.map_err(|error| self.with_likely_cause(error))?;
-        let shared_ids =
+        let repeated_id_hashes =
             self.id_hashes.into_duplicate_hashes().map_err(|error| external_sort_error(&error))?;
-        let duplicates = if shared_ids.is_empty() {
+        let duplicate_hashes = if repeated_id_hashes.is_empty() {
             Ok(HashSet::new())
         } else {
             self.full_key_hashes.into_duplicate_hashes()
         };
-        let duplicates = duplicates.map_err(|error| external_sort_error(&error))?;
+        let duplicate_hashes = duplicate_hashes.map_err(|error| external_sort_error(&error))?;
         let ledger = self.ledger.unwrap_or(0);
         Ok(CheckedFile {
-            head: self.head,
+            header: self.header,
             format,
-            items: self.items,
-            sum: self.sum,
-            minor: if ledger == 0 { 0 } else { self.minor },
+            item_count: self.item_count,
+            control_sum: self.control_sum,
+            total_minor_units: if ledger == 0 { 0 } else { self.total_minor_units },
             currency_sums: self.currency_sums,
             ledger,
-            first_on: self.first_on.filter(|_| !self.has_immediate_items),
-            is_one_day: self.first_on == self.last_on
-                && !(self.has_immediate_items && self.first_on.is_some()),
-            days: self.days,
-            instant_days: self.instant_days,
+            first_execution_date: self.first_execution_date.filter(|_| !self.has_immediate_items),
+            has_single_execution_date: self.first_execution_date == self.last_execution_date
+                && !(self.has_immediate_items && self.first_execution_date.is_some()),
+            item_counts_by_date: self.item_counts_by_date,
+            instant_counts_by_date: self.instant_counts_by_date,
             action_counts: self.action_counts,
             requests_amount_due: self.requests_amount_due,
-            errors: self.errors,
-            listed_errors: self.listed_errors,
-            duplicates,
-            shared_ids,
+            invalid_item_count: self.invalid_item_count,
+            error_samples: self.error_samples,
+            duplicate_hashes,
+            repeated_id_hashes,
         })
     }
 }

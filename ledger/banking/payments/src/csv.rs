@@ -38,7 +38,7 @@ const LOOKAHEAD_ROWS: usize = 1_024;
 
 /// The kind of record to return next.
 enum NextCsvElement {
-    Head,
+    Header,
     Block,
     Rows,
 }
@@ -60,7 +60,7 @@ pub struct CsvFile<'a, R> {
     lookahead: VecDeque<NumberedRow>,
     /// The sum of the rows so far.
     sum: ControlSum,
-    next: NextCsvElement,
+    next_element: NextCsvElement,
 }
 
 impl<'a, R: Read> CsvFile<'a, R> {
@@ -77,7 +77,7 @@ impl<'a, R: Read> CsvFile<'a, R> {
             // A comma is the default in the rules, so in that case the delimiter is detected from the file.
             delimiter: Some(byte(rules.csv.delimiter)).filter(|delimiter| *delimiter != b','),
             quote: byte(rules.csv.quote),
-            columns: names.chain(rules.csv.columns.values().cloned()).collect(),
+            expected_column_names: names.chain(rules.csv.columns.values().cloned()).collect(),
             row_bytes_max: ROW_BYTES_MAX,
             ..TableConfig::default()
         };
@@ -89,10 +89,10 @@ impl<'a, R: Read> CsvFile<'a, R> {
             columns,
             defaults: rows::default_field_values(rules),
             separators: rules.csv.separators(),
-            column_hints: ColumnHints::with_date_order(rules.csv.dates),
+            column_hints: ColumnHints::with_date_order(rules.csv.date_order),
             lookahead: VecDeque::new(),
             sum: ControlSum::default(),
-            next: NextCsvElement::Head,
+            next_element: NextCsvElement::Header,
         };
         file.look_ahead()?;
         Ok(file)
@@ -195,13 +195,13 @@ impl<'a, R: Read> CsvFile<'a, R> {
 
 impl<R: Read> ItemSource for CsvFile<'_, R> {
     fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
-        match self.next {
-            NextCsvElement::Head => {
-                self.next = NextCsvElement::Block;
+        match self.next_element {
+            NextCsvElement::Header => {
+                self.next_element = NextCsvElement::Block;
                 Ok(Some(FileElement::Header(Box::default())))
             }
             NextCsvElement::Block => {
-                self.next = NextCsvElement::Rows;
+                self.next_element = NextCsvElement::Rows;
                 Ok(Some(FileElement::Block(Box::<PaymentBlock>::default())))
             }
             NextCsvElement::Rows => self.read_next_row(),
@@ -417,9 +417,9 @@ fn map_fields_to_columns(
 fn file_error(error: &TableError) -> FileError {
     match error {
         TableError::Encoding(encoding) => encoding_error(encoding),
-        TableError::Columns { .. }
+        TableError::TooManyCells { .. }
         | TableError::Truncated { .. }
-        | TableError::TooLong { .. }
+        | TableError::RowTooLong { .. }
         | TableError::Unreadable { .. } => {
             FileError::malformed(message!("error-line", line = error.line()), error.message())
         }
@@ -428,7 +428,7 @@ fn file_error(error: &TableError) -> FileError {
 
 /// Builds the error for a file whose encoding differs from the one used to read it.
 pub(crate) fn encoding_error(error: &EncodingError) -> FileError {
-    let (line, likely) = (error.line, error.likely);
+    let (line, likely) = (error.line, error.likely_encoding);
     let file_error =
         FileError::malformed(message!("error-line", line), TableError::Encoding(*error).message());
     if likely == TextEncoding::UTF_8 {

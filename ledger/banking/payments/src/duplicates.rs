@@ -16,37 +16,45 @@ const HASHES_PER_READ: usize = 512;
 /// A duplicate detector for hashes, based on an external merge sort.
 #[derive(Default)]
 pub(crate) struct DuplicateDetector {
-    run: Vec<u64>,
-    file: Option<File>,
+    buffered_hashes: Vec<u64>,
+    spill_file: Option<File>,
     /// The number of runs in the file. Each has [`HASHES_PER_SORTED_RUN`] hashes.
-    runs: u64,
+    spilled_run_count: u64,
 }
 
 impl DuplicateDetector {
     pub(crate) fn push(&mut self, hash: u64) -> io::Result<()> {
-        self.run.push(hash);
-        if self.run.len() < HASHES_PER_SORTED_RUN {
+        self.buffered_hashes.push(hash);
+        if self.buffered_hashes.len() < HASHES_PER_SORTED_RUN {
             return Ok(());
         }
-        self.run.sort_unstable();
-        if self.file.is_none() {
-            self.file = Some(tempfile::tempfile()?);
+        self.buffered_hashes.sort_unstable();
+        if self.spill_file.is_none() {
+            self.spill_file = Some(tempfile::tempfile()?);
         }
-        let Some(file) = &mut self.file else { return Ok(()) };
-        let bytes: Vec<u8> = self.run.iter().flat_map(|hash| hash.to_le_bytes()).collect();
+        let Some(file) = &mut self.spill_file else { return Ok(()) };
+        let bytes: Vec<u8> = self.buffered_hashes.iter().flat_map(|hash| hash.to_le_bytes()).collect();
         file.write_all(&bytes)?;
-        self.runs += 1;
-        self.run.clear();
+        self.spilled_run_count += 1;
+        self.buffered_hashes.clear();
         Ok(())
     }
 
     /// Returns the hashes that were pushed more than once.
     pub(crate) fn into_duplicate_hashes(mut self) -> io::Result<HashSet<u64>> {
-        self.run.sort_unstable();
-        let in_file =
-            self.file.iter().flat_map(|file| (0..self.runs).map(move |run| SortedRun::from_file(file, run)));
+        self.buffered_hashes.sort_unstable();
+        let in_file = self
+            .spill_file
+            .iter()
+            .flat_map(|file| (0..self.spilled_run_count).map(move |run| SortedRun::from_file(file, run)));
         let mut runs: Vec<SortedRun<'_>> = in_file.collect();
-        runs.push(SortedRun { file: None, block: self.run, next: 0, offset: 0, end: 0 });
+        runs.push(SortedRun {
+            file: None,
+            buffer: self.buffered_hashes,
+            buffer_index: 0,
+            offset: 0,
+            end_offset: 0,
+        });
         let mut heap = BinaryHeap::new();
         for (number, run) in runs.iter_mut().enumerate() {
             heap.extend(run.next()?.map(|hash| Reverse((hash, number))));
@@ -66,33 +74,39 @@ impl DuplicateDetector {
 /// A sequential reader of one sorted run.
 struct SortedRun<'a> {
     file: Option<&'a File>,
-    block: Vec<u64>,
-    next: usize,
+    buffer: Vec<u64>,
+    buffer_index: usize,
     /// The byte range of the file that has not been read yet.
     offset: u64,
-    end: u64,
+    end_offset: u64,
 }
 
 impl<'a> SortedRun<'a> {
     fn from_file(file: &'a File, run: u64) -> Self {
         let bytes = HASHES_PER_SORTED_RUN as u64 * 8;
-        Self { file: Some(file), block: Vec::new(), next: 0, offset: run * bytes, end: (run + 1) * bytes }
+        Self {
+            file: Some(file),
+            buffer: Vec::new(),
+            buffer_index: 0,
+            offset: run * bytes,
+            end_offset: (run + 1) * bytes,
+        }
     }
 
     fn next(&mut self) -> io::Result<Option<u64>> {
-        if self.next == self.block.len()
-            && let Some(file) = self.file.filter(|_| self.offset < self.end)
+        if self.buffer_index == self.buffer.len()
+            && let Some(file) = self.file.filter(|_| self.offset < self.end_offset)
         {
             let mut bytes = [0; HASHES_PER_READ * 8];
             file.read_exact_at(&mut bytes, self.offset)?;
             self.offset += bytes.len() as u64;
-            self.block.clear();
+            self.buffer.clear();
             let words = bytes.chunks_exact(8).map(|word| word.try_into().unwrap_or_default());
-            self.block.extend(words.map(u64::from_le_bytes));
-            self.next = 0;
+            self.buffer.extend(words.map(u64::from_le_bytes));
+            self.buffer_index = 0;
         }
-        let hash = self.block.get(self.next).copied();
-        self.next += 1;
+        let hash = self.buffer.get(self.buffer_index).copied();
+        self.buffer_index += 1;
         Ok(hash)
     }
 }

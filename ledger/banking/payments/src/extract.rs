@@ -23,22 +23,22 @@ const FRAME_BYTES_MAX: usize = 1 << 20;
 pub(crate) struct ParseCacheWriter<S, W: Write> {
     source: S,
     out: W,
-    texts: RecordWriter<W>,
+    remittance_writer: RecordWriter<W>,
     frame: Vec<u8>,
     /// Whether a write failed, which leaves the cache truncated.
     write_failed: bool,
 }
 
 impl<S: ItemSource, W: Write> ParseCacheWriter<S, W> {
-    pub(crate) fn new(source: S, mut out: W, texts: W) -> Self {
-        let texts = RecordWriter::new(texts);
+    pub(crate) fn new(source: S, mut out: W, remittance_writer: W) -> Self {
+        let remittance_writer = RecordWriter::new(remittance_writer);
         let write_failed = out.write_all(&format::PARSE_CACHE_FORMAT.header()).is_err();
-        Self { source, out, texts, frame: Vec::with_capacity(FRAME_BYTES * 2), write_failed }
+        Self { source, out, remittance_writer, frame: Vec::with_capacity(FRAME_BYTES * 2), write_failed }
     }
 
     /// Ensures that the payers' remittance texts are written.
     pub(crate) fn finish(self) -> std::io::Result<()> {
-        self.texts.finish()
+        self.remittance_writer.finish()
     }
 
     fn flush_frame(&mut self) {
@@ -56,7 +56,7 @@ impl<S: ItemSource, W: Write> ItemSource for ParseCacheWriter<S, W> {
         if let Some(record) = &record {
             let write_error =
                 |error: std::io::Error| FileError::with_reason(Reason::Narrative, "", error.to_string());
-            self.texts.append(record, self.source.format()).map_err(write_error)?;
+            self.remittance_writer.append(record, self.source.format()).map_err(write_error)?;
         }
         if !self.write_failed {
             FrameWriter(&mut self.frame).write_record(record.as_ref(), self.source.format());
@@ -82,10 +82,10 @@ pub(crate) struct ParseCacheReader<'a, R> {
     /// Whether the start of the cache has been read.
     has_started: bool,
     /// The number of records read.
-    count: u64,
-    open: Box<dyn Fn() -> Result<Box<dyn ItemSource + 'a>, FileError> + 'a>,
+    records_read: u64,
+    open_original: Box<dyn Fn() -> Result<Box<dyn ItemSource + 'a>, FileError> + 'a>,
     /// The original file, after falling back to it.
-    file: Option<Box<dyn ItemSource + 'a>>,
+    fallback_source: Option<Box<dyn ItemSource + 'a>>,
 }
 
 #[allow(
@@ -93,14 +93,23 @@ pub(crate) struct ParseCacheReader<'a, R> {
     reason = "the outer `None` means an invalid extract, the inner `None` means the end of the records"
 )]
 impl<'a, R: Read> ParseCacheReader<'a, R> {
-    /// Creates a reader. `open` opens the original file.
+    /// Creates a reader. `open_original` opens the original file.
     pub(crate) fn new(
         reader: R,
-        open: impl Fn() -> Result<Box<dyn ItemSource + 'a>, FileError> + 'a,
+        open_original: impl Fn() -> Result<Box<dyn ItemSource + 'a>, FileError> + 'a,
     ) -> Self {
-        let open = Box::new(open);
+        let open_original = Box::new(open_original);
         let (frame, format) = (Vec::new(), PaymentFileFormat::Csv);
-        Self { reader, frame, offset: 0, format, has_started: false, count: 0, open, file: None }
+        Self {
+            reader,
+            frame,
+            offset: 0,
+            format,
+            has_started: false,
+            records_read: 0,
+            open_original,
+            fallback_source: None,
+        }
     }
 
     /// Returns the next record, `Some(None)` at the end, or `None` if the cache is invalid.
@@ -136,8 +145,8 @@ impl<'a, R: Read> ParseCacheReader<'a, R> {
 
     /// Opens the original file and skips the records that were already read.
     fn fall_back_to_original_file(&mut self) -> Result<Box<dyn ItemSource + 'a>, FileError> {
-        let mut file = (self.open)()?;
-        for _ in 0..self.count {
+        let mut file = (self.open_original)()?;
+        for _ in 0..self.records_read {
             file.next_element()?;
         }
         Ok(file)
@@ -146,18 +155,18 @@ impl<'a, R: Read> ParseCacheReader<'a, R> {
 
 impl<R: Read> ItemSource for ParseCacheReader<'_, R> {
     fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
-        if self.file.is_none() {
+        if self.fallback_source.is_none() {
             if let Some(record) = self.read() {
-                self.count += 1;
+                self.records_read += 1;
                 return Ok(record);
             }
-            self.file = Some(self.fall_back_to_original_file()?);
+            self.fallback_source = Some(self.fall_back_to_original_file()?);
         }
-        self.file.as_mut().map_or(Ok(None), ItemSource::next_element)
+        self.fallback_source.as_mut().map_or(Ok(None), ItemSource::next_element)
     }
 
     fn format(&self) -> PaymentFileFormat {
-        self.file.as_ref().map_or(self.format, ItemSource::format)
+        self.fallback_source.as_ref().map_or(self.format, ItemSource::format)
     }
 }
 

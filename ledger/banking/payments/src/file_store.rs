@@ -89,9 +89,9 @@ impl From<FileError> for FileStoreError {
 impl From<FileStoreError> for RunError {
     fn from(error: FileStoreError) -> Self {
         match error {
-            FileStoreError::Rejected(error) => Self::File(error),
+            FileStoreError::Rejected(error) => Self::InvalidFile(error),
             FileStoreError::Io(path, error) => {
-                Self::Spool(io::Error::new(error.kind(), format!("{}: {error}", path.display())))
+                Self::OutcomeStorage(io::Error::new(error.kind(), format!("{}: {error}", path.display())))
             }
         }
     }
@@ -127,8 +127,10 @@ impl FileStore {
             fs::remove_dir_all(&draft).map_err(io_error_at(&draft))?;
         }
         fs::create_dir(&draft).map_err(io_error_at(&draft))?;
-        let queries =
-            LedgerQueries { commands: &|| books.command_count(), known: &|ids| known_accounts(books, ids) };
+        let queries = LedgerQueries {
+            read_command_count: &|| books.command_count(),
+            existing_accounts: &|ids| known_accounts(books, ids),
+        };
         let inspected =
             write_staging_directory(&draft, path, (rules, rules_text), submission, &queries, on_progress);
         let has_no_day = books.business_date().is_ok_and(|known| known.is_none());
@@ -136,12 +138,12 @@ impl FileStore {
             inspected.map(|inspected| if has_no_day { inspected.for_new_ledger(rules) } else { inspected });
         let result = inspected.and_then(|inspected| {
             // A file that sets the ledger's first business date is not bound by today's cut-off.
-            if let Some(arrival) =
-                LateSubmission::from_submission(rules, submission).filter(|_| inspected.starts_on.is_none())
+            if let Some(arrival) = LateSubmission::from_submission(rules, submission)
+                .filter(|_| inspected.initial_business_date.is_none())
             {
                 write_file_durably(&draft.join(LATE_ARRIVAL_FILE), arrival.encode().as_bytes())?;
             }
-            self.commit_staging_directory(books, &draft, &inspected.file).map(|()| inspected)
+            self.commit_staging_directory(books, &draft, &inspected.registry_record).map(|()| inspected)
         });
         if result.is_err() {
             // Discard a rejected file. If removal fails, the next draft overwrites it.
@@ -194,7 +196,7 @@ impl FileStore {
         given: &RegistrationSummary,
         nodes: &dyn RemittanceNodes,
     ) -> Result<Vec<String>, RunError> {
-        let Some((directory, key)) = &given.texts else { return Ok(Vec::new()) };
+        let Some((directory, key)) = &given.remittance_location else { return Ok(Vec::new()) };
         Ok(texts::replicate_texts(directory, *key, nodes).map_err(io_error_at(directory))??)
     }
 

@@ -75,15 +75,15 @@ mod tests {
 
         let outcomes = dir.path().join("outcomes");
         let mut spool = OutcomeFile::open(&outcomes).unwrap();
-        let outcome = |status, moved| ItemOutcome {
+        let outcome = |status, transferred_amount| ItemOutcome {
             status,
             timestamp: Timestamp::new(1_780_000_000_000_000_000),
-            moved,
+            transferred_amount,
         };
         let item_outcomes = [
             (0, outcome(ItemStatus::Transfer(CreateTransferStatus::Created), 1_050)),
             (1, outcome(ItemStatus::Loan(0), 100)),
-            (2, outcome(ItemStatus::Short, 5)),
+            (2, outcome(ItemStatus::ShortfallToRetry, 5)),
             (3, ItemOutcome::rejected(Reason::AmountNotAllowed)),
         ];
         spool.write_outcomes(&item_outcomes).unwrap();

@@ -45,18 +45,18 @@ impl FrameWriter<'_> {
                 self.write_size(
                     FORMATS.iter().position(|candidate| *candidate == format).unwrap_or_default(),
                 );
-                for text in [&head.message_id, &head.initiator, &head.created] {
+                for text in [&head.message_id, &head.initiator, &head.created_at] {
                     self.write_text(text);
                 }
-                self.write_optional(head.items.map(u128::from));
-                self.write_optional(head.sum.map(|sum| sum.0));
-                self.0.push(u8::from(head.acceptance != Acceptance::Items));
+                self.write_optional(head.declared_item_count.map(u128::from));
+                self.write_optional(head.declared_control_sum.map(|sum| sum.0));
+                self.0.push(u8::from(head.acceptance_mode != Acceptance::Items));
             }
             Some(FileElement::Block(block)) => {
                 self.0.push(TAG_BLOCK);
                 self.write_text(&block.id);
-                self.write_optional(block.items.map(u128::from));
-                self.write_optional(block.sum.map(|sum| sum.0));
+                self.write_optional(block.declared_item_count.map(u128::from));
+                self.write_optional(block.declared_control_sum.map(|sum| sum.0));
             }
             Some(FileElement::Item(item)) => {
                 self.0.push(TAG_ITEM);
@@ -70,14 +70,19 @@ impl FrameWriter<'_> {
         self.write_text(&item.instruction_id);
         let operation = (item.operation, item.is_instant);
         self.write_size(OPERATIONS.iter().position(|known| *known == operation).unwrap_or_default());
-        for number in
-            [item.debit, item.credit, item.loan_id, item.product_id, item.amount, u128::from(item.ledger)]
-        {
+        for number in [
+            item.debit_account_id,
+            item.credit_account_id,
+            item.loan_id,
+            item.product_id,
+            item.amount,
+            u128::from(item.ledger),
+        ] {
             self.write_number(number);
         }
-        self.write_day(item.on);
-        self.0.push(u8::from(item.terms.is_some()));
-        if let Some(terms) = &item.terms {
+        self.write_day(item.execution_date);
+        self.0.push(u8::from(item.loan_terms.is_some()));
+        if let Some(terms) = &item.loan_terms {
             self.write_optional(terms.periods.map(u128::from));
             self.write_day(terms.first_due_on);
             self.0.push(match terms.rate {
@@ -140,16 +145,16 @@ impl<'a> FrameReader<'a> {
                 FileElement::Header(Box::new(FileHeader {
                     message_id: self.read_text()?,
                     initiator: self.read_text()?,
-                    created: self.read_text()?,
-                    items: self.read_optional()?,
-                    sum: self.read_optional()?.map(ControlSum),
-                    acceptance: if self.read_flag()? { Acceptance::Whole } else { Acceptance::Items },
+                    created_at: self.read_text()?,
+                    declared_item_count: self.read_optional()?,
+                    declared_control_sum: self.read_optional()?.map(ControlSum),
+                    acceptance_mode: if self.read_flag()? { Acceptance::Whole } else { Acceptance::Items },
                 }))
             }
             TAG_BLOCK => FileElement::Block(Box::new(PaymentBlock {
                 id: self.read_text()?,
-                items: self.read_optional()?,
-                sum: self.read_optional()?.map(ControlSum),
+                declared_item_count: self.read_optional()?,
+                declared_control_sum: self.read_optional()?.map(ControlSum),
                 party: Party::default(),
             })),
             TAG_ITEM => FileElement::Item(self.read_item()?),
@@ -166,14 +171,14 @@ impl<'a> FrameReader<'a> {
             instruction_id,
             operation,
             is_instant,
-            debit: self.read_number()?,
-            credit: self.read_number()?,
+            debit_account_id: self.read_number()?,
+            credit_account_id: self.read_number()?,
             loan_id: self.read_number()?,
             product_id: self.read_number()?,
             amount: self.read_number()?,
             ledger: self.read_number()?.try_into().ok()?,
-            on: self.read_day()?,
-            terms: if self.read_flag()? { Some(Box::new(self.read_loan_terms()?)) } else { None },
+            execution_date: self.read_day()?,
+            loan_terms: if self.read_flag()? { Some(Box::new(self.read_loan_terms()?)) } else { None },
             ..PaymentItem::default()
         };
         if self.read_flag()? {

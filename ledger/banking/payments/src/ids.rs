@@ -15,7 +15,7 @@ const FILE_KEY_NAMESPACE: Uuid = Uuid::from_u128(0x2f57_8a1c_54d3_5b0e_8c61_f3f9
 /// Derives the identifiers of one file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct FileIds {
-    key: Uuid,
+    file_key: Uuid,
 }
 
 impl FileIds {
@@ -25,27 +25,27 @@ impl FileIds {
         name.extend_from_slice(initiator.as_bytes());
         name.push(0);
         name.extend_from_slice(message_id.as_bytes());
-        Self { key: Uuid::new_v5(&FILE_KEY_NAMESPACE, &name) }
+        Self { file_key: Uuid::new_v5(&FILE_KEY_NAMESPACE, &name) }
     }
 
     /// Creates the identifiers for a file with a known key.
     pub fn from_key(key: u128) -> Self {
-        Self { key: Uuid::from_u128(key) }
+        Self { file_key: Uuid::from_u128(key) }
     }
 
     /// Returns the file's key in the registry.
     pub fn key(&self) -> u128 {
-        self.key.as_u128()
+        self.file_key.as_u128()
     }
 
     /// Returns an item's id in the ledger.
     pub fn item_id(&self, item: &PaymentItem, position: u64) -> u128 {
         let name = match (item.id_in_file(), &item.disambiguator) {
-            (Some(name), None) => return Uuid::new_v5(&self.key, name.as_bytes()).as_u128(),
+            (Some(name), None) => return Uuid::new_v5(&self.file_key, name.as_bytes()).as_u128(),
             (Some(name), Some(discriminator)) => format!("{name}\0{discriminator}"),
             (None, _) => format!("\0item {position}"),
         };
-        Uuid::new_v5(&self.key, name.as_bytes()).as_u128()
+        Uuid::new_v5(&self.file_key, name.as_bytes()).as_u128()
     }
 
     /// Derives an id from an item's id: for its loan, its hold or a further attempt.

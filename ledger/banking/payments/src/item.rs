@@ -51,13 +51,13 @@ pub struct FileHeader {
     /// The initiating party.
     pub initiator: String,
     /// Creation time, as written in the file.
-    pub created: String,
+    pub created_at: String,
     /// Declared number of items.
-    pub items: Option<u64>,
+    pub declared_item_count: Option<u64>,
     /// Declared control sum.
-    pub sum: Option<ControlSum>,
+    pub declared_control_sum: Option<ControlSum>,
     /// Whether items are accepted individually or all or nothing.
-    pub acceptance: Acceptance,
+    pub acceptance_mode: Acceptance,
 }
 
 /// A group of items with a common account or date. A file without blocks has a single unnamed one.
@@ -66,9 +66,9 @@ pub struct PaymentBlock {
     /// The block's id.
     pub id: String,
     /// Declared number of items.
-    pub items: Option<u64>,
+    pub declared_item_count: Option<u64>,
     /// Declared control sum.
-    pub sum: Option<ControlSum>,
+    pub declared_control_sum: Option<ControlSum>,
     /// The debtor of all items, or the creditor in a direct debit file.
     pub party: Party,
 }
@@ -160,9 +160,9 @@ pub struct PaymentItem {
     /// The requested operation.
     pub operation: ItemOperation,
     /// The debit account, or zero if unspecified.
-    pub debit: u128,
+    pub debit_account_id: u128,
     /// The credit account, or zero if unspecified.
-    pub credit: u128,
+    pub credit_account_id: u128,
     /// The loan, or zero if unspecified.
     pub loan_id: u128,
     /// The product of a new loan.
@@ -174,18 +174,18 @@ pub struct PaymentItem {
     /// The ISO 4217 numeric code of the currency.
     pub ledger: u32,
     /// The requested execution date. `None` means immediately.
-    pub on: Option<Day>,
+    pub execution_date: Option<Day>,
     /// Whether this is an instant transfer, to which holidays and the cut-off time do not apply.
     pub is_instant: bool,
     /// The terms specified for a new loan.
-    pub terms: Option<Box<SpecifiedTerms>>,
+    pub loan_terms: Option<Box<SpecifiedTerms>>,
     /// The validation error that prevents the item from being executed, if any.
     pub error: Option<Box<ItemError>>,
     /// Free text supplied by the payer.
-    pub texts: Option<Box<PayerTexts>>,
+    pub payer_texts: Option<Box<PayerTexts>>,
     /// Ids under which an earlier release may have opened the accounts. Kept until they are resolved against
     /// the ledger.
-    pub legacy_ids: Option<Box<LegacyIds>>,
+    pub legacy_account_ids: Option<Box<LegacyIds>>,
     /// The extra identifier that distinguishes this item from an earlier item in the file with the same id.
     pub disambiguator: Option<Box<str>>,
 }

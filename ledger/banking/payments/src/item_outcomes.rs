@@ -39,11 +39,11 @@ pub struct OutcomeFile {
     file: File,
     writer: BackgroundSyncWriter,
     /// The most recently read block, and the position of its first record.
-    block: Vec<u8>,
-    first: u64,
+    cached_block: Vec<u8>,
+    cached_block_position: u64,
     /// The end of the spool when reading started. A sequential reader needs no disk access beyond this
     /// position, even while outcomes are being written behind it.
-    end: u64,
+    end_position: u64,
 }
 
 impl OutcomeFile {
@@ -53,9 +53,9 @@ impl OutcomeFile {
     /// Returns an error if the file cannot be created or opened.
     pub fn open(path: &Path) -> io::Result<Self> {
         let file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
-        let end = file.metadata()?.len().div_ceil(RECORD_BYTES as u64);
+        let end_position = file.metadata()?.len().div_ceil(RECORD_BYTES as u64);
         let writer = BackgroundSyncWriter::new(file.try_clone()?);
-        Ok(Self { file, writer, block: Vec::new(), first: 0, end })
+        Ok(Self { file, writer, cached_block: Vec::new(), cached_block_position: 0, end_position })
     }
 
     /// Returns an item's outcome. Sequential reads are cheap.
@@ -64,28 +64,28 @@ impl OutcomeFile {
     /// Returns an error if the file cannot be read.
     pub fn get(&mut self, position: u64) -> io::Result<ItemOutcome> {
         let offset_in_block = |first: u64| usize::try_from((position - first) * 32).unwrap_or(usize::MAX);
-        let is_cached =
-            position >= self.first && offset_in_block(self.first) + RECORD_BYTES <= self.block.len();
-        if position >= self.end {
+        let is_cached = position >= self.cached_block_position
+            && offset_in_block(self.cached_block_position) + RECORD_BYTES <= self.cached_block.len();
+        if position >= self.end_position {
             return Ok(ItemOutcome::default());
         }
         if !is_cached {
-            self.first = position;
-            self.block.resize(usize::try_from(RECORDS_PER_READ).unwrap_or(0) * RECORD_BYTES, 0);
+            self.cached_block_position = position;
+            self.cached_block.resize(usize::try_from(RECORDS_PER_READ).unwrap_or(0) * RECORD_BYTES, 0);
             let mut filled = 0;
-            while filled < self.block.len() {
+            while filled < self.cached_block.len() {
                 let offset = position * 32 + u64::try_from(filled).unwrap_or(0);
-                match self.file.read_at(&mut self.block[filled..], offset)? {
+                match self.file.read_at(&mut self.cached_block[filled..], offset)? {
                     0 => break,
                     size => filled += size,
                 }
             }
             // A missing record may have been written by the time it is requested, so only complete records
             // are cached.
-            self.block.truncate(filled - filled % RECORD_BYTES);
+            self.cached_block.truncate(filled - filled % RECORD_BYTES);
         }
-        let start = offset_in_block(self.first);
-        let record = self.block.get(start..start + RECORD_BYTES);
+        let start = offset_in_block(self.cached_block_position);
+        let record = self.cached_block.get(start..start + RECORD_BYTES);
         Ok(record.and_then(|record| decode(record, position)).unwrap_or_default())
     }
 
@@ -126,21 +126,21 @@ impl OutcomeFile {
     /// # Errors
     /// Returns an error if the file's metadata cannot be read.
     pub fn rewind(&mut self) -> io::Result<()> {
-        self.block.clear();
-        self.end = self.file.metadata()?.len().div_ceil(RECORD_BYTES as u64);
+        self.cached_block.clear();
+        self.end_position = self.file.metadata()?.len().div_ceil(RECORD_BYTES as u64);
         Ok(())
     }
 }
 
 fn encode(outcome: &ItemOutcome, position: u64) -> [u8; RECORD_BYTES] {
     let (kind, number) = match outcome.status {
-        ItemStatus::Open => (STATUS_TAG_NOT_EXECUTED, 0),
+        ItemStatus::Unprocessed => (STATUS_TAG_NOT_EXECUTED, 0),
         ItemStatus::Transfer(status) => (STATUS_TAG_TRANSFER, status.number()),
         ItemStatus::Loan(number) => (STATUS_TAG_LOAN, number),
         ItemStatus::Rejected(reason) => (STATUS_TAG_REJECTED, reason.number()),
-        ItemStatus::Short => (STATUS_TAG_SHORTFALL_RETRIED, 0),
-        ItemStatus::Partly => (STATUS_TAG_SHORTFALL_FINAL, 0),
-        ItemStatus::Held => (STATUS_TAG_FUNDS_RESERVED, 0),
+        ItemStatus::ShortfallToRetry => (STATUS_TAG_SHORTFALL_RETRIED, 0),
+        ItemStatus::PartiallyCollected => (STATUS_TAG_SHORTFALL_FINAL, 0),
+        ItemStatus::FundsReserved => (STATUS_TAG_FUNDS_RESERVED, 0),
         ItemStatus::NothingDue => (STATUS_TAG_NOTHING_DUE, 0),
     };
     let mut record = [0_u8; RECORD_BYTES];
@@ -148,7 +148,7 @@ fn encode(outcome: &ItemOutcome, position: u64) -> [u8; RECORD_BYTES] {
     record[1] = RECORD_FORMAT_VERSION;
     record[2..4].copy_from_slice(&number.to_le_bytes());
     record[8..16].copy_from_slice(&outcome.timestamp.get().to_le_bytes());
-    record[16..32].copy_from_slice(&outcome.moved.to_le_bytes());
+    record[16..32].copy_from_slice(&outcome.transferred_amount.to_le_bytes());
     let sum = checksum(&record, position);
     record[4..8].copy_from_slice(&sum.to_le_bytes());
     record
@@ -165,14 +165,15 @@ fn decode(record: &[u8], position: u64) -> Option<ItemOutcome> {
         STATUS_TAG_TRANSFER => ItemStatus::Transfer(CreateTransferStatus::from_number(number)?),
         STATUS_TAG_LOAN => ItemStatus::Loan(number),
         STATUS_TAG_REJECTED => ItemStatus::Rejected(Reason::from_number(number)?),
-        STATUS_TAG_SHORTFALL_RETRIED => ItemStatus::Short,
-        STATUS_TAG_SHORTFALL_FINAL => ItemStatus::Partly,
-        STATUS_TAG_FUNDS_RESERVED => ItemStatus::Held,
+        STATUS_TAG_SHORTFALL_RETRIED => ItemStatus::ShortfallToRetry,
+        STATUS_TAG_SHORTFALL_FINAL => ItemStatus::PartiallyCollected,
+        STATUS_TAG_FUNDS_RESERVED => ItemStatus::FundsReserved,
         STATUS_TAG_NOTHING_DUE => ItemStatus::NothingDue,
-        _ => ItemStatus::Open,
+        _ => ItemStatus::Unprocessed,
     };
-    let moved = u128::from(u64::from_le_bytes(word(16))) | u128::from(u64::from_le_bytes(word(24))) << 64;
-    Some(ItemOutcome { status, timestamp: Timestamp::new(u64::from_le_bytes(word(8))), moved })
+    let transferred_amount =
+        u128::from(u64::from_le_bytes(word(16))) | u128::from(u64::from_le_bytes(word(24))) << 64;
+    Some(ItemOutcome { status, timestamp: Timestamp::new(u64::from_le_bytes(word(8))), transferred_amount })
 }
 
 /// Computes the checksum over the position and the record, excluding the checksum field.
@@ -194,7 +195,7 @@ mod tests {
         let outcome = |number: u64| ItemOutcome {
             status: ItemStatus::Loan(0),
             timestamp: Timestamp::new(number),
-            moved: u128::from(number) << 70,
+            transferred_amount: u128::from(number) << 70,
         };
         let outcomes: Vec<(u64, ItemOutcome)> =
             [0, 1, 5, 6, 5_000].map(|position| (position, outcome(position))).to_vec();

@@ -52,7 +52,7 @@ pub enum ItemEventBatch {
     /// Plain transfers.
     Transfers(Vec<Transfer>),
     /// Loan events.
-    Orders(Vec<LoanOrder>),
+    LoanEvents(Vec<LoanOrder>),
 }
 
 /// The results of [`ItemEventBatch`], in the same order.
@@ -62,22 +62,22 @@ pub type ItemOutcomes = Vec<Outcome<ItemStatus>>;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct BatchLimits {
     /// Transfers per command.
-    pub transfers: usize,
+    pub transfers_max: usize,
     /// Loan events per command.
-    pub orders: usize,
+    pub loan_events_max: usize,
     /// The maximum number of transfers that can be linked atomically. Zero if atomicity cannot be guaranteed.
-    pub chain: usize,
+    pub linked_transfers_max: usize,
     /// The maximum number of commands being prepared or in flight at once.
-    pub in_flight: usize,
+    pub commands_in_flight_max: usize,
 }
 
 /// The amounts collected on a loan, and its collection policy.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LoanCollectionState {
     /// The amount that each event moved, if it was accepted.
-    pub amounts: Vec<Option<u128>>,
+    pub collected_amounts: Vec<Option<u128>>,
     /// Whether the loan's product requires a collection to take the full requested amount or nothing.
-    pub is_in_full_only: bool,
+    pub requires_full_amount: bool,
 }
 
 /// The details of a loan that a repayment needs.
@@ -231,17 +231,22 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
     fn batch_limits(&self) -> BatchLimits {
         match self.0.shard_count() {
             // Each command takes a few hundred microseconds.
-            None => BatchLimits { transfers: 512, orders: 64, chain: EVENTS_MAX, in_flight: 12 },
+            None => BatchLimits {
+                transfers_max: 512,
+                loan_events_max: 64,
+                linked_transfers_max: EVENTS_MAX,
+                commands_in_flight_max: 12,
+            },
             Some(shards) => BatchLimits {
                 // A quarter of the maximum command size per shard, so that other callers get a turn between
                 // commands.
-                transfers: (EVENTS_MAX / 4 * shards).min(EVENTS_MAX),
+                transfers_max: (EVENTS_MAX / 4 * shards).min(EVENTS_MAX),
                 // Each command waits for its replicas. Half the maximum size barely slows the file and halves
                 // the wait of other callers.
-                orders: LOAN_OPERATIONS_MAX / 2,
+                loan_events_max: LOAN_OPERATIONS_MAX / 2,
                 // A chain cannot span shards.
-                chain: 0,
-                in_flight: 3,
+                linked_transfers_max: 0,
+                commands_in_flight_max: 3,
             },
         }
     }
@@ -256,7 +261,7 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
         let opened = opened?;
         let pending = self.0.submit(match work {
             ItemEventBatch::Transfers(events) => Body::Transfers(events),
-            ItemEventBatch::Orders(orders) => Body::Loans(LoanCommand::Orders(orders).encode()),
+            ItemEventBatch::LoanEvents(orders) => Body::Loans(LoanCommand::Orders(orders).encode()),
         })?;
         Ok(Box::new(move || {
             for opened in opened {
@@ -306,7 +311,10 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
 
     fn collected(&self, loan: u128, events: &[u128]) -> Result<LoanCollectionState, LedgerError> {
         let response = self.0.moved(loan, events.to_vec())?;
-        Ok(LoanCollectionState { amounts: response.amounts, is_in_full_only: response.collects_in_full })
+        Ok(LoanCollectionState {
+            collected_amounts: response.amounts,
+            requires_full_amount: response.collects_in_full,
+        })
     }
 
     fn available(&self, account: u128, loan: u128) -> Result<Option<u128>, LedgerError> {

@@ -19,14 +19,14 @@ pub type ExistingAccountsLookup<'b> = dyn Fn(&[AccountId]) -> Result<HashSet<Acc
 /// An item source that resolves account ids to accounts that exist in the ledger.
 pub struct AccountResolvingSource<'b, S> {
     source: S,
-    known: &'b ExistingAccountsLookup<'b>,
+    existing_accounts: &'b ExistingAccountsLookup<'b>,
     lookahead: VecDeque<FileElement>,
 }
 
 impl<'b, S: ItemSource> AccountResolvingSource<'b, S> {
     /// Wraps another source.
-    pub fn new(source: S, known: &'b ExistingAccountsLookup<'b>) -> Self {
-        Self { source, known, lookahead: VecDeque::new() }
+    pub fn new(source: S, existing_accounts: &'b ExistingAccountsLookup<'b>) -> Self {
+        Self { source, existing_accounts, lookahead: VecDeque::new() }
     }
 
     /// Reads ahead from an item that may refer to a legacy account id, and resolves the buffered items in one
@@ -42,17 +42,24 @@ impl<'b, S: ItemSource> AccountResolvingSource<'b, S> {
             .lookahead
             .iter()
             .filter_map(as_item)
-            .filter_map(|item| Some((item, item.legacy_ids.as_ref()?)));
+            .filter_map(|item| Some((item, item.legacy_account_ids.as_ref()?)));
         let ids = items.flat_map(|(item, legacy)| {
-            legacy.debit.iter().chain(&legacy.credit).copied().chain([item.debit, item.credit])
+            legacy
+                .debit
+                .iter()
+                .chain(&legacy.credit)
+                .copied()
+                .chain([item.debit_account_id, item.credit_account_id])
         });
         let ids: Vec<AccountId> = ids.filter(|id| *id != 0).map(AccountId::new).collect();
-        let known = (self.known)(&ids)
+        let known = (self.existing_accounts)(&ids)
             .map_err(|error| FileError::with_reason(Reason::Narrative, "", error.to_string()))?;
         for record in &mut self.lookahead {
             let FileElement::Item(item) = record else { continue };
-            let Some(legacy) = item.legacy_ids.take() else { continue };
-            for (current_id, legacy) in [(&mut item.debit, legacy.debit), (&mut item.credit, legacy.credit)] {
+            let Some(legacy) = item.legacy_account_ids.take() else { continue };
+            for (current_id, legacy) in
+                [(&mut item.debit_account_id, legacy.debit), (&mut item.credit_account_id, legacy.credit)]
+            {
                 let exists = |id: &u128| known.contains(&AccountId::new(*id));
                 if !exists(current_id) {
                     *current_id = legacy.into_iter().find(exists).unwrap_or(*current_id);
@@ -73,7 +80,7 @@ impl<S: ItemSource> ItemSource for AccountResolvingSource<'_, S> {
             return Ok(Some(record));
         }
         let Some(record) = self.source.next_element()? else { return Ok(None) };
-        if as_item(&record).is_none_or(|item| item.legacy_ids.is_none()) {
+        if as_item(&record).is_none_or(|item| item.legacy_account_ids.is_none()) {
             return Ok(Some(record));
         }
         self.look_up(record)?;
@@ -106,7 +113,7 @@ mod tests {
             let mut source = AccountResolvingSource::new(open(file.as_bytes(), &rules).unwrap(), known);
             let mut credits = Vec::new();
             while let Some(record) = source.next_element().unwrap() {
-                credits.extend(as_item(&record).map(|item| item.credit));
+                credits.extend(as_item(&record).map(|item| item.credit_account_id));
             }
             credits
         };

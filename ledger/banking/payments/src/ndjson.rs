@@ -200,7 +200,7 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
                 *value = text;
             }
         }
-        Ok(rows::parse_item(&row, self.rules, AmountSeparators::default(), self.rules.csv.dates))
+        Ok(rows::parse_item(&row, self.rules, AmountSeparators::default(), self.rules.csv.date_order))
     }
 
     /// Reads the header. If the first line is not a header, it is treated as the first item.
@@ -218,7 +218,7 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
         if id.is_empty() || id.chars().count() > 35 || id.contains(char::is_control) {
             return Err(format_error("'message_id' must be 1 to 35 printable characters".to_owned()));
         }
-        let sum = match header.sum {
+        let declared_control_sum = match header.sum {
             None => None,
             Some(text) => Some(ControlSum::parse(&text).ok_or_else(|| {
                 format_error(format!("'sum': '{}' is not an amount", crate::values::excerpt(&text)))
@@ -237,10 +237,10 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
         Ok(FileHeader {
             message_id: id,
             initiator: header.initiator,
-            created: header.created,
-            items: items.transpose()?,
-            sum,
-            acceptance: if header.all_or_nothing { Acceptance::Whole } else { Acceptance::Items },
+            created_at: header.created,
+            declared_item_count: items.transpose()?,
+            declared_control_sum,
+            acceptance_mode: if header.all_or_nothing { Acceptance::Whole } else { Acceptance::Items },
         })
     }
 }

@@ -11,7 +11,7 @@ use fen_book::loan::status::LoanStatus as Loan;
 pub enum ItemStatus {
     /// No result yet: the item has not been processed, or its date is in the future.
     #[default]
-    Open,
+    Unprocessed,
     /// The book's status for a transfer.
     Transfer(Transfer),
     /// The book's status for a loan event, as its stable numeric code.
@@ -19,11 +19,11 @@ pub enum ItemStatus {
     /// Rejected before it was sent to the book.
     Rejected(Reason),
     /// The funds are reserved. Whether they are posted depends on all the other items.
-    Held,
+    FundsReserved,
     /// Funds were insufficient. The remainder is retried on later days.
-    Short,
+    ShortfallToRetry,
     /// Funds were insufficient, and the remainder is not retried.
-    Partly,
+    PartiallyCollected,
     /// The item requested the amount due, and nothing was due.
     NothingDue,
 }
@@ -36,21 +36,21 @@ pub enum IsoStatus {
     /// ACSC: executed.
     Settled,
     /// ACWC: executed for less than the requested amount.
-    Changed,
+    AcceptedWithChange,
     /// RJCT: not executed.
     Rejected,
 }
 
 impl IsoStatus {
     /// All statuses, in order.
-    pub const ALL: [Self; 4] = [Self::Pending, Self::Settled, Self::Changed, Self::Rejected];
+    pub const ALL: [Self; 4] = [Self::Pending, Self::Settled, Self::AcceptedWithChange, Self::Rejected];
 
     /// Returns the four-letter code.
     pub const fn code(self) -> &'static str {
         match self {
             Self::Pending => "PDNG",
             Self::Settled => "ACSC",
-            Self::Changed => "ACWC",
+            Self::AcceptedWithChange => "ACWC",
             Self::Rejected => "RJCT",
         }
     }
@@ -64,7 +64,7 @@ pub struct ItemOutcome {
     /// The timestamp of the outcome.
     pub timestamp: Timestamp,
     /// The amount transferred, in minor units.
-    pub moved: u128,
+    pub transferred_amount: u128,
 }
 
 impl ItemOutcome {
@@ -75,7 +75,10 @@ impl ItemOutcome {
 
     /// Returns whether the outcome can no longer change.
     pub fn is_final(&self) -> bool {
-        !matches!(self.status, ItemStatus::Open | ItemStatus::Held | ItemStatus::Short)
+        !matches!(
+            self.status,
+            ItemStatus::Unprocessed | ItemStatus::FundsReserved | ItemStatus::ShortfallToRetry
+        )
     }
 }
 
@@ -83,8 +86,8 @@ impl ItemStatus {
     /// Returns the ISO 20022 status.
     pub fn iso_status(self) -> IsoStatus {
         match self {
-            Self::Open | Self::Held | Self::Short => IsoStatus::Pending,
-            Self::Partly => IsoStatus::Changed,
+            Self::Unprocessed | Self::FundsReserved | Self::ShortfallToRetry => IsoStatus::Pending,
+            Self::PartiallyCollected => IsoStatus::AcceptedWithChange,
             Self::NothingDue | Self::Transfer(Transfer::Created | Transfer::Exists) => IsoStatus::Settled,
             Self::Loan(number) if number == Loan::Created.number() || number == Loan::Exists.number() => {
                 IsoStatus::Settled
@@ -96,13 +99,13 @@ impl ItemStatus {
     /// Returns the book's name for the status, or this crate's if the book has none.
     pub fn name(self) -> &'static str {
         match self {
-            Self::Open => "open",
-            Self::Held => "held",
+            Self::Unprocessed => "open",
+            Self::FundsReserved => "held",
             Self::Transfer(status) => status.name(),
             Self::Loan(number) => Loan::from_number(number).map_or("unknown", Loan::name),
             Self::Rejected(reason) => reason.words(),
-            Self::Short => "short",
-            Self::Partly => "partly",
+            Self::ShortfallToRetry => "short",
+            Self::PartiallyCollected => "partly",
             Self::NothingDue => "nothing_due",
         }
     }
@@ -110,8 +113,8 @@ impl ItemStatus {
     /// Returns the ISO 20022 reason code, or `None` if the item succeeded.
     pub fn reason(self) -> Option<Reason> {
         match self {
-            Self::Open | Self::Held | Self::NothingDue => None,
-            Self::Short | Self::Partly => Some(Reason::FundsInsufficient),
+            Self::Unprocessed | Self::FundsReserved | Self::NothingDue => None,
+            Self::ShortfallToRetry | Self::PartiallyCollected => Some(Reason::FundsInsufficient),
             Self::Rejected(reason) => Some(reason),
             Self::Transfer(status) => transfer_rejection_reason(status),
             Self::Loan(number) => {

@@ -36,9 +36,9 @@ pub(crate) struct IndexedPayment {
     /// Zero-based position in the file.
     pub(crate) position: u32,
     /// The requested execution date, if any.
-    pub(crate) on: Option<i32>,
+    pub(crate) execution_date: Option<i32>,
     /// Whether the item has its own id. Not available for entries read from an index.
-    pub(crate) has_id: bool,
+    pub(crate) has_explicit_id: bool,
 }
 
 impl IndexedPayment {
@@ -49,9 +49,9 @@ impl IndexedPayment {
         let payee = match item.operation {
             ItemOperation::Repay => (item.loan_id, 0),
             ItemOperation::Transfer if matches!(format, PaymentFileFormat::DirectDebit(_)) => {
-                (item.credit, item.debit)
+                (item.credit_account_id, item.debit_account_id)
             }
-            ItemOperation::Transfer | ItemOperation::Disburse => (item.credit, 0),
+            ItemOperation::Transfer | ItemOperation::Disburse => (item.credit_account_id, 0),
         };
         let name = item.id_in_file().map_or_else(|| format!("\0{}", item.amount), normalize_id);
         let key = format!("{name}\0{}\0{payee:?}\0{}", item.operation.name(), item.ledger);
@@ -60,8 +60,8 @@ impl IndexedPayment {
             hash,
             amount: u64::try_from(item.amount).unwrap_or(u64::MAX),
             position: u32::try_from(position).unwrap_or(u32::MAX),
-            on: item.on.map(Day::number),
-            has_id: item.id_in_file().is_some(),
+            execution_date: item.execution_date.map(Day::number),
+            has_explicit_id: item.id_in_file().is_some(),
         }
     }
 
@@ -70,7 +70,7 @@ impl IndexedPayment {
         bytes[..8].copy_from_slice(&self.hash.to_le_bytes());
         bytes[8..16].copy_from_slice(&self.amount.to_le_bytes());
         bytes[16..20].copy_from_slice(&self.position.to_le_bytes());
-        bytes[20..].copy_from_slice(&self.on.unwrap_or(i32::MIN).to_le_bytes());
+        bytes[20..].copy_from_slice(&self.execution_date.unwrap_or(i32::MIN).to_le_bytes());
         bytes
     }
 
@@ -78,10 +78,17 @@ impl IndexedPayment {
         let (hash, rest) = bytes.split_first_chunk::<8>()?;
         let (amount, rest) = rest.split_first_chunk::<8>()?;
         let (position, rest) = rest.split_first_chunk::<4>()?;
-        let (on, _) = rest.split_first_chunk::<4>()?;
-        let on = Some(i32::from_le_bytes(*on)).filter(|on| *on != i32::MIN);
+        let (execution_date, _) = rest.split_first_chunk::<4>()?;
+        let execution_date =
+            Some(i32::from_le_bytes(*execution_date)).filter(|execution_date| *execution_date != i32::MIN);
         let (hash, amount) = (u64::from_le_bytes(*hash), u64::from_le_bytes(*amount));
-        Some(Self { hash, amount, position: u32::from_le_bytes(*position), on, has_id: false })
+        Some(Self {
+            hash,
+            amount,
+            position: u32::from_le_bytes(*position),
+            execution_date,
+            has_explicit_id: false,
+        })
     }
 }
 
@@ -89,14 +96,14 @@ impl IndexedPayment {
 pub(crate) struct IndexWritingSource<S, W> {
     source: S,
     out: W,
-    run: Vec<IndexedPayment>,
+    buffered_entries: Vec<IndexedPayment>,
     position: u64,
 }
 
 impl<S: ItemSource, W: Write> IndexWritingSource<S, W> {
     pub(crate) fn new(source: S, mut out: W) -> io::Result<Self> {
         out.write_all(&PAYMENT_INDEX_FORMAT.header())?;
-        Ok(Self { source, out, run: Vec::new(), position: 0 })
+        Ok(Self { source, out, buffered_entries: Vec::new(), position: 0 })
     }
 
     /// Writes the last run and returns the source.
@@ -106,8 +113,8 @@ impl<S: ItemSource, W: Write> IndexWritingSource<S, W> {
     }
 
     fn flush_run(&mut self) -> io::Result<()> {
-        self.run.sort_unstable();
-        let bytes: Vec<u8> = self.run.drain(..).flat_map(IndexedPayment::to_bytes).collect();
+        self.buffered_entries.sort_unstable();
+        let bytes: Vec<u8> = self.buffered_entries.drain(..).flat_map(IndexedPayment::to_bytes).collect();
         self.out.write_all(&bytes)
     }
 }
@@ -117,10 +124,14 @@ impl<S: ItemSource, W: Write> ItemSource for IndexWritingSource<S, W> {
         let element = self.source.next_element()?;
         if let Some(FileElement::Item(item)) = &element {
             if item.error.is_none() {
-                self.run.push(IndexedPayment::from_item(item, self.position, self.source.format()));
+                self.buffered_entries.push(IndexedPayment::from_item(
+                    item,
+                    self.position,
+                    self.source.format(),
+                ));
             }
             self.position += 1;
-            if self.run.len() == ITEMS_PER_SORTED_RUN {
+            if self.buffered_entries.len() == ITEMS_PER_SORTED_RUN {
                 self.flush_run()
                     .map_err(|error| FileError::with_reason(Reason::Narrative, "", error.to_string()))?;
             }
@@ -226,7 +237,7 @@ mod tests {
         build(&dir, open(file.as_bytes(), &rules).unwrap()).unwrap();
         let mut all = IndexWritingSource::new(open(file.as_bytes(), &rules).unwrap(), Vec::new()).unwrap();
         while all.next_element().unwrap().is_some() {}
-        let filter = HashFilter::from_hashes(all.run.iter().map(|payment| payment.hash));
+        let filter = HashFilter::from_hashes(all.buffered_entries.iter().map(|payment| payment.hash));
         let mut runs = open_index_runs(&dir).unwrap();
         let found = runs.next(&filter).unwrap().unwrap();
         assert!(runs.next(&filter).unwrap().is_none());
@@ -241,8 +252,8 @@ mod tests {
         let saved = build_test_index(
             "id;act;debit_account;credit_account;amount;currency;on\r\n17;transfer;9;2;5,00;EUR;2026-03-02\r\n",
         );
-        assert_eq!((clean.len(), clean[0].position, clean[0].on), (1, 0, None));
-        assert_eq!((saved[0].hash, saved[0].on), (clean[0].hash, Some(20_514)));
+        assert_eq!((clean.len(), clean[0].position, clean[0].execution_date), (1, 0, None));
+        assert_eq!((saved[0].hash, saved[0].execution_date), (clean[0].hash, Some(20_514)));
         let other = build_test_index(
             "id,act,debit_account,credit_account,amount,currency\n0017,transfer,1,2,5.01,EUR\n",
         );

@@ -33,8 +33,8 @@ impl ItemCommandBuilder<'_> {
     pub(crate) fn build_transfer(&self, item: &PaymentItem, id: u128) -> Transfer {
         Transfer {
             id: TransferId::new(id),
-            debit_account_id: AccountId::new(item.debit),
-            credit_account_id: AccountId::new(item.credit),
+            debit_account_id: AccountId::new(item.debit_account_id),
+            credit_account_id: AccountId::new(item.credit_account_id),
             amount: Amount::new(item.amount),
             user_data_128: self.ids.key(),
             ledger: LedgerCode::new(item.ledger),
@@ -86,14 +86,14 @@ impl ItemCommandBuilder<'_> {
             act: if item.operation == ItemOperation::Disburse {
                 LoanAction::Disburse(Box::new(Opening {
                     product_id: item.product_id,
-                    account_id: AccountId::new(item.credit),
+                    account_id: AccountId::new(item.credit_account_id),
                     amount: Amount::new(amount),
-                    terms: item.terms.as_deref().cloned().unwrap_or_default(),
+                    terms: item.loan_terms.as_deref().cloned().unwrap_or_default(),
                     facts: OriginationData::default(),
                 }))
             } else {
                 LoanAction::Repay {
-                    account_id: AccountId::new(item.debit),
+                    account_id: AccountId::new(item.debit_account_id),
                     amount: Amount::new(amount),
                     in_advance: None,
                 }
@@ -103,9 +103,9 @@ impl ItemCommandBuilder<'_> {
 
     /// Returns the credit account to open, if one should be opened.
     pub(crate) fn account_to_open(&self, item: &PaymentItem) -> Option<Account> {
-        let rule = self.rules.open.as_ref()?;
-        (item.operation != ItemOperation::Repay && item.credit != 0).then(|| Account {
-            id: AccountId::new(item.credit),
+        let rule = self.rules.auto_open_accounts.as_ref()?;
+        (item.operation != ItemOperation::Repay && item.credit_account_id != 0).then(|| Account {
+            id: AccountId::new(item.credit_account_id),
             ledger: LedgerCode::new(item.ledger),
             code: Code::new(rule.code),
             flags: self.new_account_flags,
@@ -115,8 +115,9 @@ impl ItemCommandBuilder<'_> {
 
     /// Returns the effective date. Zero means the business date at the time the command arrives.
     fn effective_on(&self, item: &PaymentItem) -> BusinessDate {
-        let requested =
-            item.on.filter(|on| *on < self.today && self.rules.dates.past == PastDatePolicy::AsStated);
+        let requested = item
+            .execution_date
+            .filter(|on| *on < self.today && self.rules.dates.past_date_policy == PastDatePolicy::AsStated);
         match requested {
             Some(day) => BusinessDate::new(day.number()),
             None if self.has_business_date => BusinessDate::ZERO,

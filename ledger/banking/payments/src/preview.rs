@@ -50,12 +50,12 @@ pub fn preview_items(
     today: Day,
 ) -> Result<PredictedRejections, RunError> {
     let mut preview = PreviewSimulator {
-        opens_accounts: rules.open.is_some(),
+        opens_accounts: rules.auto_open_accounts.is_some(),
         today,
         accounts: HashMap::new(),
         products: HashMap::new(),
         loans: HashMap::new(),
-        disbursed: HashSet::new(),
+        disbursed_loan_ids: HashSet::new(),
     };
     let (mut rejections, mut position, mut batch) = (PredictedRejections::default(), 0, Vec::new());
     loop {
@@ -124,7 +124,7 @@ struct PreviewSimulator {
     /// Products of new loans. `None` if the ledger cannot provide the product.
     products: HashMap<u128, Option<Product>>,
     /// Loans disbursed by the file itself.
-    disbursed: HashSet<u128>,
+    disbursed_loan_ids: HashSet<u128>,
 }
 
 impl PreviewSimulator {
@@ -149,8 +149,9 @@ impl PreviewSimulator {
             self.accounts.clear();
         }
         let loan_accounts = self.loans.values().flatten().map(|loan| loan.account);
-        let referenced =
-            items.iter().flat_map(|(_, item)| [item.debit, item.credit, product_control_account_id(item)]);
+        let referenced = items.iter().flat_map(|(_, item)| {
+            [item.debit_account_id, item.credit_account_id, product_control_account_id(item)]
+        });
         let missing_ids: HashSet<u128> = referenced
             .chain(loan_accounts)
             .filter(|id| *id != 0 && !self.accounts.contains_key(id))
@@ -167,23 +168,23 @@ impl PreviewSimulator {
         let amount = if item.amount == AMOUNT_DUE_SENTINEL { 0 } else { item.amount };
         match item.operation {
             ItemOperation::Transfer => {
-                if item.debit == item.credit {
+                if item.debit_account_id == item.credit_account_id {
                     return Err(ItemError::new(
                         Reason::AccountIncorrect,
                         message!("error-both-accounts-are-same"),
                     ));
                 }
-                self.check_debit(item, item.debit, amount)?;
+                self.check_debit(item, item.debit_account_id, amount)?;
                 self.check_credit(item, amount)?;
-                self.apply_transfer(item, item.debit, amount);
+                self.apply_transfer(item, item.debit_account_id, amount);
             }
             ItemOperation::Disburse => {
                 self.check_product_exists(item)?;
                 self.check_loan_terms(item)?;
                 self.check_credit(item, amount)?;
                 self.apply_transfer(item, 0, amount);
-                if self.disbursed.len() < CACHED_ACCOUNTS_MAX {
-                    self.disbursed.insert(item.loan_id);
+                if self.disbursed_loan_ids.len() < CACHED_ACCOUNTS_MAX {
+                    self.disbursed_loan_ids.insert(item.loan_id);
                 }
             }
             ItemOperation::Repay => {
@@ -193,9 +194,9 @@ impl PreviewSimulator {
                             let message = format!("loan {} is {}", format_id(item.loan_id), loan.state);
                             return Err(ItemError::new(Reason::AccountBlocked, message));
                         }
-                        if item.debit == 0 { loan.account } else { item.debit }
+                        if item.debit_account_id == 0 { loan.account } else { item.debit_account_id }
                     }
-                    _ if self.disbursed.contains(&item.loan_id) => item.debit,
+                    _ if self.disbursed_loan_ids.contains(&item.loan_id) => item.debit_account_id,
                     _ => {
                         let message = message!("error-loan-does-not-exist", loan = format_id(item.loan_id));
                         return Err(ItemError::new(Reason::LoanUnknown, message));
@@ -203,7 +204,11 @@ impl PreviewSimulator {
                 };
                 if account != 0 {
                     self.check_debit(item, account, amount)?;
-                    self.apply_transfer(&PaymentItem { credit: 0, ..item.clone() }, account, amount);
+                    self.apply_transfer(
+                        &PaymentItem { credit_account_id: 0, ..item.clone() },
+                        account,
+                        amount,
+                    );
                 }
             }
         }
@@ -213,7 +218,8 @@ impl PreviewSimulator {
     /// Checks that the source of a disbursement exists: the product, or the loan for a further draw.
     fn check_product_exists(&self, item: &PaymentItem) -> Result<(), ItemError> {
         let exists = if draws_on_existing_loan(item) {
-            matches!(self.loans.get(&item.loan_id), Some(Some(_))) || self.disbursed.contains(&item.loan_id)
+            matches!(self.loans.get(&item.loan_id), Some(Some(_)))
+                || self.disbursed_loan_ids.contains(&item.loan_id)
         } else {
             matches!(self.accounts.get(&product_control_account_id(item)), Some(Some(_)))
         };
@@ -230,11 +236,12 @@ impl PreviewSimulator {
 
     /// Checks that the product allows a new loan's terms.
     fn check_loan_terms(&self, item: &PaymentItem) -> Result<(), ItemError> {
-        let is_new = product_control_account_id(item) != 0 && !self.disbursed.contains(&item.loan_id);
+        let is_new =
+            product_control_account_id(item) != 0 && !self.disbursed_loan_ids.contains(&item.loan_id);
         let Some(Some(product)) = self.products.get(&item.product_id).filter(|_| is_new) else {
             return Ok(());
         };
-        let terms = item.terms.as_deref().cloned().unwrap_or_default();
+        let terms = item.loan_terms.as_deref().cloned().unwrap_or_default();
         let amount = Money::from_amount(Amount::new(item.amount)).unwrap_or(Money::new(i128::MAX));
         let rejection = if product.is_stopped {
             LoanStatus::ProductStopped
@@ -261,7 +268,7 @@ impl PreviewSimulator {
     /// Checks that an account has sufficient funds.
     fn check_debit(&self, item: &PaymentItem, id: u128, amount: u128) -> Result<(), ItemError> {
         let account = self.validate_account(item, id, false)?;
-        let is_today = item.on.is_none_or(|on| on <= self.today);
+        let is_today = item.execution_date.is_none_or(|on| on <= self.today);
         let available = account
             .and_then(|account| account.debit_capacity)
             .filter(|available| is_today && *available < amount);
@@ -278,14 +285,16 @@ impl PreviewSimulator {
 
     /// Checks that the payee's account can be credited.
     fn check_credit(&self, item: &PaymentItem, amount: u128) -> Result<(), ItemError> {
-        let account = self.validate_account(item, item.credit, self.opens_accounts)?;
+        let account = self.validate_account(item, item.credit_account_id, self.opens_accounts)?;
         let headroom =
             account.and_then(|account| account.credit_capacity).filter(|headroom| *headroom < amount);
-        if headroom.is_none() || item.on.is_some_and(|on| on > self.today) {
+        if headroom.is_none() || item.execution_date.is_some_and(|on| on > self.today) {
             return Ok(());
         }
-        let message =
-            message!("error-credit-would-exceed-limit-of-account", account = format_id(item.credit));
+        let message = message!(
+            "error-credit-would-exceed-limit-of-account",
+            account = format_id(item.credit_account_id)
+        );
         Err(ItemError::new(Reason::LimitExceeded, message))
     }
 
@@ -328,7 +337,7 @@ impl PreviewSimulator {
     }
 
     fn apply_transfer(&mut self, item: &PaymentItem, from: u128, amount: u128) {
-        if item.on.is_some_and(|on| on > self.today) {
+        if item.execution_date.is_some_and(|on| on > self.today) {
             return;
         }
         let mut change = |id: u128, is_credit: bool| {
@@ -351,8 +360,8 @@ impl PreviewSimulator {
         if from != 0 {
             change(from, false);
         }
-        if item.credit != 0 {
-            change(item.credit, true);
+        if item.credit_account_id != 0 {
+            change(item.credit_account_id, true);
         }
     }
 }

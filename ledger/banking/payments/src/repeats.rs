@@ -91,7 +91,7 @@ pub struct DuplicateReport {
     /// Number of duplicates.
     pub count: u64,
     /// Number of duplicates whose amount differs from the earlier file's.
-    pub changed: u64,
+    pub changed_amount_count: u64,
     /// A sample of the duplicates.
     pub samples: Vec<DuplicateItem>,
     /// The 0-based positions of all duplicates in the file, in ascending order.
@@ -107,9 +107,9 @@ pub struct DuplicateReport {
 struct DuplicateMatch {
     /// The 0-based position in the new file.
     position: u64,
-    is_changed: bool,
+    is_amount_changed: bool,
     /// The index of the earlier file.
-    file: u32,
+    earlier_file_index: u32,
     /// Whether the earlier file has already paid it.
     is_paid: bool,
     earlier_amount: u128,
@@ -121,7 +121,7 @@ struct DuplicateMatch {
 enum MatchConfidence {
     Certain,
     /// The payments are the same only if their files are the same list.
-    IfSameList,
+    IfSamePaymentList,
 }
 
 /// The overlap between one earlier file and the new file.
@@ -132,7 +132,7 @@ struct FileOverlap {
     /// Whether any matching item has an explicit id.
     has_explicit_id: bool,
     /// Items that are duplicates only if the files are the same list.
-    likely: Vec<DuplicateMatch>,
+    probable_duplicates: Vec<DuplicateMatch>,
 }
 
 impl FileOverlap {
@@ -142,12 +142,12 @@ impl FileOverlap {
         duplicate: DuplicateMatch,
         certain: &mut Vec<DuplicateMatch>,
     ) {
-        self.equal_amount_count += u64::from(!duplicate.is_changed);
+        self.equal_amount_count += u64::from(!duplicate.is_amount_changed);
         self.has_explicit_id |= duplicate.has_explicit_id;
         if confidence == MatchConfidence::Certain {
             certain.push(duplicate);
         } else {
-            self.likely.push(duplicate);
+            self.probable_duplicates.push(duplicate);
         }
     }
 
@@ -177,7 +177,7 @@ pub fn find_duplicate_payments<'a>(
     let mut overlaps = vec![FileOverlap::default(); files.len()];
     let (mut items, mut count) = (ItemReader::new(open()?), 0);
     loop {
-        let mut window = DuplicateMatchWindow::read(&mut items, &inspected.file)?;
+        let mut window = DuplicateMatchWindow::read(&mut items, &inspected.registry_record)?;
         if window.payments.is_empty() {
             break;
         }
@@ -186,7 +186,7 @@ pub fn find_duplicate_payments<'a>(
             let mut record = |confidence, duplicate| {
                 overlap.record_match(
                     confidence,
-                    DuplicateMatch { file: file_index, ..duplicate },
+                    DuplicateMatch { earlier_file_index: file_index, ..duplicate },
                     &mut found,
                 );
             };
@@ -216,7 +216,7 @@ pub fn find_duplicate_payments<'a>(
 /// position and keeps one match per item.
 fn merge_matches(found: &mut Vec<DuplicateMatch>, overlaps: &mut [FileOverlap], items: u64) {
     for overlap in overlaps.iter_mut().filter(|overlap| overlap.is_regenerated_file(items)) {
-        found.append(&mut overlap.likely);
+        found.append(&mut overlap.probable_duplicates);
     }
     found.sort_unstable();
     found.dedup_by_key(|duplicate| duplicate.position);
@@ -229,18 +229,24 @@ fn build_report(
     files: &[BatchEntry],
 ) -> Result<DuplicateReport, RunError> {
     let positions: Vec<u64> = found.iter().map(|duplicate| duplicate.position).collect();
-    let changed = found.iter().filter(|duplicate| duplicate.is_changed).count() as u64;
-    let mut duplicates =
-        DuplicateReport { count: positions.len() as u64, changed, positions, ..DuplicateReport::default() };
+    let changed_amount_count = found.iter().filter(|duplicate| duplicate.is_amount_changed).count() as u64;
+    let mut duplicates = DuplicateReport {
+        count: positions.len() as u64,
+        changed_amount_count,
+        positions,
+        ..DuplicateReport::default()
+    };
     while let Some((position, item)) = items.next()? {
         let id = || item.id_in_file().unwrap_or(&item.end_to_end_id).to_owned();
         let (amount, ledger, item_number) = (item.specified_amount(), item.ledger, position + 1);
         match found.binary_search_by_key(&position, |duplicate| duplicate.position) {
             Ok(index) if duplicates.samples.len() < LISTED_ERRORS_MAX => {
-                let DuplicateMatch { file, is_paid, is_changed, earlier_amount, .. } = found[index];
-                let earlier_message_id = files.get(file as usize).map(|entry| entry.file.message_id.clone());
+                let DuplicateMatch { earlier_file_index, is_paid, is_amount_changed, earlier_amount, .. } =
+                    found[index];
+                let earlier_message_id =
+                    files.get(earlier_file_index as usize).map(|entry| entry.file.message_id.clone());
                 let earlier_message_id = earlier_message_id.unwrap_or_default();
-                let earlier_amount = if is_changed { earlier_amount } else { amount };
+                let earlier_amount = if is_amount_changed { earlier_amount } else { amount };
                 let (position, id) = (item_number, id());
                 duplicates.samples.push(DuplicateItem {
                     position,
@@ -275,12 +281,16 @@ fn earlier_files(
     ledger: &dyn PaymentLedger,
     inspected: &FileInspection,
 ) -> Result<Vec<BatchEntry>, RunError> {
-    let file = &inspected.file;
-    let first_item_date =
-        inspected.checked.days.keys().next().map_or(file.first_on.get(), |day| day.number());
+    let file = &inspected.registry_record;
+    let first_item_date = inspected
+        .validation_summary
+        .item_counts_by_date
+        .keys()
+        .next()
+        .map_or(file.first_on.get(), |day| day.number());
     let first = first_item_date.min(file.first_on.get()) - DUPLICATE_WINDOW_DAYS;
     let mut entries = ledger.batches(None)?;
-    let party = &inspected.checked.head.initiator;
+    let party = &inspected.validation_summary.header.initiator;
     // The registry truncates long names, so compare such parties by their files' keys.
     let is_same_party_as = |other: &BatchFile| {
         if file.initiator.len() < party.len() {
@@ -303,12 +313,12 @@ fn earlier_files(
 struct ItemReader<'a> {
     source: Box<dyn ItemSource + 'a>,
     position: u64,
-    block: String,
+    block_id: String,
 }
 
 impl<'a> ItemReader<'a> {
     fn new(source: Box<dyn ItemSource + 'a>) -> Self {
-        Self { source, position: 0, block: String::new() }
+        Self { source, position: 0, block_id: String::new() }
     }
 
     /// Returns the next executable item with its 0-based position.
@@ -317,7 +327,7 @@ impl<'a> ItemReader<'a> {
             let item = match element {
                 FileElement::Item(item) => item,
                 FileElement::Block(block) => {
-                    self.block = block.id;
+                    self.block_id = block.id;
                     continue;
                 }
                 FileElement::Header(_) => continue,
@@ -336,7 +346,7 @@ impl<'a> ItemReader<'a> {
             && let Some((position, mut item)) = self.next()?
         {
             // In an earlier file, the item may follow another item with the same id.
-            let discriminator = repeated_id_qualifier(&item, &self.block);
+            let discriminator = repeated_id_qualifier(&item, &self.block_id);
             item.disambiguator = (!discriminator.is_empty()).then(|| discriminator.into());
             items.push((position, item));
         }
@@ -355,7 +365,7 @@ fn match_confidence(
     match days_apart {
         0 => Some(MatchConfidence::Certain),
         _ if is_date_flexible && days_apart < DUPLICATE_WINDOW_DAYS => Some(MatchConfidence::Certain),
-        _ if days_apart < REGENERATED_FILE_WINDOW_DAYS => Some(MatchConfidence::IfSameList),
+        _ if days_apart < REGENERATED_FILE_WINDOW_DAYS => Some(MatchConfidence::IfSamePaymentList),
         _ => None,
     }
 }
@@ -380,9 +390,9 @@ mod tests {
         );
         assert_eq!(
             confidence_of(Some(tuesday), monday, Some(monday), true),
-            Some(MatchConfidence::IfSameList)
+            Some(MatchConfidence::IfSamePaymentList)
         );
-        assert_eq!(confidence_of(None, tuesday, None, false), Some(MatchConfidence::IfSameList));
+        assert_eq!(confidence_of(None, tuesday, None, false), Some(MatchConfidence::IfSamePaymentList));
         assert_eq!(confidence_of(Some(next_week), monday, Some(monday), true), None, "weekly wages");
     }
 }

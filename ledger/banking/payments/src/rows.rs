@@ -64,8 +64,8 @@ pub(crate) fn parse_item(
         )),
     }
     for (name, target, message) in [
-        (debit, &mut item.debit, "account"),
-        (credit, &mut item.credit, "account"),
+        (debit, &mut item.debit_account_id, "account"),
+        (credit, &mut item.credit_account_id, "account"),
         (loan_id, &mut item.loan_id, "loan"),
         (product_id, &mut item.product_id, "product"),
     ] {
@@ -81,7 +81,7 @@ pub(crate) fn parse_item(
         }
     }
     let former = LegacyIds { debit: rules.legacy_iban_ids(debit), credit: rules.legacy_iban_ids(credit) };
-    item.legacy_ids = Some(Box::new(former)).filter(|former| **former != LegacyIds::default());
+    item.legacy_account_ids = Some(Box::new(former)).filter(|former| **former != LegacyIds::default());
     let currency = values::parse_currency_or_alias(currency);
     item.ledger = currency.as_ref().map_or(0, |currency| currency.number());
     if amount.eq_ignore_ascii_case("due") && item.operation == ItemOperation::Repay && currency.is_ok() {
@@ -90,11 +90,11 @@ pub(crate) fn parse_item(
         item.parse_localized_amount(amount, &currency, separators);
     }
     match parse_optional_day(on, order) {
-        Ok(on) => item.on = on,
+        Ok(on) => item.execution_date = on,
         Err(error) => item.record_error(error),
     }
     match parse_terms(&row[10..14], order) {
-        Ok(terms) => item.terms = terms,
+        Ok(terms) => item.loan_terms = terms,
         Err(error) => item.record_error(error),
     }
     let [.., remittance, debtor_name, creditor_name] = *row;
@@ -110,7 +110,7 @@ pub(crate) fn parse_item(
         remittance: split_remittance_lines(remittance),
         ..PayerTexts::default()
     };
-    item.texts = Some(Box::new(texts)).filter(|texts| **texts != PayerTexts::default());
+    item.payer_texts = Some(Box::new(texts)).filter(|texts| **texts != PayerTexts::default());
     item
 }
 
@@ -144,7 +144,7 @@ fn parse_id(name: &str, rules: &PaymentFileRules) -> Option<u128> {
         return None;
     }
     // 1,001 is a spreadsheet's formatting of 1001, unless the bank uses its own names.
-    if let Some((digits, IntegerFormat::Grouped(_))) = parse_formatted_integer(name) {
+    if let Some((digits, IntegerFormat::WithThousandsSeparator(_))) = parse_formatted_integer(name) {
         return if rules.namespace.is_none() { values::parse_id(&digits) } else { None };
     }
     // An IBAN always maps to the same account, regardless of the bank's namespace.
@@ -181,15 +181,15 @@ fn truncate(text: &str, characters_max: usize) -> &str {
 /// A date with slashes or hyphens and the year last.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct YearLastDate<'t> {
-    first: &'t str,
-    second: &'t str,
+    first_component: &'t str,
+    second_component: &'t str,
     year: &'t str,
 }
 
 impl YearLastDate<'_> {
     /// Infers the date order if exactly one of the two parts cannot be a month.
     pub(crate) fn infer_date_order(self) -> Option<DateOrder> {
-        match (cannot_be_month(self.first), cannot_be_month(self.second)) {
+        match (cannot_be_month(self.first_component), cannot_be_month(self.second_component)) {
             (true, false) => Some(DateOrder::DayFirst),
             (false, true) => Some(DateOrder::MonthFirst),
             (true, true) | (false, false) => None,
@@ -199,14 +199,18 @@ impl YearLastDate<'_> {
     /// Returns whether the text could be either of two dates.
     pub(crate) fn is_ambiguous(self) -> bool {
         let number = |part: &str| part.parse::<u8>().ok();
-        !cannot_be_month(self.first)
-            && !cannot_be_month(self.second)
-            && number(self.first) != number(self.second)
+        !cannot_be_month(self.first_component)
+            && !cannot_be_month(self.second_component)
+            && number(self.first_component) != number(self.second_component)
     }
 
     fn to_day(self, order: DateOrder) -> Option<Day> {
-        let Self { first, second, year } = self;
-        let (day, month) = if order == DateOrder::DayFirst { (first, second) } else { (second, first) };
+        let Self { first_component, second_component, year } = self;
+        let (day, month) = if order == DateOrder::DayFirst {
+            (first_component, second_component)
+        } else {
+            (second_component, first_component)
+        };
         Day::parse(&format!("{year}-{month:0>2}-{day:0>2}"))
     }
 }
@@ -223,12 +227,13 @@ pub(crate) fn year_last_date(text: &str) -> Option<YearLastDate<'_>> {
         .find(|character| !character.is_ascii_digit())
         .filter(|separator| matches!(separator, '/' | '-'))?;
     let mut parts = text.split(separator);
-    let (first, second, year) = (parts.next()?, parts.next()?, parts.next()?);
+    let (first_component, second_component, year) = (parts.next()?, parts.next()?, parts.next()?);
     let is_number = |part: &str, digits: &[usize]| {
         digits.contains(&part.len()) && part.bytes().all(|byte| byte.is_ascii_digit())
     };
-    let is_valid = is_number(first, &[1, 2]) && is_number(second, &[1, 2]) && is_number(year, &[4]);
-    (is_valid && parts.next().is_none()).then_some(YearLastDate { first, second, year })
+    let is_valid =
+        is_number(first_component, &[1, 2]) && is_number(second_component, &[1, 2]) && is_number(year, &[4]);
+    (is_valid && parts.next().is_none()).then_some(YearLastDate { first_component, second_component, year })
 }
 
 /// Parses an optional date.

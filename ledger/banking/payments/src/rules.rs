@@ -43,15 +43,18 @@ pub struct PaymentFileRules {
     /// are rejected.
     pub namespace: Option<String>,
     /// Default values, by field name, for items that omit the field.
-    pub every: BTreeMap<String, String>,
+    #[serde(rename = "every")]
+    pub item_defaults: BTreeMap<String, String>,
     /// The format of CSV files.
     pub csv: CsvFormat,
     /// Settings for plain transfers.
     pub transfer: TransferRule,
     /// Settings for accounts that are opened automatically when a payment arrives for them.
-    pub open: Option<AutoOpenAccountRule>,
+    #[serde(rename = "open")]
+    pub auto_open_accounts: Option<AutoOpenAccountRule>,
     /// Maker-checker approval.
-    pub release: ApprovalRule,
+    #[serde(rename = "release")]
+    pub approval: ApprovalRule,
     /// Date handling.
     pub dates: DateRule,
     /// Direct debits and collections.
@@ -88,7 +91,8 @@ pub struct CsvFormat {
     /// The thousands separator. If only the decimal separator is set, it defaults to the other of the two.
     pub thousands: Option<char>,
     /// The order of day and month in dates with slashes. If unset, it is inferred from the dates.
-    pub dates: Option<DateOrder>,
+    #[serde(rename = "dates")]
+    pub date_order: Option<DateOrder>,
 }
 
 /// The order of day and month in a date such as `04/11/2026`.
@@ -120,7 +124,7 @@ impl Default for CsvFormat {
             encoding: None,
             decimal: None,
             thousands: None,
-            dates: None,
+            date_order: None,
         }
     }
 }
@@ -156,7 +160,8 @@ pub struct AutoOpenAccountRule {
 pub struct ApprovalRule {
     /// A file whose total exceeds this amount, in major units, needs maker-checker approval. If unset,
     /// no file does.
-    pub above: Option<String>,
+    #[serde(rename = "above")]
+    pub threshold_amount: Option<String>,
 }
 
 /// The handling of items dated in the past.
@@ -177,12 +182,14 @@ pub enum PastDatePolicy {
 #[serde(deny_unknown_fields, default)]
 pub struct DateRule {
     /// The handling of items dated in the past.
-    pub past: PastDatePolicy,
+    #[serde(rename = "past")]
+    pub past_date_policy: PastDatePolicy,
     /// The cut-off time (`16:30`) in the bank's time zone. A file received later on the business date is
     /// executed on the next business day.
     pub cut_off: Option<String>,
     /// The bank's time zone, as an offset from UTC in hours.
-    pub zone_hours: i8,
+    #[serde(rename = "zone_hours")]
+    pub utc_offset_hours: i8,
     /// The bank's time zone by name (`Asia/Kolkata`, with daylight saving time where it applies) or as an
     /// offset (`+05:30`).
     pub zone: Option<String>,
@@ -199,7 +206,8 @@ pub struct DateRule {
 #[serde(deny_unknown_fields, default)]
 pub struct CollectRule {
     /// Whether a repayment collects the available funds when they do not cover the full amount.
-    pub partly: bool,
+    #[serde(rename = "partly")]
+    pub allows_partial_collection: bool,
     /// Number of later days on which collection of a shortfall is retried.
     pub retry_days: u16,
 }
@@ -207,7 +215,7 @@ pub struct CollectRule {
 impl CollectRule {
     /// Returns whether a repayment with insufficient funds is collected partially or retried.
     pub(crate) fn allows_partial_or_retry(self) -> bool {
-        self.partly || self.retry_days > 0
+        self.allows_partial_collection || self.retry_days > 0
     }
 }
 
@@ -304,21 +312,23 @@ impl PaymentFileRules {
         {
             return Err(RulesError::InvalidDecimalSeparator);
         }
-        if self.transfer.code == 0 || self.open.as_ref().is_some_and(|open| open.code == 0) {
+        if self.transfer.code == 0 || self.auto_open_accounts.as_ref().is_some_and(|open| open.code == 0) {
             return Err(RulesError::ZeroCode);
         }
         let is_field = |name: &String| ITEM_FIELDS.contains(&name.as_str());
-        if let Some(name) = self.csv.columns.keys().chain(self.every.keys()).find(|name| !is_field(name)) {
+        if let Some(name) =
+            self.csv.columns.keys().chain(self.item_defaults.keys()).find(|name| !is_field(name))
+        {
             return Err(RulesError::UnknownField(name.clone()));
         }
         self.new_account_flags()?;
         self.cut_off_minutes()?;
         self.holiday_calendar()?;
-        if let Some(above) = &self.release.above {
+        if let Some(above) = &self.approval.threshold_amount {
             crate::item::ControlSum::parse(above)
                 .ok_or_else(|| RulesError::InvalidThreshold(above.clone()))?;
         }
-        if !(-12..=14).contains(&self.dates.zone_hours) {
+        if !(-12..=14).contains(&self.dates.utc_offset_hours) {
             return Err(RulesError::ZoneHoursOutOfRange);
         }
         if !matches!(self.report.version, None | Some(3 | 10 | 12)) {
@@ -361,7 +371,7 @@ impl PaymentFileRules {
     /// Returns an error that names the first invalid flag.
     pub(crate) fn new_account_flags(&self) -> Result<AccountFlags, RulesError> {
         let mut flags = AccountFlags::NONE;
-        for name in self.open.iter().flat_map(|open| &open.flags) {
+        for name in self.auto_open_accounts.iter().flat_map(|open| &open.flags) {
             let disallowed = [AccountFlags::LINKED, AccountFlags::IMPORTED, AccountFlags::CLOSED];
             let found =
                 AccountFlags::NAMES.iter().find(|(known, flag)| known == name && !disallowed.contains(flag));
@@ -378,7 +388,7 @@ impl PaymentFileRules {
 
     /// Returns whether a file with this total needs maker-checker approval.
     pub fn needs_approval(&self, sum: crate::item::ControlSum) -> bool {
-        let above = self.release.above.as_deref().and_then(crate::item::ControlSum::parse);
+        let above = self.approval.threshold_amount.as_deref().and_then(crate::item::ControlSum::parse);
         above.is_some_and(|above| sum > above)
     }
 
@@ -418,9 +428,9 @@ impl PaymentFileRules {
     /// Returns the bank's time zone.
     fn time_zone(&self) -> Result<TimeZone, RulesError> {
         let Some(name) = &self.dates.zone else {
-            return Ok(TimeZone::fixed(Offset::constant(self.dates.zone_hours)));
+            return Ok(TimeZone::fixed(Offset::constant(self.dates.utc_offset_hours)));
         };
-        if self.dates.zone_hours != 0 {
+        if self.dates.utc_offset_hours != 0 {
             return Err(RulesError::ConflictingZones);
         }
         let offset =
@@ -451,7 +461,7 @@ impl PaymentFileRules {
     /// rules specify a zone.
     pub(crate) fn local_date_of_timestamp(&self, text: &str) -> Option<Day> {
         let written = Day::parse(text.get(..10)?)?;
-        let has_zone = self.dates.zone.is_some() || self.dates.zone_hours != 0;
+        let has_zone = self.dates.zone.is_some() || self.dates.utc_offset_hours != 0;
         let instant = text.parse::<Timestamp>().ok().filter(|_| has_zone);
         Some(instant.map_or(written, |instant| self.local_time(instant.as_second()).0))
     }
@@ -464,7 +474,7 @@ impl PaymentFileRules {
 
     /// Returns the default value of a field, or an empty string if it has none.
     pub(crate) fn field_default(&self, field: &str) -> &str {
-        self.every.get(field).map_or("", String::as_str)
+        self.item_defaults.get(field).map_or("", String::as_str)
     }
 }
 

@@ -49,22 +49,22 @@ const PROGRESS_REPORT_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub enum RunError {
     /// The file differs from the one that was validated.
-    File(FileError),
+    InvalidFile(FileError),
     /// The rules of the file are invalid.
     Rules(RulesError),
     /// A ledger request failed. The run can be restarted.
     Ledger(LedgerError),
     /// The outcomes could not be stored. The run can be restarted.
-    Spool(io::Error),
+    OutcomeStorage(io::Error),
 }
 
 impl fmt::Display for RunError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::File(error) => error.fmt(f),
+            Self::InvalidFile(error) => error.fmt(f),
             Self::Rules(error) => error.fmt(f),
             Self::Ledger(error) => error.fmt(f),
-            Self::Spool(error) => write!(f, "cannot store the outcomes: {error}"),
+            Self::OutcomeStorage(error) => write!(f, "cannot store the outcomes: {error}"),
         }
     }
 }
@@ -73,7 +73,7 @@ impl std::error::Error for RunError {}
 
 impl From<FileError> for RunError {
     fn from(error: FileError) -> Self {
-        Self::File(error)
+        Self::InvalidFile(error)
     }
 }
 
@@ -85,18 +85,18 @@ impl From<LedgerError> for RunError {
 
 impl From<io::Error> for RunError {
     fn from(error: io::Error) -> Self {
-        Self::Spool(error)
+        Self::OutcomeStorage(error)
     }
 }
 
 /// The inputs of a run, other than the ledger.
 pub struct FileRun<'a> {
     /// The file's entry in the registry.
-    pub entry: &'a BatchEntry,
+    pub registry_entry: &'a BatchEntry,
     /// The rules under which the file was accepted.
     pub rules: &'a PaymentFileRules,
     /// The duplicate items found by validation, unless the item source marks them itself.
-    pub duplicates: &'a HashSet<u64>,
+    pub duplicate_hashes: &'a HashSet<u64>,
     /// The date to use if the ledger has no business date.
     pub today: Day,
     /// The file's arrival, if it was after the cut-off time or on a non-business day.
@@ -111,7 +111,7 @@ pub struct RunResult {
     /// The file's progress.
     pub progress: BatchProgress,
     /// The next date on which an item is due.
-    pub next_on: Option<Day>,
+    pub next_due_on: Option<Day>,
 }
 
 /// The action that a run applies to each item.
@@ -120,7 +120,7 @@ enum ItemAction {
     /// Executes the item as requested.
     Execute,
     /// Reserves the item's funds, stopping at the first failed reservation.
-    Hold,
+    Reserve,
     /// Posts the reservation.
     Post,
     /// Voids the reservation. An item that may have been reserved without a recorded outcome is first
@@ -142,7 +142,7 @@ impl ItemAction {
                 }
             }
             (Acceptance::Held, BatchState::AwaitsRelease | BatchState::GoesOn | BatchState::Waits) => {
-                Self::Hold
+                Self::Reserve
             }
             (Acceptance::Items | Acceptance::Whole, _) => Self::Execute,
         }
@@ -156,27 +156,27 @@ pub(crate) struct InFlightItem {
     /// The id of the item's first attempt.
     pub(crate) id: u128,
     /// The item's outcome so far.
-    pub(crate) previous: ItemOutcome,
+    pub(crate) previous_outcome: ItemOutcome,
 }
 
 /// An entry in a chunk.
 enum ChunkItem {
     /// The item is part of the command.
-    Requested(InFlightItem),
+    InCommand(InFlightItem),
     /// The item had insufficient funds on an earlier day. The shortfall is collected after the command's
     /// reply arrives.
-    Retry(InFlightItem),
+    ShortfallRetry(InFlightItem),
     /// The item was decided without a request. Holds its position, currency and outcome.
-    Decided(u64, u32, ItemOutcome),
+    DecidedLocally(u64, u32, ItemOutcome),
 }
 
 /// A command being built.
 #[derive(Default)]
 struct CommandBuilder {
     entries: Vec<ChunkItem>,
-    openings: Vec<Account>,
+    accounts_to_create: Vec<Account>,
     /// Transfers sent ahead of the command, without waiting for their results.
-    pre_holds: Vec<Transfer>,
+    reservations_before_void: Vec<Transfer>,
     transfers: Vec<Transfer>,
     loan_operations: Vec<fen_book::loan::order::LoanOrder>,
 }
@@ -184,9 +184,10 @@ struct CommandBuilder {
 impl CommandBuilder {
     /// Returns whether the chunk should be sent. An atomic file is sent in one command.
     fn is_full(&self, acceptance: Acceptance, limits: BatchLimits) -> bool {
-        let transfers_max = if acceptance == Acceptance::Whole { limits.chain } else { limits.transfers };
+        let transfers_max =
+            if acceptance == Acceptance::Whole { limits.linked_transfers_max } else { limits.transfers_max };
         self.transfers.len() >= transfers_max
-            || self.loan_operations.len() >= limits.orders
+            || self.loan_operations.len() >= limits.loan_events_max
             || self.entries.len() >= EVENTS_MAX
     }
 }
@@ -194,26 +195,26 @@ impl CommandBuilder {
 /// A command that is awaiting its reply.
 struct InFlightCommand<'a> {
     entries: Vec<ChunkItem>,
-    pre_holds: Option<PendingOutcomes<'a>>,
-    sent: PendingOutcomes<'a>,
+    reservation_outcomes: Option<PendingOutcomes<'a>>,
+    pending_outcomes: PendingOutcomes<'a>,
 }
 
 pub(crate) struct RunContext<'a, B: PaymentLedger + ?Sized> {
-    pub(crate) books: &'a B,
-    pub(crate) job: &'a FileRun<'a>,
+    pub(crate) ledger: &'a B,
+    pub(crate) file_run: &'a FileRun<'a>,
     pub(crate) planner: ItemCommandBuilder<'a>,
-    spool: &'a mut OutcomeFile,
-    pass: ItemAction,
+    outcome_file: &'a mut OutcomeFile,
+    item_action: ItemAction,
     limits: BatchLimits,
-    chunk: CommandBuilder,
+    next_command: CommandBuilder,
     in_flight: VecDeque<InFlightCommand<'a>>,
-    pace: Throttle,
+    throttle: Throttle,
     progress: BatchProgress,
     pub(crate) holidays: Holidays,
     /// The next date on which an open item is due.
     pub(crate) next_due_on: Option<Day>,
     seen_duplicates: HashSet<String>,
-    last_report: Instant,
+    last_progress_report_at: Instant,
     /// The file's state, as last reported by the registry.
     state: BatchState,
 }
@@ -223,54 +224,55 @@ pub(crate) struct RunContext<'a, B: PaymentLedger + ?Sized> {
 /// # Errors
 /// See [`RunError`]. Work completed before the error is retained.
 pub fn run<B: PaymentLedger + ?Sized>(
-    books: &B,
-    job: &FileRun<'_>,
+    ledger: &B,
+    file_run: &FileRun<'_>,
     source: &mut dyn ItemSource,
-    spool: &mut OutcomeFile,
+    outcome_file: &mut OutcomeFile,
     on_progress: &mut dyn FnMut(&BatchProgress),
 ) -> Result<RunResult, RunError> {
-    let business_date = books.business_date()?;
-    let file = &job.entry.file;
+    let business_date = ledger.business_date()?;
+    let file = &file_run.registry_entry.file;
     let today = business_date.and_then(|date| Day::from_number(date.get()));
-    let today = today.unwrap_or_else(|| booking_dates::initial_business_date(file, job.rules, job.today));
-    let new_account_flags = job.rules.new_account_flags().map_err(RunError::Rules)?;
+    let today =
+        today.unwrap_or_else(|| booking_dates::initial_business_date(file, file_run.rules, file_run.today));
+    let new_account_flags = file_run.rules.new_account_flags().map_err(RunError::Rules)?;
     let planner = ItemCommandBuilder {
-        rules: job.rules,
+        rules: file_run.rules,
         ids: FileIds::from_key(file.key),
         today,
         has_business_date: business_date.is_some(),
         new_account_flags,
     };
     let mut run = RunContext {
-        books,
-        job,
+        ledger,
+        file_run,
         planner,
-        spool,
-        pass: ItemAction::for_entry(job.entry),
-        limits: books.batch_limits(),
-        holidays: job.rules.holiday_calendar().map_err(RunError::Rules)?,
-        chunk: CommandBuilder::default(),
+        outcome_file,
+        item_action: ItemAction::for_entry(file_run.registry_entry),
+        limits: ledger.batch_limits(),
+        holidays: file_run.rules.holiday_calendar().map_err(RunError::Rules)?,
+        next_command: CommandBuilder::default(),
         in_flight: VecDeque::new(),
-        pace: Throttle::new(books.command_count()),
+        throttle: Throttle::new(ledger.command_count()),
         progress: BatchProgress::default(),
         next_due_on: None,
         seen_duplicates: HashSet::new(),
-        last_report: Instant::now(),
-        state: job.entry.state,
+        last_progress_report_at: Instant::now(),
+        state: file_run.registry_entry.state,
     };
-    let next_on = Day::from_number(job.entry.next_on.get()).filter(|day| *day > today);
+    let next_on = Day::from_number(file_run.registry_entry.next_on.get()).filter(|day| *day > today);
     if let Some(day) = next_on.filter(|_| !run.state.is_decided() && !run.has_ended()) {
-        run.progress = job.entry.progress;
+        run.progress = file_run.registry_entry.progress;
         run.next_due_on = Some(day);
         return run.finish(on_progress);
     }
-    run.spool.rewind()?;
+    run.outcome_file.rewind()?;
     let mut position = 0;
     while let Some(element) = source.next_element()? {
         let FileElement::Item(item) = element else { continue };
         run.process_item(item, position)?;
         position += 1;
-        if run.chunk.is_full(file.acceptance, run.limits) {
+        if run.next_command.is_full(file.acceptance, run.limits) {
             run.send()?;
             on_progress(&run.progress);
             if run.must_stop() {
@@ -284,30 +286,32 @@ pub fn run<B: PaymentLedger + ?Sized>(
 impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
     /// Returns whether the file finished before this run, which then only rebuilds the item outcomes.
     pub(crate) fn has_ended(&self) -> bool {
-        self.job.entry.state.has_ended()
+        self.file_run.registry_entry.state.has_ended()
     }
 
     /// Returns whether the file was cancelled before this run. Outcomes up to the cancellation are rebuilt,
     /// and the remaining items stay open.
     pub(crate) fn was_cancelled(&self) -> bool {
-        self.job.entry.state == BatchState::Cancelled
+        self.file_run.registry_entry.state == BatchState::Cancelled
     }
 
     /// Returns whether to skip the rest of the file, because it was cancelled during the run or an item of an
     /// atomic file cannot be reserved.
     fn must_stop(&self) -> bool {
         let is_rejected =
-            self.pass == ItemAction::Hold && (self.progress.refused > 0 || self.state.is_decided());
+            self.item_action == ItemAction::Reserve && (self.progress.refused > 0 || self.state.is_decided());
         is_rejected || (self.state == BatchState::Cancelled && !self.was_cancelled())
     }
 
     /// Adds an item to the chunk, unless it already has an outcome.
     fn process_item(&mut self, item: PaymentItem, position: u64) -> Result<(), RunError> {
-        let previous = self.spool.get(position)?;
+        let previous = self.outcome_file.get(position)?;
         let is_duplicate = item.id_in_file().filter(|_| item.disambiguator.is_none()).is_some_and(|name| {
-            self.job.duplicates.contains(&hash_id(name)) && !self.seen_duplicates.insert(name.to_owned())
+            self.file_run.duplicate_hashes.contains(&hash_id(name))
+                && !self.seen_duplicates.insert(name.to_owned())
         });
-        let is_already_held = self.pass == ItemAction::Hold && previous.status == ItemStatus::Held;
+        let is_already_held =
+            self.item_action == ItemAction::Reserve && previous.status == ItemStatus::FundsReserved;
         if previous.is_final() || is_already_held {
             self.tally_outcome(item.ledger, &previous);
             return Ok(());
@@ -319,7 +323,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             None => self.outcome_if_early_or_late(&item),
         };
         if let Some(outcome) = decided {
-            self.chunk.entries.push(ChunkItem::Decided(position, item.ledger, outcome));
+            self.next_command.entries.push(ChunkItem::DecidedLocally(position, item.ledger, outcome));
             return Ok(());
         }
         self.enqueue_item(item, position, previous)
@@ -327,10 +331,12 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
 
     /// Returns the outcome implied by an item's date, if it is not yet due or is too late.
     fn outcome_if_early_or_late(&mut self, item: &PaymentItem) -> Option<ItemOutcome> {
-        let (requested, rejects_past) = (item.on?, self.job.rules.dates.past == PastDatePolicy::Refuse);
+        let (requested, rejects_past) =
+            (item.execution_date?, self.file_run.rules.dates.past_date_policy == PastDatePolicy::Refuse);
         let rolled = self.holidays.rolled(requested);
         // An item that only waits for the next business day is not late on that day.
-        let arrival = self.job.late_arrival.filter(|arrival| !rejects_past || rolled >= arrival.received_on);
+        let arrival =
+            self.file_run.late_arrival.filter(|arrival| !rejects_past || rolled >= arrival.received_on);
         let business_day = arrival.map_or(rolled, |arrival| rolled.max(arrival.executes_from));
         let on = if item.is_instant { requested } else { business_day };
         if on > self.planner.today {
@@ -347,55 +353,59 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         &mut self,
         item: PaymentItem,
         position: u64,
-        previous: ItemOutcome,
+        previous_outcome: ItemOutcome,
     ) -> Result<(), RunError> {
         let is_transfer = item.operation == ItemOperation::Transfer;
         let kind_changes = if is_transfer {
-            !self.chunk.loan_operations.is_empty()
+            !self.next_command.loan_operations.is_empty()
         } else {
-            !self.chunk.transfers.is_empty()
+            !self.next_command.transfers.is_empty()
         };
         if kind_changes {
             self.send()?;
         }
-        self.chunk.openings.extend(self.planner.account_to_open(&item));
+        self.next_command.accounts_to_create.extend(self.planner.account_to_open(&item));
         let sent_item =
-            InFlightItem { id: self.planner.ids.item_id(&item, position), position, previous, item };
-        if previous.status == ItemStatus::Short {
-            self.chunk.entries.push(ChunkItem::Retry(sent_item));
+            InFlightItem { id: self.planner.ids.item_id(&item, position), position, previous_outcome, item };
+        if previous_outcome.status == ItemStatus::ShortfallToRetry {
+            self.next_command.entries.push(ChunkItem::ShortfallRetry(sent_item));
             return Ok(());
         }
         let (planner, source_item) = (&self.planner, &sent_item.item);
-        match self.pass {
+        match self.item_action {
             ItemAction::Execute if is_transfer => {
-                self.chunk.transfers.push(planner.build_transfer(source_item, sent_item.id));
+                self.next_command.transfers.push(planner.build_transfer(source_item, sent_item.id));
             }
-            ItemAction::Execute => self.chunk.loan_operations.push(planner.loan_command(
+            ItemAction::Execute => self.next_command.loan_operations.push(planner.loan_command(
                 source_item,
                 sent_item.id,
                 source_item.amount,
             )),
-            ItemAction::Hold => {
-                self.chunk.transfers.push(planner.build_pending_transfer(source_item, sent_item.id));
+            ItemAction::Reserve => {
+                self.next_command.transfers.push(planner.build_pending_transfer(source_item, sent_item.id));
             }
             ItemAction::Post => {
-                self.chunk.transfers.push(planner.build_post_transfer(source_item, sent_item.id));
+                self.next_command.transfers.push(planner.build_post_transfer(source_item, sent_item.id));
             }
             ItemAction::Void => {
-                if previous.status == ItemStatus::Open {
-                    self.chunk.pre_holds.push(planner.build_pending_transfer(source_item, sent_item.id));
+                if previous_outcome.status == ItemStatus::Unprocessed {
+                    self.next_command
+                        .reservations_before_void
+                        .push(planner.build_pending_transfer(source_item, sent_item.id));
                 }
-                self.chunk.transfers.push(ItemCommandBuilder::build_void_transfer(sent_item.id));
+                self.next_command.transfers.push(ItemCommandBuilder::build_void_transfer(sent_item.id));
             }
         }
-        self.chunk.entries.push(ChunkItem::Requested(sent_item));
+        self.next_command.entries.push(ChunkItem::InCommand(sent_item));
         Ok(())
     }
 
     /// Sends the chunk. If too many commands are in flight, waits for the oldest.
     fn send(&mut self) -> Result<(), RunError> {
-        let mut chunk = std::mem::take(&mut self.chunk);
-        if self.job.entry.file.acceptance == Acceptance::Whole && !self.recover_applied_chain(&mut chunk)? {
+        let mut chunk = std::mem::take(&mut self.next_command);
+        if self.file_run.registry_entry.file.acceptance == Acceptance::Whole
+            && !self.recover_applied_chain(&mut chunk)?
+        {
             let count = chunk.transfers.len();
             for transfer in chunk.transfers.iter_mut().take(count.saturating_sub(1)) {
                 transfer.flags = TransferFlags::LINKED;
@@ -407,26 +417,31 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         let work = if chunk.loan_operations.is_empty() {
             ItemEventBatch::Transfers(chunk.transfers)
         } else {
-            ItemEventBatch::Orders(chunk.loan_operations)
+            ItemEventBatch::LoanEvents(chunk.loan_operations)
         };
-        let has_work = chunk.entries.iter().any(|chunk_item| matches!(chunk_item, ChunkItem::Requested(_)));
-        let books = self.books;
-        let in_flight_max = self.pace.in_flight_max(books.command_count(), self.limits);
-        let mut pre_holds = None;
-        if !chunk.pre_holds.is_empty() {
-            let openings = std::mem::take(&mut chunk.openings);
-            pre_holds = Some(books.send(openings, ItemEventBatch::Transfers(chunk.pre_holds))?);
+        let has_work = chunk.entries.iter().any(|chunk_item| matches!(chunk_item, ChunkItem::InCommand(_)));
+        let books = self.ledger;
+        let in_flight_max = self.throttle.in_flight_max(books.command_count(), self.limits);
+        let mut reservation_outcomes = None;
+        if !chunk.reservations_before_void.is_empty() {
+            let openings = std::mem::take(&mut chunk.accounts_to_create);
+            reservation_outcomes =
+                Some(books.send(openings, ItemEventBatch::Transfers(chunk.reservations_before_void))?);
         }
-        let sent: PendingOutcomes<'a> =
-            if has_work { books.send(chunk.openings, work)? } else { Box::new(|| Ok(Vec::new())) };
-        self.in_flight.push_back(InFlightCommand { entries: chunk.entries, pre_holds, sent });
+        let pending_outcomes: PendingOutcomes<'a> =
+            if has_work { books.send(chunk.accounts_to_create, work)? } else { Box::new(|| Ok(Vec::new())) };
+        self.in_flight.push_back(InFlightCommand {
+            entries: chunk.entries,
+            reservation_outcomes,
+            pending_outcomes,
+        });
         while self.in_flight.len() >= in_flight_max {
             self.await_oldest_command()?;
         }
-        if self.last_report.elapsed() >= PROGRESS_REPORT_INTERVAL {
+        if self.last_progress_report_at.elapsed() >= PROGRESS_REPORT_INTERVAL {
             self.report_progress(BatchNextStep::GoesOn)?;
         }
-        self.pace.pause_if_contended(|| books.command_count());
+        self.throttle.pause_if_contended(|| books.command_count());
         Ok(())
     }
 
@@ -434,17 +449,17 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
     /// storing the outcomes. Resending a chain whose transfers exist would be rejected.
     fn recover_applied_chain(&self, chunk: &mut CommandBuilder) -> Result<bool, RunError> {
         let ids: Vec<u128> = chunk.transfers.iter().map(|transfer| transfer.id.get()).collect();
-        let done: Option<Vec<_>> = self.books.execution_timestamps(&ids)?.into_iter().collect();
+        let done: Option<Vec<_>> = self.ledger.execution_timestamps(&ids)?.into_iter().collect();
         // If only some of the transfers exist, another client used their ids. The chain is then sent and
         // rejected.
         let Some(timestamps) = done.filter(|timestamps| !timestamps.is_empty()) else { return Ok(false) };
         let mut timestamps = timestamps.into_iter();
         for chunk_item in &mut chunk.entries {
-            let ChunkItem::Requested(sent_item) = chunk_item else { continue };
+            let ChunkItem::InCommand(sent_item) = chunk_item else { continue };
             let status = ItemStatus::Transfer(CreateTransferStatus::Created);
             let timestamp = timestamps.next().expect("every requested transfer has a timestamp");
-            let outcome = ItemOutcome { status, timestamp, moved: sent_item.item.amount };
-            *chunk_item = ChunkItem::Decided(sent_item.position, sent_item.item.ledger, outcome);
+            let outcome = ItemOutcome { status, timestamp, transferred_amount: sent_item.item.amount };
+            *chunk_item = ChunkItem::DecidedLocally(sent_item.position, sent_item.item.ledger, outcome);
         }
         chunk.transfers.clear();
         Ok(true)
@@ -455,37 +470,37 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
     /// re-evaluated today: unlike a transfer id, a loan event id is reusable after most rejections.
     fn retain_already_applied_events(&self, chunk: &mut CommandBuilder) -> Result<(), RunError> {
         let requested_ids = chunk.entries.iter().filter_map(|chunk_item| match chunk_item {
-            ChunkItem::Requested(requested_ids) => Some(requested_ids.id),
-            ChunkItem::Retry(_) | ChunkItem::Decided(..) => None,
+            ChunkItem::InCommand(requested_ids) => Some(requested_ids.id),
+            ChunkItem::ShortfallRetry(_) | ChunkItem::DecidedLocally(..) => None,
         });
-        let done = self.books.execution_timestamps(&requested_ids.collect::<Vec<u128>>())?;
-        chunk.openings.clear();
+        let done = self.ledger.execution_timestamps(&requested_ids.collect::<Vec<u128>>())?;
+        chunk.accounts_to_create.clear();
         let [mut operation_results, mut transfer_results] = [done.iter(), done.iter()];
         chunk.loan_operations.retain(|_| operation_results.next().is_some_and(Option::is_some));
         chunk.transfers.retain(|_| transfer_results.next().is_some_and(Option::is_some));
         let mut results = done.into_iter();
-        let is_collected = self.job.rules.collect.allows_partial_or_retry();
+        let is_collected = self.file_run.rules.collect.allows_partial_or_retry();
         let entries = std::mem::take(&mut chunk.entries).into_iter();
         let retained = entries.map(|chunk_item| match chunk_item {
-            ChunkItem::Requested(requested_ids) if results.next().flatten().is_some() => {
-                ChunkItem::Requested(requested_ids)
+            ChunkItem::InCommand(requested_ids) if results.next().flatten().is_some() => {
+                ChunkItem::InCommand(requested_ids)
             }
             // The loan records the amounts collected by later attempts.
-            ChunkItem::Requested(requested_ids)
+            ChunkItem::InCommand(requested_ids)
                 if requested_ids.item.operation == ItemOperation::Repay && is_collected =>
             {
-                ChunkItem::Retry(requested_ids)
+                ChunkItem::ShortfallRetry(requested_ids)
             }
-            ChunkItem::Requested(requested_ids) => {
+            ChunkItem::InCommand(requested_ids) => {
                 let is_open = self.was_cancelled();
                 let outcome = if is_open {
                     ItemOutcome::default()
                 } else {
                     ItemOutcome::rejected(Reason::NotSpecified)
                 };
-                ChunkItem::Decided(requested_ids.position, requested_ids.item.ledger, outcome)
+                ChunkItem::DecidedLocally(requested_ids.position, requested_ids.item.ledger, outcome)
             }
-            ChunkItem::Retry(_) | ChunkItem::Decided(..) => chunk_item,
+            ChunkItem::ShortfallRetry(_) | ChunkItem::DecidedLocally(..) => chunk_item,
         });
         chunk.entries = retained.collect();
         Ok(())
@@ -493,7 +508,9 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
 
     /// Waits for the oldest in-flight command and stores the outcomes of its items.
     fn await_oldest_command(&mut self) -> Result<(), RunError> {
-        let Some(InFlightCommand { entries, pre_holds, sent }) = self.in_flight.pop_front() else {
+        let Some(InFlightCommand { entries, reservation_outcomes: pre_holds, pending_outcomes: sent }) =
+            self.in_flight.pop_front()
+        else {
             return Ok(());
         };
         let mut held = match pre_holds {
@@ -504,14 +521,14 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         let mut outcomes = Vec::with_capacity(entries.len());
         for chunk_item in entries {
             let (position, ledger, outcome) = match chunk_item {
-                ChunkItem::Decided(position, ledger, outcome) => (position, ledger, outcome),
-                ChunkItem::Retry(sent_item) => {
+                ChunkItem::DecidedLocally(position, ledger, outcome) => (position, ledger, outcome),
+                ChunkItem::ShortfallRetry(sent_item) => {
                     (sent_item.position, sent_item.item.ledger, self.collect_available_funds(&sent_item)?)
                 }
-                ChunkItem::Requested(sent_item) => {
+                ChunkItem::InCommand(sent_item) => {
                     let result = results.next().expect("a reply has one result per event");
-                    let is_held_again =
-                        self.pass == ItemAction::Void && sent_item.previous.status == ItemStatus::Open;
+                    let is_held_again = self.item_action == ItemAction::Void
+                        && sent_item.previous_outcome.status == ItemStatus::Unprocessed;
                     let hold = if is_held_again { held.next().map(|result| result.status) } else { None };
                     (
                         sent_item.position,
@@ -521,11 +538,11 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
                 }
             };
             self.tally_outcome(ledger, &outcome);
-            if outcome.status != ItemStatus::Open {
+            if outcome.status != ItemStatus::Unprocessed {
                 outcomes.push((position, outcome));
             }
         }
-        self.spool.write_outcomes(&outcomes)?;
+        self.outcome_file.write_outcomes(&outcomes)?;
         Ok(())
     }
 
@@ -536,14 +553,15 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         hold: Option<ItemStatus>,
     ) -> Result<ItemOutcome, RunError> {
         let (status, timestamp) = (result.status, result.timestamp);
-        let rule = self.job.rules.collect;
+        let rule = self.file_run.rules.collect;
         let is_settled = status.iso_status() == IsoStatus::Settled;
         if sent_item.item.amount == AMOUNT_DUE_SENTINEL {
             // If the account is now empty, it may have covered only part of the amount due.
             let is_open = is_insufficient_funds(status)
                 || (is_settled
-                    && self.books.available(sent_item.item.debit, sent_item.item.loan_id)? == Some(0));
-            if self.pass == ItemAction::Execute && rule.allows_partial_or_retry() && is_open {
+                    && self.ledger.available(sent_item.item.debit_account_id, sent_item.item.loan_id)?
+                        == Some(0));
+            if self.item_action == ItemAction::Execute && rule.allows_partial_or_retry() && is_open {
                 let outcome = self.collect_available_funds(sent_item)?;
                 // The first attempt is the latest collection, unless more was collected since.
                 let first_is_latest = is_settled && outcome.timestamp.is_zero();
@@ -551,7 +569,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             }
             return self.due_repayment_outcome(sent_item, status, timestamp);
         }
-        match self.pass {
+        match self.item_action {
             ItemAction::Execute
                 if is_insufficient_funds(status)
                     && sent_item.item.operation == ItemOperation::Repay
@@ -559,21 +577,33 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             {
                 return self.collect_available_funds(sent_item);
             }
-            ItemAction::Hold if is_settled => {
-                return Ok(ItemOutcome { status: ItemStatus::Held, timestamp, moved: 0 });
+            ItemAction::Reserve if is_settled => {
+                return Ok(ItemOutcome {
+                    status: ItemStatus::FundsReserved,
+                    timestamp,
+                    transferred_amount: 0,
+                });
             }
-            ItemAction::Execute | ItemAction::Hold | ItemAction::Post => {}
+            ItemAction::Execute | ItemAction::Reserve | ItemAction::Post => {}
             ItemAction::Void => {
-                let batch_status = if self.job.entry.cancelled_by.is_empty() {
+                let batch_status = if self.file_run.registry_entry.cancelled_by.is_empty() {
                     ItemStatus::Rejected(Reason::SettlementFailed)
                 } else {
                     ItemStatus::Rejected(Reason::Cancelled)
                 };
                 let item_status = hold.filter(|hold| hold.iso_status() == IsoStatus::Rejected);
-                return Ok(ItemOutcome { status: item_status.unwrap_or(batch_status), timestamp, moved: 0 });
+                return Ok(ItemOutcome {
+                    status: item_status.unwrap_or(batch_status),
+                    timestamp,
+                    transferred_amount: 0,
+                });
             }
         }
-        Ok(ItemOutcome { status, timestamp, moved: if is_settled { sent_item.item.amount } else { 0 } })
+        Ok(ItemOutcome {
+            status,
+            timestamp,
+            transferred_amount: if is_settled { sent_item.item.amount } else { 0 },
+        })
     }
 
     /// Returns the outcome of a repayment of the full amount due. The amount is read from the loan.
@@ -584,14 +614,14 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         timestamp: Timestamp,
     ) -> Result<ItemOutcome, RunError> {
         if status == ItemStatus::Loan(LoanStatus::AmountMustNotBeZero.number()) {
-            return Ok(ItemOutcome { status: ItemStatus::NothingDue, timestamp, moved: 0 });
+            return Ok(ItemOutcome { status: ItemStatus::NothingDue, timestamp, transferred_amount: 0 });
         }
-        let mut moved = 0;
+        let mut transferred_amount = 0;
         if status.iso_status() == IsoStatus::Settled {
-            let taken = self.books.collected(sent_item.item.loan_id, &[sent_item.id])?;
-            moved = taken.amounts.into_iter().flatten().sum();
+            let taken = self.ledger.collected(sent_item.item.loan_id, &[sent_item.id])?;
+            transferred_amount = taken.collected_amounts.into_iter().flatten().sum();
         }
-        Ok(ItemOutcome { status, timestamp, moved })
+        Ok(ItemOutcome { status, timestamp, transferred_amount })
     }
 
     fn tally_outcome(&mut self, ledger: u32, outcome: &ItemOutcome) {
@@ -600,14 +630,14 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         self.progress.position += u64::from(category != IsoStatus::Pending || !self.was_cancelled());
         match category {
             IsoStatus::Pending => {}
-            IsoStatus::Settled | IsoStatus::Changed => self.progress.taken += 1,
+            IsoStatus::Settled | IsoStatus::AcceptedWithChange => self.progress.taken += 1,
             IsoStatus::Rejected => self.progress.refused += 1,
         }
         // With several currencies this is a control sum, like the file's own.
-        let moved = if self.job.entry.file.ledger.is_zero() {
-            ControlSum::from_minor_units(outcome.moved, ledger).unwrap_or_default().0
+        let moved = if self.file_run.registry_entry.file.ledger.is_zero() {
+            ControlSum::from_minor_units(outcome.transferred_amount, ledger).unwrap_or_default().0
         } else {
-            outcome.moved
+            outcome.transferred_amount
         };
         self.progress.taken_sum = Amount::new(self.progress.taken_sum.get().saturating_add(moved));
     }
@@ -615,21 +645,22 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
     /// Syncs the outcomes and then reports to the registry, so that the registry is never ahead of durable
     /// state.
     fn report_progress(&mut self, next: BatchNextStep) -> Result<(), RunError> {
-        self.spool.sync()?;
-        let command = BatchOrder::Report { key: self.job.entry.file.key, progress: self.progress, next };
+        self.outcome_file.sync()?;
+        let command =
+            BatchOrder::Report { key: self.file_run.registry_entry.file.key, progress: self.progress, next };
         self.send_to_registry(&command)?;
-        self.last_report = Instant::now();
+        self.last_progress_report_at = Instant::now();
         Ok(())
     }
 
     fn send_to_registry(&mut self, command: &BatchOrder) -> Result<(), RunError> {
-        let reply = self.books.registry(command)?;
+        let reply = self.ledger.registry(command)?;
         self.state = reply.entry.map_or(BatchState::Cancelled, |entry| entry.state);
         Ok(())
     }
 
     fn finish(mut self, on_progress: &mut dyn FnMut(&BatchProgress)) -> Result<RunResult, RunError> {
-        if !self.must_stop() && !self.chunk.entries.is_empty() {
+        if !self.must_stop() && !self.next_command.entries.is_empty() {
             self.send()?;
         }
         while !self.in_flight.is_empty() {
@@ -640,22 +671,22 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             Some(day) => BatchNextStep::WaitsFor(BusinessDate::new(day.number())),
             None => BatchNextStep::Done,
         };
-        if self.pass == ItemAction::Hold && self.next_due_on.is_none() {
+        if self.item_action == ItemAction::Reserve && self.next_due_on.is_none() {
             self.decide_post_or_void()?;
         } else {
             self.report_progress(next)?;
         }
-        Ok(RunResult { state: self.state, progress: self.progress, next_on: self.next_due_on })
+        Ok(RunResult { state: self.state, progress: self.progress, next_due_on: self.next_due_on })
     }
 
     /// Decides whether to post or void after the reservation pass. The first decision to reach the registry
     /// wins, whichever run sent it.
     fn decide_post_or_void(&mut self) -> Result<(), RunError> {
-        self.spool.sync()?;
+        self.outcome_file.sync()?;
         if self.state.is_decided() || self.state.has_ended() {
             return Ok(());
         }
-        let file = &self.job.entry.file;
+        let file = &self.file_run.registry_entry.file;
         let all_reserved = self.progress.refused == 0 && self.progress.position == file.items;
         let decision = if all_reserved { Decision::Post } else { Decision::Void };
         self.send_to_registry(&BatchOrder::Decide { key: file.key, decision })

@@ -23,40 +23,46 @@ pub(crate) fn repeated_id_qualifier(item: &PaymentItem, block: &str) -> String {
 #[derive(Clone, Default, Debug)]
 pub(crate) struct RepeatedIdHashes {
     /// End-to-end ids.
-    pub(crate) names: HashSet<u64>,
+    pub(crate) end_to_end_ids: HashSet<u64>,
     /// The ids that also repeat with the same instruction and block. `None` if the file was accepted by a
     /// release that paid only the first item with each id.
-    pub(crate) duplicates: Option<HashSet<u64>>,
+    pub(crate) full_keys: Option<HashSet<u64>>,
 }
 
 /// An item source that marks each item whose id was used by an earlier item.
 pub(crate) struct RepeatedIdMarkingSource<S> {
     source: S,
-    shared: RepeatedIdHashes,
-    seen: HashSet<String>,
-    seen_qualified: HashSet<String>,
-    block: String,
+    repeated_ids: RepeatedIdHashes,
+    seen_ids: HashSet<String>,
+    seen_qualified_ids: HashSet<String>,
+    block_id: String,
 }
 
 impl<S: ItemSource> RepeatedIdMarkingSource<S> {
-    pub(crate) fn new(source: S, shared: RepeatedIdHashes) -> Self {
-        Self { source, shared, seen: HashSet::new(), seen_qualified: HashSet::new(), block: String::new() }
+    pub(crate) fn new(source: S, repeated_ids: RepeatedIdHashes) -> Self {
+        Self {
+            source,
+            repeated_ids,
+            seen_ids: HashSet::new(),
+            seen_qualified_ids: HashSet::new(),
+            block_id: String::new(),
+        }
     }
 
     fn mark_if_id_repeated(&mut self, item: &mut PaymentItem) {
         let Some(name) = item.id_in_file().map(str::to_owned) else { return };
-        if !self.shared.names.contains(&hash_id(&name)) {
+        if !self.repeated_ids.end_to_end_ids.contains(&hash_id(&name)) {
             return;
         }
-        let suffix = repeated_id_qualifier(item, &self.block);
+        let suffix = repeated_id_qualifier(item, &self.block_id);
         let may_be_duplicate =
-            |duplicates: &HashSet<u64>| duplicates.contains(&hash_all_item_ids(&name, item, &self.block));
-        let is_duplicate = self.shared.duplicates.as_ref().is_none_or(may_be_duplicate)
-            && !self.seen_qualified.insert(match &self.shared.duplicates {
+            |duplicates: &HashSet<u64>| duplicates.contains(&hash_all_item_ids(&name, item, &self.block_id));
+        let is_duplicate = self.repeated_ids.full_keys.as_ref().is_none_or(may_be_duplicate)
+            && !self.seen_qualified_ids.insert(match &self.repeated_ids.full_keys {
                 Some(_) => format!("{name}\0{suffix}"),
                 None => name.clone(),
             });
-        let is_first = self.seen.insert(name);
+        let is_first = self.seen_ids.insert(name);
         if is_duplicate {
             item.record_error(ItemError::new(
                 Reason::EndToEndDuplicate,
@@ -72,7 +78,7 @@ impl<S: ItemSource> ItemSource for RepeatedIdMarkingSource<S> {
     fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
         let mut element = self.source.next_element()?;
         match &mut element {
-            Some(FileElement::Block(block)) => self.block.clone_from(&block.id),
+            Some(FileElement::Block(block)) => self.block_id.clone_from(&block.id),
             Some(FileElement::Item(item)) => self.mark_if_id_repeated(item),
             Some(FileElement::Header(_)) | None => {}
         }
@@ -99,13 +105,14 @@ mod tests {
     const SAMPLE_CSV: &str = "id,instruction_id,act,debit_account,credit_account,amount,currency\n\
                         LOHN,1,transfer,1,2,5.00,EUR\nLOHN,2,transfer,1,3,5.00,EUR\nLOHN,2,transfer,1,3,5.00,EUR\nB,,transfer,1,2,5.00,EUR\n";
 
-    fn read_sample_items(duplicates: Option<HashSet<u64>>) -> Vec<PaymentItem> {
+    fn read_sample_items(full_keys: Option<HashSet<u64>>) -> Vec<PaymentItem> {
         let rules = PaymentFileRules::default();
-        let names =
-            validate_file(&mut open(SAMPLE_CSV.as_bytes(), &rules).unwrap(), &mut |_| {}).unwrap().shared_ids;
+        let end_to_end_ids = validate_file(&mut open(SAMPLE_CSV.as_bytes(), &rules).unwrap(), &mut |_| {})
+            .unwrap()
+            .repeated_id_hashes;
         let mut source = RepeatedIdMarkingSource::new(
             open(SAMPLE_CSV.as_bytes(), &rules).unwrap(),
-            RepeatedIdHashes { names, duplicates },
+            RepeatedIdHashes { end_to_end_ids, full_keys },
         );
         let mut items = Vec::new();
         while let Some(element) = source.next_element().unwrap() {
@@ -123,8 +130,8 @@ mod tests {
             &mut |_| {},
         )
         .unwrap();
-        assert_eq!((checked.shared_ids.len(), checked.duplicates.len()), (1, 1));
-        let parsed = read_sample_items(Some(checked.duplicates));
+        assert_eq!((checked.repeated_id_hashes.len(), checked.duplicate_hashes.len()), (1, 1));
+        let parsed = read_sample_items(Some(checked.duplicate_hashes));
         let names = FileIds::new("party", "M");
         let ids: Vec<u128> =
             (0..).zip(&parsed).map(|(position, item)| names.item_id(item, position)).collect();

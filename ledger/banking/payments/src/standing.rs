@@ -35,13 +35,13 @@ use std::io::{BufReader, BufWriter, Write};
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Recurrence {
     /// The interval between payments.
-    pub every: Period,
+    pub interval: Period,
     /// The first date, for items that specify none. Defaults to the day after the business date.
-    pub from: Option<Day>,
+    pub start_date: Option<Day>,
     /// The last date, or `None` to recur until cancelled.
-    pub until: Option<Day>,
+    pub end_date: Option<Day>,
     /// The user who creates the instructions.
-    pub by: String,
+    pub created_by: String,
 }
 
 /// The reason why an item cannot be a standing instruction.
@@ -50,7 +50,7 @@ enum InstructionError {
     #[error("{0}")]
     InvalidItem(Box<ItemError>),
     #[error("a loan disbursement cannot recur: only transfers and repayments can be standing instructions")]
-    Disbursement,
+    RecurringDisbursement,
     #[error(
         "the amount exceeds the approval threshold (release.above in the rules): submit it as a payment \
          file each time, for a second person to approve"
@@ -114,11 +114,11 @@ pub fn register_standing_instructions(
         // If an earlier call was interrupted before storing the texts, this call stores them.
         let is_stored =
             status == BatchStatus::Exists && remittance_store.remittance_for_instruction(name).is_some();
-        if item.texts.is_some() && !is_stored {
+        if item.payer_texts.is_some() && !is_stored {
             text_writer.append(&element, format)?;
         }
     }
-    summary.texts = text_writer.finish()?;
+    summary.remittance_location = text_writer.finish()?;
     Ok(summary)
 }
 
@@ -142,27 +142,28 @@ fn item_to_instruction(
         return Err(InstructionError::InvalidItem(error.clone()));
     }
     if item.operation == ItemOperation::Disburse {
-        return Err(InstructionError::Disbursement);
+        return Err(InstructionError::RecurringDisbursement);
     }
     if rules.needs_approval(item.control_sum()) {
         return Err(InstructionError::NeedsApproval);
     }
-    let first_on = item.on.or(recurrence.from).or_else(|| today.plus_days(1)).unwrap_or(today);
+    let first_on =
+        item.execution_date.or(recurrence.start_date).or_else(|| today.plus_days(1)).unwrap_or(today);
     if first_on < today {
         return Err(InstructionError::StartsInPast { first_on, today });
     }
     let is_transfer = item.operation == ItemOperation::Transfer;
     Ok(Instruction {
         name: item.id_in_file().unwrap_or_default().to_owned(),
-        debit_account_id: AccountId::new(item.debit),
-        credit_account_id: AccountId::new(if is_transfer { item.credit } else { 0 }),
+        debit_account_id: AccountId::new(item.debit_account_id),
+        credit_account_id: AccountId::new(if is_transfer { item.credit_account_id } else { 0 }),
         loan_id: if is_transfer { 0 } else { item.loan_id },
         amount: Some(Amount::new(item.amount)).filter(|_| item.amount != AMOUNT_DUE_SENTINEL),
         ledger: LedgerCode::new(item.ledger),
         first_on: BusinessDate::new(first_on.number()),
-        every: recurrence.every,
-        last_on: recurrence.until.map(|until| BusinessDate::new(until.number())),
-        given_by: recurrence.by.clone(),
+        every: recurrence.interval,
+        last_on: recurrence.end_date.map(|until| BusinessDate::new(until.number())),
+        given_by: recurrence.created_by.clone(),
         cancelled_by: String::new(),
     })
 }
@@ -214,19 +215,19 @@ fn register_file_for_day(
     let mut out = BufWriter::new(std::fs::File::create(&path).map_err(disk_error)?);
     write_due_instructions(&mut out, &message_id, due_instructions).map_err(disk_error)?;
     let submission = Submission {
-        by: INITIATING_PARTY,
-        message_id: None,
+        submitted_by: INITIATING_PARTY,
+        default_message_id: None,
         today: day,
-        now: (day, 0),
-        chain_max: books.batch_limits().chain,
-        only_new: false,
+        local_time: (day, 0),
+        linked_transfers_max: books.batch_limits().linked_transfers_max,
+        skips_duplicates: false,
     };
     let inspection = file_store.validate_and_store(books, &path, rules, &submission, &mut |_| {});
     std::fs::remove_file(&path).map_err(disk_error)?;
     // No instruction that needs approval was accepted, so the day's total needs none either.
-    let file = BatchFile { needs_release: false, ..inspection?.file };
+    let file = BatchFile { needs_release: false, ..inspection?.registry_record };
     let mut texts = |item: &PaymentItem| -> Option<PayerTexts> {
-        Some(remittance_store.remittance_for_instruction(item.id_in_file()?)?.texts)
+        Some(remittance_store.remittance_for_instruction(item.id_in_file()?)?.payer_texts)
     };
     file_store.open_stored(&file)?.rewrite_remittance_texts(&mut texts)?;
     let reply = books.registry(&BatchOrder::Enter(Box::new(file)))?;

@@ -8,26 +8,26 @@ use fen_terms::Day;
 #[derive(Clone, Debug)]
 pub struct Submission<'a> {
     /// The submitting user.
-    pub by: &'a str,
+    pub submitted_by: &'a str,
     /// The message id to use if the file has none.
-    pub message_id: Option<&'a str>,
+    pub default_message_id: Option<&'a str>,
     /// The business date.
     pub today: Day,
     /// The calendar date and the minute of the day, in the bank's time zone.
-    pub now: (Day, u16),
+    pub local_time: (Day, u16),
     /// The maximum number of transfers in one atomic linked chain. See [`crate::ledger::BatchLimits`].
-    pub chain_max: usize,
+    pub linked_transfers_max: usize,
     /// Whether to make only the payments that no earlier file has made.
-    pub only_new: bool,
+    pub skips_duplicates: bool,
 }
 
 /// The result of inspecting a file, whether or not it is accepted.
 #[derive(Clone, Debug)]
 pub struct FileInspection {
     /// The validated contents.
-    pub checked: CheckedFile,
+    pub validation_summary: CheckedFile,
     /// The file's description for the registry.
-    pub file: BatchFile,
+    pub registry_record: BatchFile,
     /// The initial business date that the file sets, if the ledger has none yet.
-    pub starts_on: Option<Day>,
+    pub initial_business_date: Option<Day>,
 }

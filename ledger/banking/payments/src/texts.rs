@@ -72,9 +72,9 @@ pub struct RemittanceInfo {
     /// The instruction's id.
     pub instruction_id: String,
     /// The names, accounts and purpose.
-    pub texts: PayerTexts,
+    pub payer_texts: PayerTexts,
     /// Whether the payee created the file, which makes it a direct debit.
-    pub is_collection: bool,
+    pub is_direct_debit: bool,
 }
 
 /// Writes text records while a payment file is being read.
@@ -82,23 +82,23 @@ pub(crate) struct RecordWriter<W: Write> {
     out: BufWriter<W>,
     offset: u64,
     block_offset: u64,
-    position: u64,
-    bytes: Vec<u8>,
+    item_position: u64,
+    buffer: Vec<u8>,
 }
 
 impl<W: Write> RecordWriter<W> {
     pub(crate) fn new(out: W) -> Self {
         let out = BufWriter::with_capacity(64 << 10, out);
-        Self { out, offset: 0, block_offset: 0, position: 0, bytes: Vec::new() }
+        Self { out, offset: 0, block_offset: 0, item_position: 0, buffer: Vec::new() }
     }
 
     pub(crate) fn append(&mut self, append: &FileElement, format: PaymentFileFormat) -> io::Result<()> {
-        self.bytes.clear();
+        self.buffer.clear();
         if self.offset == 0 {
             self.out.write_all(&format::TEXT_STORE_FORMAT.header())?;
             self.offset = format::HEADER_BYTES as u64;
         }
-        let mut frame = FrameWriter(&mut self.bytes);
+        let mut frame = FrameWriter(&mut self.buffer);
         match append {
             FileElement::Header(_) => return Ok(()),
             FileElement::Block(block) => {
@@ -111,12 +111,12 @@ impl<W: Write> RecordWriter<W> {
             }
             FileElement::Item(item) => {
                 frame.0.push(TAG_ITEM);
-                frame.write_number(self.position.into());
+                frame.write_number(self.item_position.into());
                 frame.write_number(self.block_offset.into());
                 frame.write_text(&item.end_to_end_id);
                 frame.write_text(&item.instruction_id);
                 let empty = PayerTexts::default();
-                let texts = item.texts.as_deref().unwrap_or(&empty);
+                let texts = item.payer_texts.as_deref().unwrap_or(&empty);
                 let PayerTexts { debtor, creditor, remittance, reference, details } = texts;
                 for text in [&debtor.name, &debtor.account, &creditor.name, &creditor.account, reference] {
                     frame.write_text(text);
@@ -140,13 +140,13 @@ impl<W: Write> RecordWriter<W> {
                         frame.write_text(text);
                     }
                 }
-                self.position += 1;
+                self.item_position += 1;
             }
         }
-        let length = u32::try_from(self.bytes.len()).map_err(io::Error::other)?;
+        let length = u32::try_from(self.buffer.len()).map_err(io::Error::other)?;
         self.out.write_all(&length.to_le_bytes())?;
-        self.out.write_all(&crc32c::crc32c(&self.bytes).to_le_bytes())?;
-        self.out.write_all(&self.bytes)?;
+        self.out.write_all(&crc32c::crc32c(&self.buffer).to_le_bytes())?;
+        self.out.write_all(&self.buffer)?;
         self.offset += 8 + u64::from(length);
         Ok(())
     }
@@ -171,23 +171,23 @@ struct ItemRecord {
     /// The loan that the item repays, or zero for any other item.
     loan: u128,
     /// The qualifier that distinguishes the item from an earlier one with the same id.
-    qualifier: Option<String>,
-    info: RemittanceInfo,
+    disambiguator: Option<String>,
+    remittance: RemittanceInfo,
 }
 
 fn decode_record(bytes: &[u8]) -> Option<RemittanceRecord> {
     let mut rest = FrameReader(bytes);
     match rest.read_byte()? {
         TAG_BLOCK => {
-            let is_collection = rest.read_flag()?;
+            let is_direct_debit = rest.read_flag()?;
             let block_id = rest.read_text()?;
             let party = Party { name: rest.read_text()?, account: rest.read_text()? };
-            let mut texts = PayerTexts::default();
-            *if is_collection { &mut texts.creditor } else { &mut texts.debtor } = party;
+            let mut payer_texts = PayerTexts::default();
+            *if is_direct_debit { &mut payer_texts.creditor } else { &mut payer_texts.debtor } = party;
             Some(RemittanceRecord::Block(RemittanceInfo {
                 block_id,
-                texts,
-                is_collection,
+                payer_texts,
+                is_direct_debit,
                 ..RemittanceInfo::default()
             }))
         }
@@ -199,13 +199,20 @@ fn decode_record(bytes: &[u8]) -> Option<RemittanceRecord> {
             let creditor = Party { name: rest.read_text()?, account: rest.read_text()? };
             let reference = rest.read_text()?;
             let remittance = (0..rest.read_size()?).map(|_| rest.read_text()).collect::<Option<_>>()?;
-            let (loan, qualifier) = (rest.read_number().unwrap_or_default(), rest.read_text());
+            let (loan, disambiguator) = (rest.read_number().unwrap_or_default(), rest.read_text());
             let [mandate_id, creditor_id, ultimate_debtor, ultimate_creditor] =
                 std::array::from_fn(|_| rest.read_text().unwrap_or_default());
             let details = PaymentDetails { mandate_id, creditor_id, ultimate_debtor, ultimate_creditor };
-            let texts = PayerTexts { debtor, creditor, remittance, reference, details };
-            let info = RemittanceInfo { end_to_end_id, instruction_id, texts, ..RemittanceInfo::default() };
-            Some(RemittanceRecord::Item(ItemRecord { position, block_offset, loan, qualifier, info }))
+            let payer_texts = PayerTexts { debtor, creditor, remittance, reference, details };
+            let info =
+                RemittanceInfo { end_to_end_id, instruction_id, payer_texts, ..RemittanceInfo::default() };
+            Some(RemittanceRecord::Item(ItemRecord {
+                position,
+                block_offset,
+                loan,
+                disambiguator,
+                remittance: info,
+            }))
         }
         _ => None,
     }
@@ -214,7 +221,7 @@ fn decode_record(bytes: &[u8]) -> Option<RemittanceRecord> {
 impl ItemRecord {
     /// Returns the payment's id in the ledger.
     fn id(&self, file_ids: FileIds) -> u128 {
-        self.id_with_qualifier(file_ids, self.qualifier.as_deref())
+        self.id_with_qualifier(file_ids, self.disambiguator.as_deref())
     }
 
     /// Returns the id of the first payment in the file with this end-to-end id. That id refers to all
@@ -225,8 +232,8 @@ impl ItemRecord {
 
     fn id_with_qualifier(&self, file_ids: FileIds, qualifier: Option<&str>) -> u128 {
         let item = PaymentItem {
-            end_to_end_id: self.info.end_to_end_id.clone(),
-            instruction_id: self.info.instruction_id.clone(),
+            end_to_end_id: self.remittance.end_to_end_id.clone(),
+            instruction_id: self.remittance.instruction_id.clone(),
             disambiguator: qualifier.map(Box::from),
             ..PaymentItem::default()
         };
@@ -273,7 +280,7 @@ pub(crate) fn build_text_index(directory: &Path, file_ids: FileIds) -> io::Resul
         if let Some(RemittanceRecord::Item(item)) = decode_record(&bytes) {
             run.push((upper_half(item.id(file_ids)), offset));
             run.extend(
-                item.qualifier.is_some().then(|| (upper_half(item.first_payment_id(file_ids)), offset)),
+                item.disambiguator.is_some().then(|| (upper_half(item.first_payment_id(file_ids)), offset)),
             );
             run.extend((item.loan != 0).then(|| (upper_half(loan_index_key(file_ids, item.loan)), offset)));
         }
@@ -335,7 +342,7 @@ mod tests {
             let texts =
                 PayerTexts { creditor: party(&number.to_string()), remittance, ..PayerTexts::default() };
             let end_to_end_id = format!("E{number}");
-            PaymentItem { end_to_end_id, texts: Some(Box::new(texts)), ..PaymentItem::default() }
+            PaymentItem { end_to_end_id, payer_texts: Some(Box::new(texts)), ..PaymentItem::default() }
         };
         for number in 0..count {
             writer.append(&FileElement::Item(item(number)), PaymentFileFormat::CreditTransfer(9)).unwrap();
@@ -347,9 +354,9 @@ mod tests {
         let mut store = FileRemittanceStore::open(directory.path(), file_ids).unwrap();
         for number in [0, 1, 2, 70, count - 1, 5] {
             let found = store.find_texts(file_ids.item_id(&item(number), 0)).unwrap().unwrap();
-            assert_eq!(found.texts.remittance[0], format!("rent {number}."));
-            assert_eq!((found.block_id.as_str(), found.texts.debtor), ("B", party("Payer")));
-            assert_eq!(found.texts.creditor, party(&number.to_string()));
+            assert_eq!(found.payer_texts.remittance[0], format!("rent {number}."));
+            assert_eq!((found.block_id.as_str(), found.payer_texts.debtor), ("B", party("Payer")));
+            assert_eq!(found.payer_texts.creditor, party(&number.to_string()));
         }
         assert_eq!(store.find_texts(7).unwrap(), None);
         let mut remittance_store =
@@ -374,7 +381,7 @@ mod tests {
             store.find_texts_for_collection(part, loan, day(on)).unwrap()
         };
         let found = collected(&mut store, 77, "2026-03-04").unwrap();
-        assert_eq!(found.texts.remittance[0], format!("rent {count}."));
+        assert_eq!(found.payer_texts.remittance[0], format!("rent {count}."));
         assert_eq!(collected(&mut store, 77, "2026-03-05"), None);
         assert_eq!(collected(&mut store, 78, "2026-03-04"), None);
         let erased_id = file_ids.item_id(&item(70), 0);
@@ -403,16 +410,16 @@ mod tests {
             let item = PaymentItem {
                 end_to_end_id,
                 disambiguator,
-                texts: Some(Box::new(texts)),
+                payer_texts: Some(Box::new(texts)),
                 ..PaymentItem::default()
             };
             let mut writer = RecordWriter::new(io::sink());
             writer.append(&FileElement::Item(item.clone()), PaymentFileFormat::DirectDebit(8)).unwrap();
-            let Some(RemittanceRecord::Item(record)) = decode_record(&writer.bytes) else {
+            let Some(RemittanceRecord::Item(record)) = decode_record(&writer.buffer) else {
                 panic!("not an item")
             };
             assert_eq!(record.id(file_ids), file_ids.item_id(&item, 0));
-            assert_eq!(record.info.texts.details, details);
+            assert_eq!(record.remittance.payer_texts.details, details);
         }
     }
 }

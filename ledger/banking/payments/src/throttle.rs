@@ -36,53 +36,53 @@ pub fn run_at_low_priority<T: Send>(work: impl FnOnce() -> T + Send) -> T {
 /// Throttling state; see the module documentation. Command counts cover all of the ledger's clients.
 pub(crate) struct Throttle {
     /// The ledger's command count after the file's last command, and the time it was read.
-    commands: u64,
-    since: Instant,
+    ledger_command_count: u64,
+    sampled_at: Instant,
     /// When a command from another client was last observed.
-    last_other_command: Option<Instant>,
+    other_client_seen_at: Option<Instant>,
 }
 
 impl Throttle {
-    pub(crate) fn new(commands: u64) -> Self {
-        Self { commands, since: Instant::now(), last_other_command: None }
+    pub(crate) fn new(ledger_command_count: u64) -> Self {
+        Self { ledger_command_count, sampled_at: Instant::now(), other_client_seen_at: None }
     }
 
     /// Returns the in-flight limit. Called before a command is sent.
     pub(crate) fn in_flight_max(&mut self, commands: u64, capacity: BatchLimits) -> usize {
         self.observe_command_count(commands);
-        if self.is_contended() { THROTTLED_IN_FLIGHT_MAX } else { capacity.in_flight }
+        if self.is_contended() { THROTTLED_IN_FLIGHT_MAX } else { capacity.commands_in_flight_max }
     }
 
     /// Called after a command. If there is other traffic, pauses for half the time that the command took.
     pub(crate) fn pause_if_contended(&mut self, commands: impl Fn() -> u64) {
         if self.is_contended() {
-            std::thread::sleep((self.since.elapsed() / 2).min(THROTTLE_PAUSE_MAX));
+            std::thread::sleep((self.sampled_at.elapsed() / 2).min(THROTTLE_PAUSE_MAX));
         }
-        (self.commands, self.since) = (commands(), Instant::now());
+        (self.ledger_command_count, self.sampled_at) = (commands(), Instant::now());
     }
 
     fn observe_command_count(&mut self, commands: u64) {
-        if commands != self.commands {
-            self.last_other_command = Some(Instant::now());
+        if commands != self.ledger_command_count {
+            self.other_client_seen_at = Some(Instant::now());
         }
     }
 
     fn is_contended(&self) -> bool {
-        self.last_other_command.is_some_and(|seen_at| seen_at.elapsed() < CONTENTION_WINDOW)
+        self.other_client_seen_at.is_some_and(|seen_at| seen_at.elapsed() < CONTENTION_WINDOW)
     }
 }
 
 /// A throttled item source, for reading a file before any of it is sent.
 pub(crate) struct ThrottledSource<'a, S> {
     source: S,
-    commands: &'a dyn Fn() -> u64,
+    read_command_count: &'a dyn Fn() -> u64,
     throttle: Throttle,
     element_count: usize,
 }
 
 impl<'a, S: ItemSource> ThrottledSource<'a, S> {
     pub(crate) fn new(source: S, commands: &'a dyn Fn() -> u64) -> Self {
-        Self { source, commands, throttle: Throttle::new(commands()), element_count: 0 }
+        Self { source, read_command_count: commands, throttle: Throttle::new(commands()), element_count: 0 }
     }
 }
 
@@ -90,9 +90,9 @@ impl<S: ItemSource> ItemSource for ThrottledSource<'_, S> {
     fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
         self.element_count += 1;
         if self.element_count.is_multiple_of(FILE_ELEMENTS_BETWEEN_PAUSES) {
-            self.throttle.observe_command_count((self.commands)());
+            self.throttle.observe_command_count((self.read_command_count)());
             self.source.set_cpu_contended(self.throttle.is_contended());
-            self.throttle.pause_if_contended(self.commands);
+            self.throttle.pause_if_contended(self.read_command_count);
         }
         self.source.next_element()
     }
@@ -123,7 +123,12 @@ mod tests {
 
     #[test]
     fn file_is_throttled_only_under_other_traffic() {
-        let capacity = BatchLimits { transfers: 1, orders: 1, chain: 1, in_flight: 12 };
+        let capacity = BatchLimits {
+            transfers_max: 1,
+            loan_events_max: 1,
+            linked_transfers_max: 1,
+            commands_in_flight_max: 12,
+        };
         let (mut command_count, mut throttle) = (7, Throttle::new(7));
         for _ in 0..3 {
             assert_eq!(
@@ -135,7 +140,7 @@ mod tests {
             throttle.pause_if_contended(|| command_count);
         }
         assert_eq!(throttle.in_flight_max(command_count + 1, capacity), THROTTLED_IN_FLIGHT_MAX);
-        throttle.last_other_command = Instant::now().checked_sub(CONTENTION_WINDOW);
+        throttle.other_client_seen_at = Instant::now().checked_sub(CONTENTION_WINDOW);
         throttle.pause_if_contended(|| command_count + 1);
         assert_eq!(throttle.in_flight_max(command_count + 1, capacity), 12, "no other traffic since then");
     }

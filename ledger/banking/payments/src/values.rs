@@ -135,8 +135,8 @@ impl AmountSeparators {
         // In a currency with three decimal places, a point before three digits is the decimal separator. A
         // comma is ambiguous.
         let inferred = (decimals == 3 && !text.contains(',')).then_some('.');
-        let (decimal, thousands) = (self.decimal.or(inferred), self.thousands);
-        AmountFormat { decimal, thousands, ..AmountFormat::with_decimals(decimals) }
+        let (decimal_separator, thousands_separator) = (self.decimal.or(inferred), self.thousands);
+        AmountFormat { decimal_separator, thousands_separator, ..AmountFormat::with_decimals(decimals) }
     }
 
     /// Parses an amount as written by users, spreadsheets or programs into minor units.

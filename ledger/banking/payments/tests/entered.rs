@@ -42,12 +42,12 @@ impl Bank {
         let path = self.directory.path().join("wages.ndjson");
         fs::write(&path, WAGES).unwrap();
         let submission = Submission {
-            by: "anna",
-            message_id: None,
+            submitted_by: "anna",
+            default_message_id: None,
             today: self.today,
-            now: (self.today, 0),
-            chain_max: EVENTS_MAX,
-            only_new: false,
+            local_time: (self.today, 0),
+            linked_transfers_max: EVENTS_MAX,
+            skips_duplicates: false,
         };
         let (file_store, rules) =
             (FileStore::new(self.directory.path().join("files")), PaymentFileRules::default());
@@ -58,7 +58,7 @@ impl Bank {
             &submission,
             &mut |_| {},
         );
-        let mut file = inspection.unwrap().file;
+        let mut file = inspection.unwrap().registry_record;
         declare(&mut file);
         let entry =
             self.connected_ledger().registry(&BatchOrder::Enter(Box::new(file))).unwrap().entry.unwrap();

@@ -77,16 +77,22 @@ fn plain() -> String {
 #[test]
 fn credit_transfer_is_parsed_with_loan_details() {
     let summary = validate(&plain()).unwrap();
-    assert_eq!((summary.items, summary.minor, summary.ledger), (2, 3_050, 156));
-    assert_eq!((summary.head.message_id.as_str(), summary.head.initiator.as_str()), ("M-1", "Bank & Sons"));
-    assert_eq!((summary.head.acceptance, summary.first_on), (Acceptance::Whole, Day::parse("2026-03-03")));
+    assert_eq!((summary.item_count, summary.total_minor_units, summary.ledger), (2, 3_050, 156));
+    assert_eq!(
+        (summary.header.message_id.as_str(), summary.header.initiator.as_str()),
+        ("M-1", "Bank & Sons")
+    );
+    assert_eq!(
+        (summary.header.acceptance_mode, summary.first_execution_date),
+        (Acceptance::Whole, Day::parse("2026-03-03"))
+    );
     let item = &items(&plain(), &PaymentFileRules::default())[0];
     assert_eq!(
-        (item.operation, item.debit, item.credit, item.loan_id),
+        (item.operation, item.debit_account_id, item.credit_account_id, item.loan_id),
         (ItemOperation::Disburse, 16, 77, 501)
     );
     assert_eq!((item.product_id, item.amount, item.error.as_ref()), (101, 1_050, None));
-    assert_eq!(item.terms.as_ref().unwrap().periods, Some(12));
+    assert_eq!(item.loan_terms.as_ref().unwrap().periods, Some(12));
     assert_eq!((item.end_to_end_id.as_str(), item.instruction_id.as_str()), ("a", "I-a"));
 }
 
@@ -116,15 +122,18 @@ fn oldest_message_versions_parse_identically() {
         <DbtrAgt><FinInstnId/></DbtrAgt><Dbtr><Nm>Member</Nm></Dbtr>\
         <DbtrAcct><Id><Othr><Id>8</Id></Othr></Id></DbtrAcct></DrctDbtTxInf></PmtInf></CstmrDrctDbtInitn></Document>";
     let item = &items(debit, &rules)[0];
-    assert_eq!((item.debit, item.credit, item.amount, item.on), (8, 7, 1_250, Day::parse("2026-03-03")));
-    assert_eq!(validate(debit).unwrap().head.initiator, "DEUTDEFF");
+    assert_eq!(
+        (item.debit_account_id, item.credit_account_id, item.amount, item.execution_date),
+        (8, 7, 1_250, Day::parse("2026-03-03"))
+    );
+    assert_eq!(validate(debit).unwrap().header.initiator, "DEUTDEFF");
 }
 
 #[test]
 fn dates_accept_a_time_zone() {
     let day = |text: &str, rules: &str| {
         let file = plain().replace("<Dt>2026-03-03</Dt>", text);
-        items(&file, &PaymentFileRules::parse(rules).unwrap())[0].on.unwrap().to_string()
+        items(&file, &PaymentFileRules::parse(rules).unwrap())[0].execution_date.unwrap().to_string()
     };
     let shanghai = "[dates]\nzone = \"Asia/Shanghai\"\n";
     for text in ["<Dt>2026-03-03+01:00</Dt>", "<Dt>2026-03-03Z</Dt>", "<DtTm>2026-03-03T20:00:00</DtTm>"] {
@@ -175,13 +184,13 @@ fn item_error_rejects_only_that_item() {
     ];
     for (file, reason) in cases {
         let summary = validate(&file).unwrap();
-        assert_eq!((summary.errors, summary.minor), (1, 2_100));
-        assert_eq!((summary.listed_errors[0].0, summary.listed_errors[0].2.reason), (1, reason));
+        assert_eq!((summary.invalid_item_count, summary.total_minor_units), (1, 2_100));
+        assert_eq!((summary.error_samples[0].0, summary.error_samples[0].2.reason), (1, reason));
     }
     let duplicated = credit_transfers("2", "2", &[transfer("a", "1"), transfer("a", "1")]);
-    assert_eq!(validate(&duplicated).unwrap().duplicates.len(), 1);
+    assert_eq!(validate(&duplicated).unwrap().duplicate_hashes.len(), 1);
     let unnamed = credit_transfers("2", "2", &[transfer("NOTPROVIDED", "1"), transfer("NOTPROVIDED", "1")]);
-    assert_eq!(validate(&unnamed.replacen("I-NOT", "J-NOT", 1)).unwrap().duplicates.len(), 0);
+    assert_eq!(validate(&unnamed.replacen("I-NOT", "J-NOT", 1)).unwrap().duplicate_hashes.len(), 0);
 }
 
 #[test]

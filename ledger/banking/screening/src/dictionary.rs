@@ -228,8 +228,8 @@ pub(crate) fn is_optional_business_word(business_word: &str) -> bool {
 /// A set of words that can replace each other, named by its first word.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) enum SynonymGroup {
-    Personal(&'static str),
-    Business(&'static str),
+    PersonalName(&'static str),
+    BusinessTerm(&'static str),
 }
 
 /// Returns the group to which a word belongs. Other transliterations of a listed word are found by their sound, unless
@@ -237,8 +237,8 @@ pub(crate) enum SynonymGroup {
 pub(crate) fn synonym_group(word: &str, sound: &[u8]) -> Option<SynonymGroup> {
     static VARIANTS: WordGroups = LazyLock::new(|| parse_word_groups(NAME_VARIANTS));
     fn synonym_group_of_exact_word(word: &str) -> Option<SynonymGroup> {
-        let personal = || VARIANTS.get(word).copied().map(SynonymGroup::Personal);
-        canonical_business_word(word).map(SynonymGroup::Business).or_else(personal)
+        let personal = || VARIANTS.get(word).copied().map(SynonymGroup::PersonalName);
+        canonical_business_word(word).map(SynonymGroup::BusinessTerm).or_else(personal)
     }
     static GROUPS_BY_PHONETIC_FORM: LazyLock<HashMap<Vec<u8>, SynonymGroup>> = LazyLock::new(|| {
         // The tables' order decides between groups with a common sound.

@@ -69,15 +69,15 @@ pub(crate) fn weighted_edit_distance(one: &[u8], other: &[u8], cost_max: u32) ->
 struct CostRow {
     costs: [u8; 2 * ALIGNMENT_OFFSET_MAX + 1],
     /// One bit for each stored cell.
-    stored: u16,
+    stored_cells_mask: u16,
 }
 
 impl CostRow {
     fn store_min_cost(&mut self, cell: usize, cost: u32, cost_max: u32) {
         let (Ok(cost), true) = (u8::try_from(cost), cost <= cost_max) else { return };
         let Some(known) = self.costs.get_mut(cell) else { return };
-        *known = if self.stored >> cell & 1 == 1 { cost.min(*known) } else { cost };
-        self.stored |= 1 << cell;
+        *known = if self.stored_cells_mask >> cell & 1 == 1 { cost.min(*known) } else { cost };
+        self.stored_cells_mask |= 1 << cell;
     }
 }
 
@@ -87,9 +87,9 @@ fn bounded_edit_distance(one: &[u8], other: &[u8], cost_max: u32) -> Option<u32>
     current.store_min_cost(ALIGNMENT_OFFSET_MAX, 0, cost_max);
     for row in 0..=one.len() {
         let letter = one.get(row).map(|letter| (*letter, insertion_cost(one, row)));
-        while current.stored != 0 {
-            let cell = current.stored.trailing_zeros() as usize;
-            current.stored &= current.stored - 1;
+        while current.stored_cells_mask != 0 {
+            let cell = current.stored_cells_mask.trailing_zeros() as usize;
+            current.stored_cells_mask &= current.stored_cells_mask - 1;
             let (column, cost) = (row + cell - ALIGNMENT_OFFSET_MAX, u32::from(current.costs[cell]));
             if let Some((_, deletion)) = letter {
                 next.store_min_cost(cell.wrapping_sub(1), cost + deletion, cost_max);
@@ -109,7 +109,7 @@ fn bounded_edit_distance(one: &[u8], other: &[u8], cost_max: u32) -> Option<u32>
                 after_next.store_min_cost(cell, cost + TRANSPOSITION_COST, cost_max);
             }
         }
-        if next.stored | after_next.stored == 0 {
+        if next.stored_cells_mask | after_next.stored_cells_mask == 0 {
             return None;
         }
         (current, next, after_next) = (next, after_next, CostRow::default());

@@ -29,13 +29,13 @@ type WordSpansByKey = HashMap<u64, Vec<(usize, PhoneticPrefilter)>>;
 /// The features of a name that select candidates. It is small, so that a search stays in the CPU's cache.
 #[derive(Clone, Copy)]
 struct NameCandidateFeatures {
-    significant: u32,
+    significant_words_mask: u32,
     /// The significant words that are not remarks.
-    required: u32,
+    required_words_mask: u32,
     /// A set of the letters with which the words begin.
-    initials_mask: u32,
+    first_letters_set: u32,
     /// A bit set of the first letters of the words that can be initials.
-    initials: u32,
+    initial_letters_set: u32,
 }
 
 impl NameCandidateFeatures {
@@ -44,21 +44,23 @@ impl NameCandidateFeatures {
             set | word.spelling.text.bytes().next().map_or(0, |letter| 1 << (letter % 32))
         };
         Self {
-            significant: name.significant,
-            required: name.significant & !name.remarks,
-            initials_mask: name.words().iter().fold(0, add),
-            initials: name.words().iter().filter(|word| word.is_initials()).fold(0, add),
+            significant_words_mask: name.significant_words_mask,
+            required_words_mask: name.significant_words_mask & !name.remark_words_mask,
+            first_letters_set: name.words().iter().fold(0, add),
+            initial_letters_set: name.words().iter().filter(|word| word.is_initials()).fold(0, add),
         }
     }
 
     /// Returns whether two names can match if only the marked words have a similar word in the other name.
     fn can_match(self, marked: u32, other: Self, other_marked: u32) -> bool {
         let has_two = |words: u32| words & words.wrapping_sub(1) != 0;
-        has_two(self.significant & marked)
-            || has_two(other.significant & other_marked)
-            || (self.required & !marked) | (other.required & !other_marked) == 0
-            || self.initials_mask == other.initials_mask
-            || (self.initials & other.initials_mask) | (other.initials & self.initials_mask) != 0
+        has_two(self.significant_words_mask & marked)
+            || has_two(other.significant_words_mask & other_marked)
+            || (self.required_words_mask & !marked) | (other.required_words_mask & !other_marked) == 0
+            || self.first_letters_set == other.first_letters_set
+            || (self.initial_letters_set & other.first_letters_set)
+                | (other.initial_letters_set & self.first_letters_set)
+                != 0
     }
 }
 
@@ -68,32 +70,32 @@ pub(crate) struct NameSearchCache {
     /// The listed spans that are similar to each span seen so far, by whether it is a single word and lacks vowels.
     similar_spans: [[HashMap<String, Vec<usize>>; 2]; 2],
     /// For each listed name, the marked words of the searched name and its own. All are zero between searches.
-    marked: Vec<[u32; 2]>,
+    matched_word_masks: Vec<[u32; 2]>,
     /// The listed names that have marked words.
-    touched: Vec<usize>,
+    names_with_matches: Vec<usize>,
 }
 
 /// An index of names.
 #[derive(Default)]
 pub(crate) struct NameIndex {
-    outlines: Vec<NameCandidateFeatures>,
+    candidate_features: Vec<NameCandidateFeatures>,
     spans: Vec<IndexedWordSpan>,
-    by_variant_group: HashMap<SynonymGroup, Vec<usize>>,
-    single_by_key: WordSpansByKey,
-    joined_by_key: WordSpansByKey,
-    joined_by_text: HashMap<u64, Vec<usize>>,
+    spans_by_synonym_group: HashMap<SynonymGroup, Vec<usize>>,
+    single_words_by_key: WordSpansByKey,
+    joined_words_by_key: WordSpansByKey,
+    joined_words_by_text: HashMap<u64, Vec<usize>>,
 }
 
 impl NameIndex {
     pub(crate) fn new<'a>(names: impl Iterator<Item = &'a PreparedName>) -> Self {
         let (mut index, mut known) = (Self::default(), HashMap::new());
         for (position, name) in names.enumerate() {
-            index.outlines.push(NameCandidateFeatures::from_name(name));
+            index.candidate_features.push(NameCandidateFeatures::from_name(name));
             for span in &name.spans {
                 let identity =
-                    (&span.spelling.text, span.spelling.lacks_vowels, span.words.is_power_of_two());
+                    (&span.spelling.text, span.spelling.lacks_vowels, span.word_mask.is_power_of_two());
                 let span_position = *known.entry(identity).or_insert_with(|| index.add_span(span));
-                index.spans[span_position].occurrences.push((position, span.words));
+                index.spans[span_position].occurrences.push((position, span.word_mask));
             }
         }
         index
@@ -101,39 +103,42 @@ impl NameIndex {
 
     fn add_span(&mut self, span: &WordSpan) -> usize {
         let position = self.spans.len();
-        let by_key = if span.words.is_power_of_two() {
-            &mut self.single_by_key
+        let by_key = if span.word_mask.is_power_of_two() {
+            &mut self.single_words_by_key
         } else {
-            self.joined_by_text
+            self.joined_words_by_text
                 .entry(hash_letters(span.spelling.text.as_bytes()))
                 .or_default()
                 .push(position);
-            &mut self.joined_by_key
+            &mut self.joined_words_by_key
         };
         for key in span.spelling.keys() {
             by_key.entry(*key).or_default().push((position, span.spelling.phonetic_prefilter()));
         }
         if let Some(group) = span.synonym_group {
-            self.by_variant_group.entry(group).or_default().push(position);
+            self.spans_by_synonym_group.entry(group).or_default().push(position);
         }
         self.spans.push(IndexedWordSpan { span: span.clone(), occurrences: Vec::new() });
         position
     }
 
     fn similar_spans(&self, span: &WordSpan) -> Vec<usize> {
-        let variants = span.synonym_group.and_then(|group| self.by_variant_group.get(&group));
+        let variants = span.synonym_group.and_then(|group| self.spans_by_synonym_group.get(&group));
         let mut found = variants.cloned().unwrap_or_default();
-        let tables = [&self.single_by_key, &self.joined_by_key];
-        for table in &tables[..=usize::from(span.words.is_power_of_two())] {
+        let tables = [&self.single_words_by_key, &self.joined_words_by_key];
+        for table in &tables[..=usize::from(span.word_mask.is_power_of_two())] {
             for key in span.spelling.keys() {
                 let listed = table.get(key).into_iter().flatten();
                 let may_be_similar = listed.filter(|(_, sketch)| span.spelling.may_be_similar(*key, sketch));
                 found.extend(may_be_similar.map(|(position, _)| position));
             }
         }
-        if !span.words.is_power_of_two() {
+        if !span.word_mask.is_power_of_two() {
             found.extend(
-                self.joined_by_text.get(&hash_letters(span.spelling.text.as_bytes())).into_iter().flatten(),
+                self.joined_words_by_text
+                    .get(&hash_letters(span.spelling.text.as_bytes()))
+                    .into_iter()
+                    .flatten(),
             );
         }
         found.sort_unstable();
@@ -144,20 +149,20 @@ impl NameIndex {
 
     /// Returns the positions of the names that can match, in ascending order.
     pub(crate) fn candidates(&self, name: &PreparedName, memory: &mut NameSearchCache) -> Vec<usize> {
-        let NameSearchCache { similar_spans, marked, touched } = memory;
-        marked.resize(self.outlines.len(), [0; 2]);
+        let NameSearchCache { similar_spans, matched_word_masks, names_with_matches } = memory;
+        matched_word_masks.resize(self.candidate_features.len(), [0; 2]);
         for span in &name.spans {
-            let is_single = span.words.is_power_of_two();
+            let is_single = span.word_mask.is_power_of_two();
             let remembered =
                 &mut similar_spans[usize::from(is_single)][usize::from(span.spelling.lacks_vowels)];
             let mut mark = |similar: &[usize]| {
                 for (listed, words) in similar.iter().flat_map(|position| &self.spans[*position].occurrences)
                 {
-                    let [own, theirs] = &mut marked[*listed];
+                    let [own, theirs] = &mut matched_word_masks[*listed];
                     if *own == 0 {
-                        touched.push(*listed);
+                        names_with_matches.push(*listed);
                     }
-                    (*own, *theirs) = (*own | span.words, *theirs | words);
+                    (*own, *theirs) = (*own | span.word_mask, *theirs | words);
                 }
             };
             if !is_single && span.spelling.text.len() > CACHED_JOINED_WORD_LENGTH_MAX {
@@ -173,10 +178,10 @@ impl NameIndex {
         }
         let outline = NameCandidateFeatures::from_name(name);
         let can_match = |listed: &usize| {
-            let [own, theirs] = std::mem::take(&mut marked[*listed]);
-            outline.can_match(own, self.outlines[*listed], theirs)
+            let [own, theirs] = std::mem::take(&mut matched_word_masks[*listed]);
+            outline.can_match(own, self.candidate_features[*listed], theirs)
         };
-        let mut candidates: Vec<usize> = touched.drain(..).filter(can_match).collect();
+        let mut candidates: Vec<usize> = names_with_matches.drain(..).filter(can_match).collect();
         candidates.sort_unstable();
         candidates
     }

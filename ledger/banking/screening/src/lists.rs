@@ -29,7 +29,7 @@ pub struct ListedName {
     /// The name as published.
     pub text: String,
     /// Whether the publisher marks the alias as too common to identify the party.
-    pub is_weak: bool,
+    pub is_weak_alias: bool,
 }
 
 /// A listed person, organisation or vessel.
@@ -42,9 +42,9 @@ pub struct ListEntry {
 }
 
 impl ListEntry {
-    fn add_name(&mut self, text: &str, is_weak: bool) {
+    fn add_name(&mut self, text: &str, is_weak_alias: bool) {
         if !text.trim().is_empty() {
-            self.names.push(ListedName { text: text.trim().to_owned(), is_weak });
+            self.names.push(ListedName { text: text.trim().to_owned(), is_weak_alias });
         }
     }
 }
@@ -71,10 +71,10 @@ pub enum ListError {
     UnknownFormat(String),
     /// An entry has no name.
     #[error("entry {0} has no name")]
-    Unnamed(String),
+    EntryWithoutName(String),
     /// The file has another number of entries than it declares.
     #[error("the list declares {declared} entries but has {found}; download it again")]
-    Incomplete {
+    EntryCountMismatch {
         /// The number that the file states.
         declared: String,
         /// The number of entries in the file.
@@ -118,7 +118,7 @@ impl SanctionsList {
         let (format, entries) =
             if content.starts_with(b"<") { xml::parse(content)? } else { csv::parse(file, encoding)? };
         if let Some(entry) = entries.iter().find(|entry| entry.names.is_empty()) {
-            return Err(ListError::Unnamed(entry.id.clone()));
+            return Err(ListError::EntryWithoutName(entry.id.clone()));
         }
         if entries.is_empty() {
             return Err(ListError::Empty);

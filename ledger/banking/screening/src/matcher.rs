@@ -71,24 +71,24 @@ fn are_variants(one: &WordSpan, other: &WordSpan) -> bool {
 /// Returns whether one word can be a typing error for the other, which is unlikely if both are well known.
 fn may_be_mistyped(one: &WordSpan, other: &WordSpan) -> bool {
     let is_known = |span: &WordSpan| {
-        span.is_common_name || matches!(span.synonym_group, Some(SynonymGroup::Business(_)))
+        span.is_common_name || matches!(span.synonym_group, Some(SynonymGroup::BusinessTerm(_)))
     };
     !(is_known(one) && is_known(other))
 }
 
 /// Returns the similarity of two spans, unless they are different words. Initials are not considered.
 pub(crate) fn span_similarity(one: &WordSpan, other: &WordSpan) -> Option<u32> {
-    if !one.words.is_power_of_two() && !other.words.is_power_of_two() {
+    if !one.word_mask.is_power_of_two() && !other.word_mask.is_power_of_two() {
         return (one.spelling.text == other.spelling.text)
             .then_some(IDENTICAL_WORD_SIMILARITY - JOINED_WORDS_PENALTY);
     }
     let as_variants = one.synonym_group.filter(|_| are_variants(one, other)).map(|group| match group {
-        SynonymGroup::Personal(_) => VARIANT_SIMILARITY,
-        SynonymGroup::Business(_) => TRANSLATION_SIMILARITY,
+        SynonymGroup::PersonalName(_) => VARIANT_SIMILARITY,
+        SynonymGroup::BusinessTerm(_) => TRANSLATION_SIMILARITY,
     });
     let similarity =
         one.spelling.similarity(&other.spelling, may_be_mistyped(one, other)).max(as_variants)?;
-    if one.words.is_power_of_two() && other.words.is_power_of_two() {
+    if one.word_mask.is_power_of_two() && other.word_mask.is_power_of_two() {
         return Some(similarity);
     }
     // A long string allows many edits, so joined words must be closer.
@@ -105,8 +105,8 @@ fn are_pinyin(names: [&PreparedName; 2], spans: [&WordSpan; 2]) -> bool {
 
 /// Returns whether a span of several words resembles `other` only because an initial or a short word disappears in it.
 fn match_absorbs_short_word(name: &PreparedName, span: &WordSpan, other: &WordSpan) -> bool {
-    let mut parts = name.words().iter().filter(|word| word.words & span.words != 0);
-    !span.words.is_power_of_two()
+    let mut parts = name.words().iter().filter(|word| word.word_mask & span.word_mask != 0);
+    !span.word_mask.is_power_of_two()
         && parts.any(|word| word.spelling.text.len() == 1 || word.spelling.text == other.spelling.text)
 }
 
@@ -146,18 +146,23 @@ fn similar_pairs(names: [&PreparedName; 2]) -> Vec<SpanPair<'_>> {
 /// The words that have a partner so far, as a bit mask for each name, and the sums for their mean similarity.
 #[derive(Default)]
 struct WordPairing {
-    paired: [u32; 2],
+    paired_word_masks: [u32; 2],
     weighted_similarity: u32,
-    weight: u32,
+    total_weight: u32,
 }
 
 impl WordPairing {
     /// Pairs two spans, unless one of their words has a partner already.
     fn pair_if_unpaired(&mut self, spans: [&WordSpan; 2], similarity: u32, weight: u32) {
-        if self.paired[0] & spans[0].words == 0 && self.paired[1] & spans[1].words == 0 {
-            self.paired = [self.paired[0] | spans[0].words, self.paired[1] | spans[1].words];
+        if self.paired_word_masks[0] & spans[0].word_mask == 0
+            && self.paired_word_masks[1] & spans[1].word_mask == 0
+        {
+            self.paired_word_masks = [
+                self.paired_word_masks[0] | spans[0].word_mask,
+                self.paired_word_masks[1] | spans[1].word_mask,
+            ];
             self.weighted_similarity += similarity * weight;
-            self.weight += weight;
+            self.total_weight += weight;
         }
     }
 
@@ -167,13 +172,15 @@ impl WordPairing {
         mut candidates: Vec<SpanPair<'_>>,
         longest_first: bool,
     ) -> Self {
-        let length = |spans: &[&WordSpan; 2]| spans[0].words.count_ones() + spans[1].words.count_ones();
+        let length =
+            |spans: &[&WordSpan; 2]| spans[0].word_mask.count_ones() + spans[1].word_mask.count_ones();
         candidates.sort_by_key(|(similarity, spans)| {
             Reverse((if longest_first { length(spans) } else { 0 }, *similarity))
         });
         let mut pairing = Self::default();
         for (similarity, spans) in candidates {
-            let is_significant = (0..2).any(|side| names[side].significant_word_count(spans[side].words) > 0);
+            let is_significant =
+                (0..2).any(|side| names[side].significant_word_count(spans[side].word_mask) > 0);
             pairing.pair_if_unpaired(spans, similarity, if is_significant { 2 * length(&spans) } else { 1 });
         }
         pairing
@@ -182,12 +189,12 @@ impl WordPairing {
     /// Pairs one word of each name that may be a typing error, if the rest of the names is strong evidence.
     fn pair_mistyped_word(&mut self, names: [&PreparedName; 2]) {
         // One equal word is enough for a misspelling of a known name.
-        let is_half_equal = names.iter().all(|name| name.roles.len() == 2)
-            && self.weighted_similarity == IDENTICAL_WORD_SIMILARITY * self.weight;
+        let is_half_equal = names.iter().all(|name| name.word_roles.len() == 2)
+            && self.weighted_similarity == IDENTICAL_WORD_SIMILARITY * self.total_weight;
         let is_known = |span: &WordSpan| span.is_common_name || span.synonym_group.is_some();
-        let shared = |side: usize| names[side].significant_word_count(self.paired[side]);
+        let shared = |side: usize| names[side].significant_word_count(self.paired_word_masks[side]);
         let only_unpaired = |side: usize| {
-            let unpaired = names[side].significant & !self.paired[side];
+            let unpaired = names[side].significant_words_mask & !self.paired_word_masks[side];
             let is_only = unpaired.is_power_of_two() && (shared(side) >= 2 || is_half_equal);
             is_only.then(|| &names[side].spans[unpaired.trailing_zeros() as usize])
         };
@@ -207,8 +214,8 @@ impl WordPairing {
         for short in words(side).iter().filter(|span| span.is_initials()) {
             let letters = short.spelling.text.as_bytes();
             let full = names[1 - side].spans.iter().find(|span| {
-                let covered = words(1 - side).iter().filter(|word| word.words & span.words != 0);
-                span.words & self.paired[1 - side] == 0
+                let covered = words(1 - side).iter().filter(|word| word.word_mask & span.word_mask != 0);
+                span.word_mask & self.paired_word_masks[1 - side] == 0
                     && covered
                         .filter_map(|word| word.spelling.text.bytes().next())
                         .eq(letters.iter().copied())
@@ -239,14 +246,14 @@ fn unpaired_word_penalty(names: [&PreparedName; 2], paired: [u32; 2]) -> u32 {
         WordRole::Particle => SLIGHT_PENALTY,
         WordRole::Initial if is_organisation => MAJOR_PENALTY,
         WordRole::Initial if shared >= 2 => SLIGHT_PENALTY,
-        WordRole::Optional => MINOR_PENALTY,
+        WordRole::OptionalBusinessTerm => MINOR_PENALTY,
         WordRole::Distinctive if is_identified => MINOR_PENALTY,
         WordRole::Distinctive if shared >= 4 => 2 * MINOR_PENALTY,
-        WordRole::Business if shared >= 3 => 2 * MINOR_PENALTY,
-        WordRole::Initial | WordRole::Distinctive | WordRole::Business => MAJOR_PENALTY,
+        WordRole::CommonBusinessTerm if shared >= 3 => 2 * MINOR_PENALTY,
+        WordRole::Initial | WordRole::Distinctive | WordRole::CommonBusinessTerm => MAJOR_PENALTY,
     };
-    let missing = |side: usize| !paired[side] & !names[side].remarks;
-    let has_remark = (0..2).any(|side| names[side].remarks & !paired[side] != 0);
+    let missing = |side: usize| !paired[side] & !names[side].remark_words_mask;
+    let has_remark = (0..2).any(|side| names[side].remark_words_mask & !paired[side] != 0);
     let unpaired =
         (0..2).flat_map(|side| names[side].selected_word_roles(missing(side))).map(cost).sum::<u32>()
             + if has_remark { MINOR_PENALTY } else { 0 };
@@ -256,7 +263,7 @@ fn unpaired_word_penalty(names: [&PreparedName; 2], paired: [u32; 2]) -> u32 {
         if shared >= 2 && !is_organisation { omitted.saturating_sub(1) * MINOR_PENALTY / 2 } else { 0 };
     // A Chinese name has no middle name: another syllable makes it another name.
     let has_other_syllable = |side: usize| {
-        let is_other = |word: &WordSpan| word.words & paired[side] == 0 && word.spelling.is_pinyin;
+        let is_other = |word: &WordSpan| word.word_mask & paired[side] == 0 && word.spelling.is_pinyin;
         !is_organisation
             && names[0].is_chinese
             && names[1].is_chinese
@@ -268,8 +275,9 @@ fn unpaired_word_penalty(names: [&PreparedName; 2], paired: [u32; 2]) -> u32 {
 
 /// Returns the penalty for different numbers, legal forms and Chinese characters.
 fn attribute_mismatch_penalty([one, other]: [&PreparedName; 2]) -> u32 {
-    let is_person =
-        |name: &PreparedName| !name.is_organisation && name.roles.len() > 1 && name.words()[0].is_common_name;
+    let is_person = |name: &PreparedName| {
+        !name.is_organisation && name.word_roles.len() > 1 && name.words()[0].is_common_name
+    };
     let is_generation =
         |number: &String| ["jr", "sr"].contains(&&**number) || (is_person(one) && is_person(other));
     let numbers = match (one.numbers.is_empty(), other.numbers.is_empty()) {
@@ -293,10 +301,10 @@ fn attribute_mismatch_penalty([one, other]: [&PreparedName; 2]) -> u32 {
 fn pairing_score(names: [&PreparedName; 2], mut pairing: WordPairing) -> u32 {
     // Initials and particles alone identify nobody, unless they are the whole name.
     let has_evidence = |side: usize| {
-        names[side].significant_word_count(pairing.paired[side]) > 0
-            || names[side].selected_word_roles(!pairing.paired[side]).next().is_none()
+        names[side].significant_word_count(pairing.paired_word_masks[side]) > 0
+            || names[side].selected_word_roles(!pairing.paired_word_masks[side]).next().is_none()
     };
-    if pairing.weight == 0 || !has_evidence(0) || !has_evidence(1) {
+    if pairing.total_weight == 0 || !has_evidence(0) || !has_evidence(1) {
         return 0;
     }
     pairing.pair_mistyped_word(names);
@@ -304,10 +312,10 @@ fn pairing_score(names: [&PreparedName; 2], mut pairing: WordPairing) -> u32 {
         pairing.pair_initials(names, 0);
         pairing.pair_initials(names, 1);
     }
-    let similarity = pairing.weighted_similarity / pairing.weight;
+    let similarity = pairing.weighted_similarity / pairing.total_weight;
     let is_short = |name: &PreparedName| matches!(name.words(), [word] if word.spelling.text.len() < 8 && !word.spelling.lacks_vowels);
     let is_weak = similarity < SHORT_NAME_SIMILARITY_MIN && names.into_iter().all(is_short);
-    let penalty = unpaired_word_penalty(names, pairing.paired)
+    let penalty = unpaired_word_penalty(names, pairing.paired_word_masks)
         + attribute_mismatch_penalty(names)
         + if is_weak { MAJOR_PENALTY } else { 0 };
     similarity.saturating_sub(penalty)
@@ -324,7 +332,7 @@ pub fn match_score(one: &PreparedName, other: &PreparedName) -> u32 {
         .le(other.spans.iter().map(|span| &span.spelling.text));
     let names = if is_ordered { [one, other] } else { [other, one] };
     let pairs = similar_pairs(names);
-    let has_joined = pairs.iter().flat_map(|(_, spans)| spans).any(|span| !span.words.is_power_of_two());
+    let has_joined = pairs.iter().flat_map(|(_, spans)| spans).any(|span| !span.word_mask.is_power_of_two());
     let longest_first = if has_joined {
         pairing_score(names, WordPairing::pair_greedily(names, pairs.clone(), true))
     } else {

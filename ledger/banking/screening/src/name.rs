@@ -12,9 +12,9 @@ const JOINED_WORDS_MAX: usize = 4;
 pub(crate) enum WordRole {
     Distinctive,
     /// A word that many organisations share, such as "trading".
-    Business,
+    CommonBusinessTerm,
     /// A business word that is often left out, such as "group".
-    Optional,
+    OptionalBusinessTerm,
     Initial,
     Particle,
 }
@@ -23,18 +23,18 @@ pub(crate) enum WordRole {
 #[derive(Clone, Debug)]
 pub(crate) struct WordSpan {
     /// Bit `n` is set if the span covers word `n`.
-    pub(crate) words: u32,
+    pub(crate) word_mask: u32,
     pub(crate) spelling: Spelling,
     /// The word's nicknames, national variants, abbreviations or translations.
     pub(crate) synonym_group: Option<SynonymGroup>,
     pub(crate) is_common_name: bool,
-    is_dotted: bool,
+    is_dotted_abbreviation: bool,
 }
 
 /// The name of a person or an organisation, prepared for comparison.
 #[derive(Clone, Debug)]
 pub struct PreparedName {
-    pub(crate) roles: Vec<WordRole>,
+    pub(crate) word_roles: Vec<WordRole>,
     /// The single words in order, followed by the joined ones.
     pub(crate) spans: Vec<WordSpan>,
     /// The numbers and generations, sorted.
@@ -47,9 +47,9 @@ pub struct PreparedName {
     /// The Chinese characters, sorted. Many of them have the same transliteration.
     pub(crate) ideographs: Vec<char>,
     /// The words that are neither initials, particles nor optional, as a bit mask.
-    pub(crate) significant: u32,
+    pub(crate) significant_words_mask: u32,
     /// The words in brackets or after the legal form, as a bit mask. Another spelling may leave them all out.
-    pub(crate) remarks: u32,
+    pub(crate) remark_words_mask: u32,
 }
 
 /// Removes the legal forms and returns them. A name that consists only of legal forms stays as it is.
@@ -68,7 +68,7 @@ fn take_legal_forms(words: &mut Vec<RawWord>, ends_with_slash_form: bool) -> Vec
     let mut first_remark = WORDS_MAX;
     while index < texts.len() {
         // With its full stops and after a name, a form is no ordinary word, even if more follows.
-        let is_clear = index >= 2 && words[index].is_dotted;
+        let is_clear = index >= 2 && words[index].is_dotted_abbreviation;
         let alone = || dictionary::match_leading_legal_form(&texts[index..=index]).filter(|_| is_clear);
         if let Some((form, length)) = dictionary::match_leading_legal_form(&texts[index..]).or_else(alone) {
             forms.push(form);
@@ -132,8 +132,8 @@ fn drop_acronym(words: &mut Vec<RawWord>) {
 
 fn word_role(word: &RawWord) -> WordRole {
     match dictionary::canonical_business_word(&word.text) {
-        Some(full) if dictionary::is_optional_business_word(full) => WordRole::Optional,
-        Some(_) => WordRole::Business,
+        Some(full) if dictionary::is_optional_business_word(full) => WordRole::OptionalBusinessTerm,
+        Some(_) => WordRole::CommonBusinessTerm,
         None if word.text.len() == 1 && !word.lacks_vowels => WordRole::Initial,
         None if dictionary::is_particle(&word.text) || (word.lacks_vowels && word.text == "bn") => {
             WordRole::Particle
@@ -142,18 +142,25 @@ fn word_role(word: &RawWord) -> WordRole {
     }
 }
 
-fn build_word_spans(words: &[RawWord]) -> Vec<WordSpan> {
-    let mut spans = Vec::with_capacity(JOINED_WORDS_MAX * words.len());
+fn build_word_spans(word_mask: &[RawWord]) -> Vec<WordSpan> {
+    let mut spans = Vec::with_capacity(JOINED_WORDS_MAX * word_mask.len());
     for length in 1..=JOINED_WORDS_MAX {
-        for (first, joined) in words.windows(length).enumerate() {
+        for (first, joined) in word_mask.windows(length).enumerate() {
             let text: String = joined.iter().map(|word| word.text.as_str()).collect();
             let spelling = Spelling::new(text, joined.iter().any(|word| word.lacks_vowels), length > 1);
-            let sound = if spelling.lacks_vowels { &[] } else { spelling.sound.as_slice() };
+            let sound = if spelling.lacks_vowels { &[] } else { spelling.phonetic_form.as_slice() };
             let synonym_group =
                 if length == 1 { dictionary::synonym_group(&spelling.text, sound) } else { None };
             let is_common_name = length == 1 && dictionary::is_common_name(&spelling.text);
-            let (words, is_dotted) = (((1 << length) - 1) << first, joined[0].is_dotted);
-            spans.push(WordSpan { words, spelling, synonym_group, is_common_name, is_dotted });
+            let (word_mask, is_dotted_abbreviation) =
+                (((1 << length) - 1) << first, joined[0].is_dotted_abbreviation);
+            spans.push(WordSpan {
+                word_mask,
+                spelling,
+                synonym_group,
+                is_common_name,
+                is_dotted_abbreviation,
+            });
         }
     }
     spans
@@ -164,9 +171,9 @@ impl WordSpan {
     pub(crate) fn is_initials(&self) -> bool {
         let is_consonant = |letter| !b"aeiouy".contains(letter);
         match self.spelling.text.as_bytes() {
-            _ if self.spelling.lacks_vowels || !self.words.is_power_of_two() => false,
+            _ if self.spelling.lacks_vowels || !self.word_mask.is_power_of_two() => false,
             [_] => true,
-            [first, second] => self.is_dotted || (is_consonant(first) && is_consonant(second)),
+            [first, second] => self.is_dotted_abbreviation || (is_consonant(first) && is_consonant(second)),
             _ => false,
         }
     }
@@ -179,7 +186,7 @@ impl PreparedName {
         let legal_forms = take_legal_forms(&mut words, matches!(text.trim_end().as_bytes(), [.., b'/', _]));
         drop_acronym(&mut words);
         let is_title = |(index, word): &(usize, &RawWord)| {
-            let is_abbreviated = word.is_dotted && word.text == "he";
+            let is_abbreviated = word.is_dotted_abbreviation && word.text == "he";
             dictionary::is_title(&word.text)
                 || (index + 2 < words.len() && (is_abbreviated || dictionary::may_be_title(&word.text)))
         };
@@ -196,64 +203,67 @@ impl PreparedName {
             words.pop();
         }
         let numbers = extract_numbers(&mut words, is_organisation);
-        let mut roles: Vec<WordRole> = words.iter().map(word_role).collect();
+        let mut word_roles: Vec<WordRole> = words.iter().map(word_role).collect();
         // "Le" and "Di" are particles only next to a longer name.
-        if roles.len() <= 2 && !is_organisation {
+        if word_roles.len() <= 2 && !is_organisation {
             let is_article = |word: &RawWord| ["al", "el", "the"].contains(&word.text.as_str());
-            for (role, word) in roles.iter_mut().zip(&words) {
+            for (role, word) in word_roles.iter_mut().zip(&words) {
                 if *role == WordRole::Particle && !is_article(word) {
                     *role = WordRole::Distinctive;
                 }
             }
         }
         let spans = build_word_spans(&words);
-        let pinyin_words = spans[..roles.len()].iter().filter(|span| span.spelling.is_pinyin).count();
+        let pinyin_words = spans[..word_roles.len()].iter().filter(|span| span.spelling.is_pinyin).count();
         let mut ideographs: Vec<char> =
             text.chars().filter(|character| is_ideograph(*character)).take(WORDS_MAX).collect();
         ideographs.sort_unstable();
         let has_surname =
             !ideographs.is_empty() || words.iter().any(|word| dictionary::is_chinese_surname(&word.text));
         // "Du" and "De" are syllables in a Chinese name.
-        if !is_organisation && has_surname && (pinyin_words == roles.len() || ideographs.len() == roles.len())
+        if !is_organisation
+            && has_surname
+            && (pinyin_words == word_roles.len() || ideographs.len() == word_roles.len())
         {
-            roles.fill(WordRole::Distinctive);
+            word_roles.fill(WordRole::Distinctive);
         }
-        let is_significant = |role: &WordRole| matches!(role, WordRole::Distinctive | WordRole::Business);
-        let significant =
-            roles.iter().rev().fold(0, |mask, role| mask << 1 | u32::from(is_significant(role)));
-        let is_chinese = is_organisation || (has_surname && 2 * pinyin_words > roles.len());
+        let is_significant =
+            |role: &WordRole| matches!(role, WordRole::Distinctive | WordRole::CommonBusinessTerm);
+        let significant_words_mask =
+            word_roles.iter().rev().fold(0, |mask, role| mask << 1 | u32::from(is_significant(role)));
+        let is_chinese = is_organisation || (has_surname && 2 * pinyin_words > word_roles.len());
         let remarks = words.iter().rev().fold(0, |mask, word| mask << 1 | u32::from(word.is_remark));
-        let remarks = if significant & !remarks == 0 { 0 } else { remarks };
+        let remarks = if significant_words_mask & !remarks == 0 { 0 } else { remarks };
         Self {
-            roles,
+            word_roles,
             spans,
             numbers,
             legal_forms,
             is_organisation,
             is_chinese,
             ideographs,
-            significant,
-            remarks,
+            significant_words_mask,
+            remark_words_mask: remarks,
         }
     }
 
     /// Returns whether the name has no letters or digits, and so matches nothing.
     pub fn is_empty(&self) -> bool {
-        self.roles.is_empty()
+        self.word_roles.is_empty()
     }
 
     /// Returns the roles of the words that a bit mask selects.
     pub(crate) fn selected_word_roles(&self, words: u32) -> impl Iterator<Item = WordRole> {
-        (0..).zip(&self.roles).filter(move |(index, _)| words >> index & 1 == 1).map(|(_, role)| *role)
+        (0..).zip(&self.word_roles).filter(move |(index, _)| words >> index & 1 == 1).map(|(_, role)| *role)
     }
 
     /// Returns the number of words among those selected that are neither initials, particles nor optional.
     pub(crate) fn significant_word_count(&self, words: u32) -> u32 {
-        (self.significant & words).count_ones()
+        (self.significant_words_mask & words).count_ones()
     }
 
     /// Returns the single words.
     pub(crate) fn words(&self) -> &[WordSpan] {
-        &self.spans[..self.roles.len()]
+        &self.spans[..self.word_roles.len()]
     }
 }

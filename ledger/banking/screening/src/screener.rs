@@ -24,9 +24,11 @@ pub enum ScreeningOutcome {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct ListHit {
     /// The SHA-256 hash of the list's file.
-    pub list: String,
+    #[serde(rename = "list")]
+    pub list_hash: String,
     /// The entry's id in that list.
-    pub entry: String,
+    #[serde(rename = "entry")]
+    pub entry_id: String,
     /// The entry's best-matching name or alias.
     pub name: String,
     /// From 0 to 1,000.
@@ -56,7 +58,7 @@ pub struct Screener {
     names: Vec<IndexedName>,
     index: NameIndex,
     /// Memory of finished searches. A new one would clear a table with a row for each listed name.
-    idle_memory: Mutex<Vec<NameSearchCache>>,
+    search_cache_pool: Mutex<Vec<NameSearchCache>>,
 }
 
 impl Screener {
@@ -78,7 +80,7 @@ impl Screener {
             }
         }
         let index = NameIndex::new(names.iter().map(|indexed| &indexed.name));
-        Ok(Self { lists, names, index, idle_memory: Mutex::default() })
+        Ok(Self { lists, names, index, search_cache_pool: Mutex::default() })
     }
 
     /// Returns the lists. Their hashes identify the input of every decision.
@@ -88,7 +90,7 @@ impl Screener {
 
     /// Screens a name.
     pub fn screen(&self, text: &str) -> ScreeningResult {
-        let idle = || self.idle_memory.lock().unwrap_or_else(PoisonError::into_inner);
+        let idle = || self.search_cache_pool.lock().unwrap_or_else(PoisonError::into_inner);
         let mut memory = idle().pop().unwrap_or_default();
         let result = self.screen_with_cache(text, &mut memory);
         idle().push(memory);
@@ -133,7 +135,7 @@ impl Screener {
             let entry = &list.entries[entry_index];
             let listed = &entry.names[name_index];
             let score = match_score(name, &candidate.name);
-            let outcome = match (score, listed.is_weak) {
+            let outcome = match (score, listed.is_weak_alias) {
                 (SCORE_MAX, false) => ScreeningOutcome::Block,
                 (SCORE_MAX, true) | (MATCH_SCORE_MIN.., false) => ScreeningOutcome::Review,
                 _ => continue,
@@ -141,8 +143,8 @@ impl Screener {
             let best = best_by_entry.get(&(list_index, entry_index));
             if best.is_none_or(|best| (best.outcome, best.score) < (outcome, score)) {
                 let hit = ListHit {
-                    list: list.hash.clone(),
-                    entry: entry.id.clone(),
+                    list_hash: list.hash.clone(),
+                    entry_id: entry.id.clone(),
                     name: listed.text.clone(),
                     score,
                     outcome,

@@ -79,15 +79,15 @@ pub(crate) struct Spelling {
     pub(crate) lacks_vowels: bool,
     /// Whether the word can be one or two syllables of Hanyu Pinyin.
     pub(crate) is_pinyin: bool,
-    pub(crate) sound: Vec<u8>,
-    shape: PhoneticSummary,
+    pub(crate) phonetic_form: Vec<u8>,
+    phonetic_summary: PhoneticSummary,
     /// The hashes of the skeletons of all readings, followed by those of the variants that lack one consonant.
-    keys: Vec<u64>,
+    skeleton_hashes: Vec<u64>,
     skeleton_count: usize,
     /// The key that words with the same letters in another order share.
-    letters_key: u64,
+    anagram_key: u64,
     /// One bit for each key. Words without a common bit have no common key.
-    key_bits: u64,
+    skeleton_hash_mask: u64,
 }
 
 /// A summary of a sound, from which a lower bound of the distance to another follows.
@@ -96,16 +96,16 @@ struct PhoneticSummary {
     length: u8,
     lacks_vowels: bool,
     /// The set of the sound's letters. Similar sounds, such as `s` and `S`, may share a bit.
-    letters: u32,
+    letters_mask: u32,
     /// The letters, and those that can replace one of them for less than the cost of a typing error.
-    replacements: u32,
+    substitutable_letters_mask: u32,
 }
 
 /// A shape with the sound itself, if that is short. An index can test it without a visit to the word.
 #[derive(Clone, Copy)]
 pub(crate) struct PhoneticPrefilter {
-    shape: PhoneticSummary,
-    sound: [u8; 16],
+    summary: PhoneticSummary,
+    phonetic_form: [u8; 16],
 }
 
 const fn letter_bit(letter: u8) -> u32 {
@@ -123,8 +123,10 @@ impl PhoneticSummary {
         Self {
             length: u8::try_from(sound.len()).unwrap_or(u8::MAX),
             lacks_vowels,
-            letters: sound.iter().fold(0, |set, letter| set | letter_bit(*letter)),
-            replacements: sound.iter().fold(0, |set, letter| set | REPLACEMENTS[usize::from(*letter)]),
+            letters_mask: sound.iter().fold(0, |set, letter| set | letter_bit(*letter)),
+            substitutable_letters_mask: sound
+                .iter()
+                .fold(0, |set, letter| set | REPLACEMENTS[usize::from(*letter)]),
         }
     }
 
@@ -156,8 +158,9 @@ impl PhoneticSummary {
             (false, false) => {
                 // Each letter that only one sound has needs an edit of its own.
                 let bound = |one: Self, other: Self| {
-                    let typos = (one.letters & !other.replacements & !VOWELS_AND_H_MASK).count_ones();
-                    let edits = (one.letters & !other.letters).count_ones();
+                    let typos = (one.letters_mask & !other.substitutable_letters_mask & !VOWELS_AND_H_MASK)
+                        .count_ones();
+                    let edits = (one.letters_mask & !other.letters_mask).count_ones();
                     TYPO_COST * typos + 20 * (edits - typos)
                 };
                 let difference = u32::from(self.length.abs_diff(other.length));
@@ -292,14 +295,14 @@ fn differ_in_gender(one: &str, other: &str) -> bool {
 impl Spelling {
     /// Prepares a word. Several words that are joined get no keys for a missing consonant, which keeps the index small.
     pub(crate) fn new(text: String, lacks_vowels: bool, is_joined: bool) -> Self {
-        let sound = phonetic_form(&text, lacks_vowels);
+        let phonetic_form = phonetic_form(&text, lacks_vowels);
         let (mut keys, mut shortened) = (Vec::new(), Vec::new());
         let add = |keys: &mut Vec<u64>, key: u64| {
             if !keys.contains(&key) {
                 keys.push(key);
             }
         };
-        for_each_consonant_skeleton(&sound, |skeleton| {
+        for_each_consonant_skeleton(&phonetic_form, |skeleton| {
             add(&mut keys, hash_letters(skeleton));
             if !is_joined && skeleton.len() >= FUZZY_MATCH_CONSONANTS_MIN {
                 let without =
@@ -311,41 +314,53 @@ impl Spelling {
         for key in shortened {
             add(&mut keys, key);
         }
-        let letters_key = text.bytes().fold(0, |sum: u64, letter| sum.wrapping_add(hash_letters(&[letter])));
+        let anagram_key = text.bytes().fold(0, |sum: u64, letter| sum.wrapping_add(hash_letters(&[letter])));
         if !is_joined && text.len() >= TRANSPOSITION_WORD_LENGTH_MIN {
-            add(&mut keys, letters_key);
+            add(&mut keys, anagram_key);
         }
-        let key_bits = keys.iter().fold(0, |bits, key| bits | 1 << (key % 64));
+        let skeleton_hash_mask = keys.iter().fold(0, |bits, key| bits | 1 << (key % 64));
         let is_pinyin = !lacks_vowels && is_pinyin(&text);
-        let shape = PhoneticSummary::from_phonetic_form(&sound, lacks_vowels);
-        Self { text, lacks_vowels, is_pinyin, sound, shape, keys, skeleton_count, letters_key, key_bits }
+        let phonetic_summary = PhoneticSummary::from_phonetic_form(&phonetic_form, lacks_vowels);
+        Self {
+            text,
+            lacks_vowels,
+            is_pinyin,
+            phonetic_form,
+            phonetic_summary,
+            skeleton_hashes: keys,
+            skeleton_count,
+            anagram_key,
+            skeleton_hash_mask,
+        }
     }
 
     /// Returns the keys under which similar words are found.
     pub(crate) fn keys(&self) -> &[u64] {
-        &self.keys
+        &self.skeleton_hashes
     }
 
     pub(crate) fn phonetic_prefilter(&self) -> PhoneticPrefilter {
         PhoneticPrefilter {
-            shape: self.shape,
-            sound: std::array::from_fn(|index| self.sound.get(index).copied().unwrap_or(0)),
+            summary: self.phonetic_summary,
+            phonetic_form: std::array::from_fn(|index| self.phonetic_form.get(index).copied().unwrap_or(0)),
         }
     }
 
     /// Returns `false` only if [`Self::similarity`] finds no similarity, or if another common key returns `true`.
     pub(crate) fn may_be_similar(&self, key: u64, other: &PhoneticPrefilter) -> bool {
-        let is_close =
-            |sound| weighted_edit_distance(&self.sound, sound, self.shape.cost_max(other.shape)).is_some();
-        self.shape.may_be_similar(other.shape)
+        let is_close = |sound| {
+            weighted_edit_distance(&self.phonetic_form, sound, self.phonetic_summary.cost_max(other.summary))
+                .is_some()
+        };
+        self.phonetic_summary.may_be_similar(other.summary)
             && (self.lacks_vowels
-                || other.shape.lacks_vowels
-                || key == self.letters_key
-                || other.sound.get(..usize::from(other.shape.length)).is_none_or(is_close))
+                || other.summary.lacks_vowels
+                || key == self.anagram_key
+                || other.phonetic_form.get(..usize::from(other.summary.length)).is_none_or(is_close))
     }
 
     fn consonant_skeleton_keys(&self) -> &[u64] {
-        &self.keys[..self.skeleton_count]
+        &self.skeleton_hashes[..self.skeleton_count]
     }
 
     /// Returns whether two words differ only in the order of two adjacent letters after their first.
@@ -374,7 +389,7 @@ impl Spelling {
 
     /// Returns the similarity of two words, up to [`IDENTICAL_WORD_SIMILARITY`], or `None` if they are different words.
     pub(crate) fn similarity(&self, other: &Self, may_be_mistyped: bool) -> Option<u32> {
-        if self.key_bits & other.key_bits == 0 {
+        if self.skeleton_hash_mask & other.skeleton_hash_mask == 0 {
             return None;
         }
         if self.text == other.text && self.lacks_vowels == other.lacks_vowels {
@@ -386,29 +401,39 @@ impl Spelling {
                 .consonant_skeleton_keys()
                 .iter()
                 .any(|skeleton| other.consonant_skeleton_keys().contains(skeleton));
-            return (is_shared && matches_without_short_vowels(&written.sound, &spoken.sound))
-                .then_some(SAME_CONSONANTS_SIMILARITY);
+            return (is_shared
+                && matches_without_short_vowels(&written.phonetic_form, &spoken.phonetic_form))
+            .then_some(SAME_CONSONANTS_SIMILARITY);
         }
         if self.lacks_vowels {
-            return (self.sound == other.sound).then_some(SAME_SOUND_SIMILARITY);
+            return (self.phonetic_form == other.phonetic_form).then_some(SAME_SOUND_SIMILARITY);
         }
-        let (shorter, longer) =
-            (self.sound.len().min(other.sound.len()), self.sound.len().max(other.sound.len()));
-        if longer - shorter > 3 || !self.keys.iter().any(|key| other.keys.contains(key)) {
+        let (shorter, longer) = (
+            self.phonetic_form.len().min(other.phonetic_form.len()),
+            self.phonetic_form.len().max(other.phonetic_form.len()),
+        );
+        if longer - shorter > 3 || !self.skeleton_hashes.iter().any(|key| other.skeleton_hashes.contains(key))
+        {
             return None;
         }
-        if self.sound == other.sound {
+        if self.phonetic_form == other.phonetic_form {
             return Some(SAME_SOUND_SIMILARITY);
         }
         let length = u32::try_from(longer).unwrap_or(u32::MAX);
-        let may_be_swapped =
-            may_be_mistyped && [self, other].iter().all(|word| word.keys.contains(&self.letters_key));
-        if may_be_swapped && self.has_letters_swapped(other) && self.shape.may_be_similar(other.shape) {
+        let may_be_swapped = may_be_mistyped
+            && [self, other].iter().all(|word| word.skeleton_hashes.contains(&self.anagram_key));
+        if may_be_swapped
+            && self.has_letters_swapped(other)
+            && self.phonetic_summary.may_be_similar(other.phonetic_summary)
+        {
             return Some(SAME_SOUND_SIMILARITY - TRANSPOSITION_COST * 10 / length);
         }
-        let cost_max =
-            if may_be_mistyped { self.shape.cost_max(other.shape) } else { SPELLING_VARIANT_COST_MAX };
-        let cost = weighted_edit_distance(&self.sound, &other.sound, cost_max)?;
+        let cost_max = if may_be_mistyped {
+            self.phonetic_summary.cost_max(other.phonetic_summary)
+        } else {
+            SPELLING_VARIANT_COST_MAX
+        };
+        let cost = weighted_edit_distance(&self.phonetic_form, &other.phonetic_form, cost_max)?;
         (!differ_in_gender(&self.text, &other.text)).then(|| SAME_SOUND_SIMILARITY - cost * 10 / length)
     }
 }

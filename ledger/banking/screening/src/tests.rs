@@ -192,7 +192,7 @@ fn outcome_depends_on_the_score_and_the_quality_of_the_alias() {
     ] {
         let result = screener.screen(name);
         assert_eq!(
-            (result.outcome, result.hits.first().map(|hit| hit.entry.as_str())),
+            (result.outcome, result.hits.first().map(|hit| hit.entry_id.as_str())),
             (outcome, entry),
             "{name}"
         );
@@ -240,11 +240,11 @@ fn incomplete_lists_are_rejected() {
     let parse = |file: &str| SanctionsList::parse(file.as_bytes()).unwrap_err();
     assert!(matches!(
         parse(&SAMPLE_OFAC_LIST.replace("Count>1", "Count>2")),
-        ListError::Incomplete { found: 1, .. }
+        ListError::EntryCountMismatch { found: 1, .. }
     ));
     assert!(matches!(parse("<html></html>"), ListError::UnknownFormat(_)));
     assert!(matches!(parse("surname\nVetrov\n"), ListError::UnknownFormat(_)));
-    assert_eq!(parse("id,name\n4,\n"), ListError::Unnamed("4".to_owned()));
+    assert_eq!(parse("id,name\n4,\n"), ListError::EntryWithoutName("4".to_owned()));
     assert_eq!(parse("name\n"), ListError::Empty);
     assert!(Screener::new(Vec::new()).is_err());
 }

@@ -21,7 +21,7 @@ pub(crate) struct RawWord {
     pub(crate) text: String,
     pub(crate) lacks_vowels: bool,
     /// Whether its letters were separated by full stops.
-    pub(crate) is_dotted: bool,
+    pub(crate) is_dotted_abbreviation: bool,
     /// Whether it is a remark rather than a part of the name: it is in brackets, or follows the legal form.
     pub(crate) is_remark: bool,
 }
@@ -165,7 +165,7 @@ pub(crate) fn split_into_words(name: &str) -> Vec<RawWord> {
                 (_, _, letters) => letters,
             });
         } else if is_abbreviation {
-            word.is_dotted = true;
+            word.is_dotted_abbreviation = true;
         } else if !is_silent {
             words.push(RawWord::default());
         }

@@ -30,15 +30,15 @@ const AMOUNT_MINOR_UNITS_MAX: i128 = 10_i128.pow(27);
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct AmountFormat {
     /// The currency's number of decimal places.
-    pub decimals: u8,
+    pub decimal_places: u8,
     /// The decimal separator, `.` or `,`; `None` to infer it from each value.
-    pub decimal: Option<char>,
+    pub decimal_separator: Option<char>,
     /// The thousands separator. Spaces and apostrophes are always accepted, as is a point or comma that is
     /// unambiguous.
-    pub thousands: Option<char>,
+    pub thousands_separator: Option<char>,
     /// Whether a trailing `CR` or `DR` gives the sign, with credit positive. If `false`, such amounts are
     /// rejected.
-    pub marks: bool,
+    pub allows_cr_dr_suffix: bool,
     /// The ISO 4217 alphabetic code of the currency. An amount in another currency is rejected. `None`
     /// accepts any currency.
     pub currency: Option<&'static str>,
@@ -46,8 +46,14 @@ pub struct AmountFormat {
 
 impl AmountFormat {
     /// Creates a format with this many decimal places and no other settings.
-    pub const fn with_decimals(decimals: u8) -> Self {
-        Self { decimals, decimal: None, thousands: None, marks: false, currency: None }
+    pub const fn with_decimals(decimal_places: u8) -> Self {
+        Self {
+            decimal_places,
+            decimal_separator: None,
+            thousands_separator: None,
+            allows_cr_dr_suffix: false,
+            currency: None,
+        }
     }
 
     /// Parses an amount into minor units. It is negative if it has a leading or trailing minus, is in
@@ -62,8 +68,8 @@ impl AmountFormat {
     fn parse_minor_units(&self, text: &str) -> Result<i128, AmountErrorKind> {
         let narrow = affix::to_half_width(text);
         let affixes = AmountParts::parse(&narrow)?;
-        if affixes.mark.is_some() && !self.marks {
-            return Err(AmountErrorKind::UnexpectedMarker);
+        if affixes.cr_dr_suffix.is_some() && !self.allows_cr_dr_suffix {
+            return Err(AmountErrorKind::UnexpectedCrDrSuffix);
         }
         if self.currency.is_some_and(|currency| !affixes.matches_currency(currency)) {
             return Err(AmountErrorKind::OtherCurrency);
@@ -75,8 +81,8 @@ impl AmountFormat {
     /// Formats minor units with the configured thousands separator.
     pub fn format_with_thousands_separator(&self, minor: i128) -> String {
         let plain = self.write(minor);
-        let Some(thousands) = self.thousands else { return plain };
-        let decimals = if self.decimals > 0 { usize::from(self.decimals) + 1 } else { 0 };
+        let Some(thousands) = self.thousands_separator else { return plain };
+        let decimals = if self.decimal_places > 0 { usize::from(self.decimal_places) + 1 } else { 0 };
         let (integer_part, fraction) = plain.split_at(plain.len() - decimals);
         let digits = integer_part.trim_start_matches('-').len();
         let mut out = String::with_capacity(plain.len() + digits / 3);
@@ -93,10 +99,11 @@ impl AmountFormat {
     /// Formats minor units without thousands separators. The decimal separator defaults to a point.
     pub fn write(&self, minor: i128) -> String {
         let sign = if minor < 0 { "-" } else { "" };
-        let decimals = usize::from(self.decimals);
+        let decimals = usize::from(self.decimal_places);
         let digits = format!("{:0>width$}", minor.unsigned_abs(), width = decimals + 1);
         let (integer_part, fraction) = digits.split_at(digits.len() - decimals);
-        let decimal = if decimals > 0 { self.decimal.unwrap_or('.').to_string() } else { String::new() };
+        let decimal =
+            if decimals > 0 { self.decimal_separator.unwrap_or('.').to_string() } else { String::new() };
         format!("{sign}{integer_part}{decimal}{fraction}")
     }
 }
@@ -129,26 +136,26 @@ pub enum AmountErrorKind {
     NotANumber,
     /// Scientific notation such as `1.23E+05`: a spreadsheet has dropped digits.
     #[error("a spreadsheet has rounded it to scientific notation")]
-    Scientific,
+    ScientificNotation,
     /// More than one sign, or a sign in the middle.
     #[error("it has more than one sign")]
     MultipleSigns,
     /// The amount has a `CR` or `DR` marker, but markers are not enabled.
     #[error("it has a CR or DR marker, but markers are not enabled")]
-    UnexpectedMarker,
+    UnexpectedCrDrSuffix,
     /// The amount specifies a different currency.
     #[error("it is in another currency")]
     OtherCurrency,
     /// A thousands separator is not followed by three digits.
     #[error("a thousands {0} must be followed by three digits")]
-    Grouping(SeparatorName),
+    InvalidDigitGrouping(SeparatorName),
     /// The decimal separator occurs twice, or before a thousands separator.
     #[error("it has a misplaced decimal {0}")]
     MisplacedDecimalSeparator(SeparatorName),
     /// The separator could be either a thousands or a decimal separator.
     // Payment files' parse caches store this message and its help, and a compatibility test pins their bytes.
     #[error("the {0} may stand before thousands or before decimals")]
-    Ambiguous(SeparatorName),
+    AmbiguousSeparator(SeparatorName),
     /// The amount has non-zero digits beyond the currency's decimal places.
     // This message and its help are stored in payment files' parse caches, whose bytes `compat/formats.txt` pins.
     #[error("it has more decimals than its currency, and nothing is rounded")]
@@ -163,14 +170,16 @@ impl AmountErrorKind {
     pub fn help(self) -> &'static str {
         match self {
             Self::Empty | Self::NotANumber => "write a number such as 1234.50",
-            Self::Scientific => "format the column as a number in the spreadsheet and save the file again",
+            Self::ScientificNotation => {
+                "format the column as a number in the spreadsheet and save the file again"
+            }
             Self::MultipleSigns => "write a single minus sign before the number",
-            Self::UnexpectedMarker => "enable CR and DR markers, or remove them",
+            Self::UnexpectedCrDrSuffix => "enable CR and DR markers, or remove them",
             Self::OtherCurrency => "assign the rows of each currency to their own ledger",
-            Self::Grouping(_) | Self::MisplacedDecimalSeparator(_) => {
+            Self::InvalidDigitGrouping(_) | Self::MisplacedDecimalSeparator(_) => {
                 "specify the decimal and thousands separators that the file actually uses"
             }
-            Self::Ambiguous(_) => {
+            Self::AmbiguousSeparator(_) => {
                 "state both the decimal and the thousands sign, or write the amount with as many \
                  decimals as the currency has"
             }
@@ -211,11 +220,16 @@ mod tests {
     use proptest::prelude::*;
 
     const INFERRED_FORMAT: AmountFormat = AmountFormat::with_decimals(2);
-    const DECIMAL_POINT_FORMAT: AmountFormat = AmountFormat { decimal: Some('.'), ..INFERRED_FORMAT };
+    const DECIMAL_POINT_FORMAT: AmountFormat =
+        AmountFormat { decimal_separator: Some('.'), ..INFERRED_FORMAT };
     const DECIMAL_COMMA_FORMAT: AmountFormat =
-        AmountFormat { decimal: Some(','), thousands: Some('.'), ..INFERRED_FORMAT };
-    const THREE_DECIMALS: AmountFormat =
-        AmountFormat { decimals: 3, decimal: Some(','), thousands: Some(' '), ..INFERRED_FORMAT };
+        AmountFormat { decimal_separator: Some(','), thousands_separator: Some('.'), ..INFERRED_FORMAT };
+    const THREE_DECIMALS: AmountFormat = AmountFormat {
+        decimal_places: 3,
+        decimal_separator: Some(','),
+        thousands_separator: Some(' '),
+        ..INFERRED_FORMAT
+    };
     const NO_DECIMALS: AmountFormat = AmountFormat::with_decimals(0);
 
     #[test]
@@ -305,7 +319,7 @@ mod tests {
                 "{text}"
             );
         }
-        let marked = AmountFormat { marks: true, ..INFERRED_FORMAT };
+        let marked = AmountFormat { allows_cr_dr_suffix: true, ..INFERRED_FORMAT };
         for (text, minor) in [
             ("7.25 DR", -725),
             ("7.25Cr", 725),
@@ -318,7 +332,7 @@ mod tests {
             assert_eq!(marked.read(text), Ok(minor), "{text}");
             assert_eq!(
                 INFERRED_FORMAT.read(text).map_err(|error| error.kind),
-                Err(AmountErrorKind::UnexpectedMarker)
+                Err(AmountErrorKind::UnexpectedCrDrSuffix)
             );
         }
         assert_eq!(marked.read("-7.25 CR").map_err(|error| error.kind), Err(AmountErrorKind::MultipleSigns));
@@ -327,28 +341,28 @@ mod tests {
     #[test]
     fn ambiguous_and_invalid_amounts_are_rejected() {
         use AmountErrorKind::{
-            Ambiguous, Empty, Grouping, MisplacedDecimalSeparator, MultipleSigns, NotANumber, Scientific,
-            TooManyDecimals,
+            AmbiguousSeparator, Empty, InvalidDigitGrouping, MisplacedDecimalSeparator, MultipleSigns,
+            NotANumber, ScientificNotation, TooManyDecimals,
         };
         let (point, comma) = (SeparatorName('.'), SeparatorName(','));
         for (format, text, kind) in [
-            (DECIMAL_COMMA_FORMAT, "1234.56", Grouping(point)),
-            (DECIMAL_COMMA_FORMAT, "1.23", Grouping(point)),
-            (DECIMAL_COMMA_FORMAT, "0.123", Grouping(point)),
+            (DECIMAL_COMMA_FORMAT, "1234.56", InvalidDigitGrouping(point)),
+            (DECIMAL_COMMA_FORMAT, "1.23", InvalidDigitGrouping(point)),
+            (DECIMAL_COMMA_FORMAT, "0.123", InvalidDigitGrouping(point)),
             (DECIMAL_COMMA_FORMAT, "1,234.56", MisplacedDecimalSeparator(comma)),
-            (DECIMAL_COMMA_FORMAT, "1,250", Ambiguous(comma)),
-            (DECIMAL_POINT_FORMAT, "2.000", Ambiguous(point)),
-            (DECIMAL_POINT_FORMAT, "1.250", Ambiguous(point)),
-            (DECIMAL_POINT_FORMAT, "1,250", Ambiguous(comma)),
-            (DECIMAL_POINT_FORMAT, "1,5", Grouping(comma)),
+            (DECIMAL_COMMA_FORMAT, "1,250", AmbiguousSeparator(comma)),
+            (DECIMAL_POINT_FORMAT, "2.000", AmbiguousSeparator(point)),
+            (DECIMAL_POINT_FORMAT, "1.250", AmbiguousSeparator(point)),
+            (DECIMAL_POINT_FORMAT, "1,250", AmbiguousSeparator(comma)),
+            (DECIMAL_POINT_FORMAT, "1,5", InvalidDigitGrouping(comma)),
             (DECIMAL_POINT_FORMAT, "1.2.3", MisplacedDecimalSeparator(point)),
             (DECIMAL_POINT_FORMAT, "1234.501", TooManyDecimals),
-            (DECIMAL_POINT_FORMAT, "1,2345.00", Grouping(comma)),
-            (DECIMAL_POINT_FORMAT, "1 00", Grouping(SeparatorName(' '))),
-            (INFERRED_FORMAT, "1.250", Ambiguous(point)),
-            (INFERRED_FORMAT, "1,234", Ambiguous(comma)),
+            (DECIMAL_POINT_FORMAT, "1,2345.00", InvalidDigitGrouping(comma)),
+            (DECIMAL_POINT_FORMAT, "1 00", InvalidDigitGrouping(SeparatorName(' '))),
+            (INFERRED_FORMAT, "1.250", AmbiguousSeparator(point)),
+            (INFERRED_FORMAT, "1,234", AmbiguousSeparator(comma)),
             (INFERRED_FORMAT, "1,234.567.8", MisplacedDecimalSeparator(comma)),
-            (AmountFormat::with_decimals(3), "1.250", Ambiguous(point)),
+            (AmountFormat::with_decimals(3), "1.250", AmbiguousSeparator(point)),
             (INFERRED_FORMAT, "", Empty),
             (INFERRED_FORMAT, "-", NotANumber),
             (INFERRED_FORMAT, ".", NotANumber),
@@ -361,8 +375,8 @@ mod tests {
             (INFERRED_FORMAT, "NaN", NotANumber),
             (INFERRED_FORMAT, "1..5", NotANumber),
             (INFERRED_FORMAT, "1-2", NotANumber),
-            (INFERRED_FORMAT, "1.23E+05", Scientific),
-            (INFERRED_FORMAT, "1e3", Scientific),
+            (INFERRED_FORMAT, "1.23E+05", ScientificNotation),
+            (INFERRED_FORMAT, "1e3", ScientificNotation),
             (INFERRED_FORMAT, "--1", MultipleSigns),
             (INFERRED_FORMAT, "-(1)", MultipleSigns),
             (INFERRED_FORMAT, "-1-", MultipleSigns),
@@ -388,7 +402,7 @@ mod tests {
             // Text that parses without settings must either parse to the same value or be rejected when
             // separators are configured.
             if let Ok(minor) = INFERRED_FORMAT.read(&text) {
-                for format in [DECIMAL_POINT_FORMAT, DECIMAL_COMMA_FORMAT, AmountFormat { thousands: Some(','), ..DECIMAL_POINT_FORMAT }] {
+                for format in [DECIMAL_POINT_FORMAT, DECIMAL_COMMA_FORMAT, AmountFormat { thousands_separator: Some(','), ..DECIMAL_POINT_FORMAT }] {
                     if let Ok(other) = format.read(&text) {
                         prop_assert_eq!(other, minor);
                     }
@@ -399,9 +413,9 @@ mod tests {
         #[test]
         fn formatted_amounts_round_trip(minor in -10_i128.pow(20)..10_i128.pow(20), decimals in 0_u8..5) {
             for decimal in ['.', ','] {
-                let format = AmountFormat { decimal: Some(decimal), ..AmountFormat::with_decimals(decimals) };
+                let format = AmountFormat { decimal_separator: Some(decimal), ..AmountFormat::with_decimals(decimals) };
                 prop_assert_eq!(format.read(&format.write(minor)), Ok(minor));
-                let grouped = AmountFormat { thousands: Some(if decimal == '.' { ',' } else { '.' }), ..format };
+                let grouped = AmountFormat { thousands_separator: Some(if decimal == '.' { ',' } else { '.' }), ..format };
                 prop_assert_eq!(grouped.read(&grouped.format_with_thousands_separator(minor)), Ok(minor));
             }
         }

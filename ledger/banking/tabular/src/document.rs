@@ -15,7 +15,7 @@ use std::path::Path;
 pub struct NotUtf8Error {
     /// The 1-based line of the invalid bytes.
     pub line: u64,
-    likely: TextEncoding,
+    likely_encoding: TextEncoding,
 }
 
 impl NotUtf8Error {
@@ -27,9 +27,12 @@ impl NotUtf8Error {
     /// Returns the message without the line number.
     pub fn reason(&self) -> String {
         // A stray invalid byte indicates corruption rather than another encoding.
-        let is_corrupt = self.likely == TextEncoding::UTF_8;
-        let likely =
-            if is_corrupt { "it is corrupt".to_owned() } else { format!("it looks like {}", self.likely) };
+        let is_corrupt = self.likely_encoding == TextEncoding::UTF_8;
+        let likely = if is_corrupt {
+            "it is corrupt".to_owned()
+        } else {
+            format!("it looks like {}", self.likely_encoding)
+        };
         format!("the text is not UTF-8 ({likely}); save the file as UTF-8")
     }
 }
@@ -50,7 +53,10 @@ pub fn read_document(reader: impl Read) -> io::Result<String> {
     let mut text = String::new();
     TextReader::new(reader, None).read_to_string(&mut text).map_err(|error| {
         let Some(error) = EncodingError::from_io_error(&error) else { return error };
-        io::Error::new(io::ErrorKind::InvalidData, NotUtf8Error { line: error.line, likely: error.likely })
+        io::Error::new(
+            io::ErrorKind::InvalidData,
+            NotUtf8Error { line: error.line, likely_encoding: error.likely_encoding },
+        )
     })?;
     // Convert the lone CR line endings of old programs to LF, because the parsers do not accept them.
     Ok(if text.contains('\r') && !text.contains('\n') { text.replace('\r', "\n") } else { text })

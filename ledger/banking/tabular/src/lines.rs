@@ -61,15 +61,15 @@ pub(crate) struct RowTooLong(pub(crate) usize);
 /// A reader adapter that records where lines start.
 pub(crate) struct LineTrackingReader<R> {
     reader: R,
-    count: LineCounter,
+    line_counter: LineCounter,
     /// The offset and number of each non-empty line that has started and has not been looked up yet.
     line_starts: VecDeque<(u64, u64)>,
     offset: u64,
     is_between_lines: bool,
-    since_record: usize,
+    bytes_since_record: usize,
     row_bytes_max: usize,
     /// The text from the start of the most recently returned record.
-    retained: Vec<u8>,
+    retained_bytes: Vec<u8>,
     retained_offset: u64,
     record_offset: u64,
 }
@@ -78,13 +78,13 @@ impl<R> LineTrackingReader<R> {
     pub(crate) fn new(reader: R, line: u64, row_bytes_max: usize) -> Self {
         Self {
             reader,
-            count: LineCounter::starting_at(line),
+            line_counter: LineCounter::starting_at(line),
             line_starts: VecDeque::new(),
             offset: 0,
             is_between_lines: true,
-            since_record: 0,
+            bytes_since_record: 0,
             row_bytes_max,
-            retained: Vec::new(),
+            retained_bytes: Vec::new(),
             retained_offset: 0,
             record_offset: 0,
         }
@@ -97,27 +97,27 @@ impl<R> LineTrackingReader<R> {
 
     /// Marks the record that started at `offset` as returned, and returns the line of its first cell.
     pub(crate) fn line_of_record(&mut self, offset: u64) -> u64 {
-        (self.since_record, self.record_offset) = (0, offset);
+        (self.bytes_since_record, self.record_offset) = (0, offset);
         while self.line_starts.front().is_some_and(|(start, _)| *start < offset) {
             self.line_starts.pop_front();
         }
-        self.line_starts.front().map_or(self.count.line, |(_, line)| *line)
+        self.line_starts.front().map_or(self.line_counter.line, |(_, line)| *line)
     }
 
     /// Returns the text between two offsets. `from` must be the start of the most recently returned record.
     pub(crate) fn text_between(&self, from: u64, to: u64) -> &[u8] {
         let index =
             |offset: u64| usize::try_from(offset.saturating_sub(self.retained_offset)).unwrap_or(usize::MAX);
-        self.retained.get(index(from)..index(to)).unwrap_or_default()
+        self.retained_bytes.get(index(from)..index(to)).unwrap_or_default()
     }
 
     fn append_to_record_buffer(&mut self, text: &[u8]) {
         let consumed =
             usize::try_from(self.record_offset.saturating_sub(self.retained_offset)).unwrap_or(usize::MAX);
-        let consumed = consumed.min(self.retained.len());
-        self.retained.drain(..consumed);
+        let consumed = consumed.min(self.retained_bytes.len());
+        self.retained_bytes.drain(..consumed);
         self.retained_offset += consumed as u64;
-        self.retained.extend_from_slice(text);
+        self.retained_bytes.extend_from_slice(text);
     }
 
     /// Returns whether the input read so far ends at `offset` without a line ending.
@@ -131,12 +131,14 @@ impl<R> LineTrackingReader<R> {
             if self.is_between_lines {
                 let line_endings =
                     text[index..].iter().take_while(|byte| matches!(byte, b'\n' | b'\r')).count();
-                text[index..index + line_endings].iter().for_each(|byte| self.count.count_line_ending(*byte));
+                text[index..index + line_endings]
+                    .iter()
+                    .for_each(|byte| self.line_counter.count_line_ending(*byte));
                 index += line_endings;
                 if index == text.len() {
                     break;
                 }
-                self.line_starts.push_back((self.offset + index as u64, self.count.current_line()));
+                self.line_starts.push_back((self.offset + index as u64, self.line_counter.current_line()));
                 self.is_between_lines = false;
             }
             match memchr2(b'\n', b'\r', &text[index..]) {
@@ -153,11 +155,11 @@ impl<R> LineTrackingReader<R> {
 
 impl<R: Read> Read for LineTrackingReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.since_record > self.row_bytes_max.saturating_add(BUFFER_BYTES) {
+        if self.bytes_since_record > self.row_bytes_max.saturating_add(BUFFER_BYTES) {
             return Err(io::Error::new(io::ErrorKind::InvalidData, RowTooLong(self.row_bytes_max)));
         }
         let size = self.reader.read(buffer)?;
-        self.since_record += size;
+        self.bytes_since_record += size;
         self.append_to_record_buffer(&buffer[..size]);
         self.record_line_starts(&buffer[..size]);
         Ok(size)

@@ -9,7 +9,7 @@ pub enum IntegerFormat {
     /// `4711.0`, as programs write integer columns that contain an empty cell.
     WithDecimals,
     /// `4,711`, with this thousands separator.
-    Grouped(char),
+    WithThousandsSeparator(char),
 }
 
 /// Returns the digits and the formatting of a formatted integer. Returns `None` for any other text, including
@@ -36,7 +36,8 @@ pub fn parse_formatted_integer(text: &str) -> Option<(Cow<'_, str>, IntegerForma
     let is_grouped = has_leading_group
         && !text.starts_with('0')
         && groups.all(|group| group.len() == 3 && is_digits(group));
-    is_grouped.then(|| (Cow::Owned(text.replace(separator, "")), IntegerFormat::Grouped(separator)))
+    is_grouped
+        .then(|| (Cow::Owned(text.replace(separator, "")), IntegerFormat::WithThousandsSeparator(separator)))
 }
 
 /// Strips leading zeros, as spreadsheets do. Returns `None` if the text has none or is not a number.
@@ -96,9 +97,9 @@ mod tests {
         for (text, digits, format) in [
             ("4711.0", "4711", IntegerFormat::WithDecimals),
             ("4711,00", "4711", IntegerFormat::WithDecimals),
-            ("4,711", "4711", IntegerFormat::Grouped(',')),
-            ("1.004.711", "1004711", IntegerFormat::Grouped('.')),
-            ("1\u{202f}004", "1004", IntegerFormat::Grouped('\u{202f}')),
+            ("4,711", "4711", IntegerFormat::WithThousandsSeparator(',')),
+            ("1.004.711", "1004711", IntegerFormat::WithThousandsSeparator('.')),
+            ("1\u{202f}004", "1004", IntegerFormat::WithThousandsSeparator('\u{202f}')),
         ] {
             assert_eq!(parse_formatted_integer(text), Some((digits.into(), format)), "{text}");
         }

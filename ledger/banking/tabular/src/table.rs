@@ -33,10 +33,10 @@ pub struct TableConfig {
     pub header: HeaderRow,
     /// The column names used to find the header below a title. The header is the row that contains the most
     /// of them.
-    pub columns: Vec<String>,
+    pub expected_column_names: Vec<String>,
     /// The number of leading columns that the caller addresses by number, which the header may leave unnamed.
     /// Content after the last named or numbered column is an error.
-    pub width: usize,
+    pub numbered_column_count: usize,
     /// Whether a row may omit trailing cells, as spreadsheets do for empty ones. Omitted cells read as empty.
     /// If false, such a row is an error.
     pub allow_short_rows: bool,
@@ -51,8 +51,8 @@ impl Default for TableConfig {
             delimiter: None,
             quote: b'"',
             header: HeaderRow::Named,
-            columns: Vec::new(),
-            width: 0,
+            expected_column_names: Vec::new(),
+            numbered_column_count: 0,
             allow_short_rows: false,
             row_bytes_max: 1 << 20,
         }
@@ -62,7 +62,7 @@ impl Default for TableConfig {
 /// Whether a file has a header row.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum HeaderRow {
-    /// The header is the row with the most of [`TableConfig::columns`], or the first row if none matches.
+    /// The header is the row with the most of [`TableConfig::expected_column_names`], or the first row if none matches.
     Named,
     /// There is no header: the first row is data.
     None,
@@ -76,7 +76,7 @@ pub enum TableError {
     Encoding(#[from] EncodingError),
     /// A row has more cells than the header. Reading can continue with the next row.
     #[error("line {line}: {}", self.message())]
-    Columns {
+    TooManyCells {
         /// The line on which the row starts.
         line: u64,
         /// The number of cells in the row, excluding trailing empty ones.
@@ -92,7 +92,7 @@ pub enum TableError {
     },
     /// A row is too long, typically because a quote is missing. Reading cannot continue.
     #[error("line {line}: {}", self.message())]
-    TooLong {
+    RowTooLong {
         /// The line on which the row starts.
         line: u64,
         /// The limit.
@@ -113,9 +113,9 @@ impl TableError {
     pub fn line(&self) -> u64 {
         match self {
             Self::Encoding(error) => error.line,
-            Self::Columns { line, .. }
+            Self::TooManyCells { line, .. }
             | Self::Truncated { line }
-            | Self::TooLong { line, .. }
+            | Self::RowTooLong { line, .. }
             | Self::Unreadable { line, .. } => *line,
         }
     }
@@ -124,13 +124,13 @@ impl TableError {
     pub fn message(&self) -> String {
         match self {
             Self::Encoding(error) => error.message(),
-            Self::Columns { found, expected, .. } => {
+            Self::TooManyCells { found, expected, .. } => {
                 format!(
                     "has {found} columns where the header has {expected}; is a quote or a delimiter missing?"
                 )
             }
             Self::Truncated { .. } => "the file ends in the middle of this row".to_owned(),
-            Self::TooLong { bytes_max, .. } => {
+            Self::RowTooLong { bytes_max, .. } => {
                 format!("a row is longer than {bytes_max} bytes; is a quote missing?")
             }
             Self::Unreadable { message, .. } => format!("the file cannot be read: {message}"),
@@ -144,16 +144,19 @@ pub struct AmbiguousColumnError {
     /// The requested name.
     pub name: String,
     /// The header names that match it, ignoring spelling differences.
-    pub found: Vec<String>,
+    pub matching_headers: Vec<String>,
     /// The 1-based positions of the matching columns.
     pub positions: Vec<usize>,
 }
 
 impl std::fmt::Display for AmbiguousColumnError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { name, found, positions } = self;
-        if found.iter().any(|other| Some(other) != found.first()) {
-            return write!(f, "'{name}' matches any of {found:?}; spell it exactly as in the file");
+        let Self { name, matching_headers, positions } = self;
+        if matching_headers.iter().any(|other| Some(other) != matching_headers.first()) {
+            return write!(
+                f,
+                "'{name}' matches any of {matching_headers:?}; spell it exactly as in the file"
+            );
         }
         let numbers: Vec<String> = positions.iter().map(usize::to_string).collect();
         let times =
@@ -181,7 +184,7 @@ pub struct TableReader<R> {
     row_bytes_max: usize,
     record: StringRecord,
     is_finished: bool,
-    repeated_headers: u32,
+    repeated_header_count: u32,
 }
 
 /// A row with at least as many cells as the header.
@@ -189,7 +192,7 @@ pub struct TableReader<R> {
 pub struct TableRow<'t> {
     record: &'t StringRecord,
     line: u64,
-    section: u32,
+    section_index: u32,
 }
 
 impl<'t> TableRow<'t> {
@@ -201,7 +204,7 @@ impl<'t> TableRow<'t> {
     /// Returns the number of repeated headers before this row. Rows in different sections come from different
     /// exports.
     pub fn section(self) -> u32 {
-        self.section
+        self.section_index
     }
 
     /// Returns the trimmed cell at a 0-based column, or an empty string if the row has no such cell.
@@ -253,7 +256,7 @@ impl<R: Read> TableReader<R> {
             row_bytes_max: config.row_bytes_max,
             record: StringRecord::new(),
             is_finished: false,
-            repeated_headers: 0,
+            repeated_header_count: 0,
         };
         if config.header == HeaderRow::Named {
             for _ in 0..=layout.header_index {
@@ -261,7 +264,7 @@ impl<R: Read> TableReader<R> {
             }
             table.header = table.record.iter().map(|name| name.trim().to_owned()).collect();
             let named = table.header.iter().rposition(|name| !name.is_empty()).map_or(0, |last| last + 1);
-            table.header.truncate(named.max(config.width));
+            table.header.truncate(named.max(config.numbered_column_count));
         }
         Ok(table)
     }
@@ -303,7 +306,7 @@ impl<R: Read> TableReader<R> {
         }
         let names = found.iter().map(|column| self.header[*column].clone()).collect();
         let positions = found.iter().map(|column| column + 1).collect();
-        Err(AmbiguousColumnError { name: name.to_owned(), found: names, positions })
+        Err(AmbiguousColumnError { name: name.to_owned(), matching_headers: names, positions })
     }
 
     /// Returns the next non-empty row, or `None` at the end of the file.
@@ -314,11 +317,15 @@ impl<R: Read> TableReader<R> {
         loop {
             let Some(line) = self.read()? else { return Ok(None) };
             if self.is_repeated_header() {
-                self.repeated_headers += 1;
+                self.repeated_header_count += 1;
                 continue;
             }
             self.check_column_count(line)?;
-            return Ok(Some(TableRow { record: &self.record, line, section: self.repeated_headers }));
+            return Ok(Some(TableRow {
+                record: &self.record,
+                line,
+                section_index: self.repeated_header_count,
+            }));
         }
     }
 
@@ -331,7 +338,7 @@ impl<R: Read> TableReader<R> {
             match read {
                 Ok(true) if self.record.as_slice().len() > self.row_bytes_max => {
                     self.is_finished = true;
-                    return Err(TableError::TooLong { line, bytes_max: self.row_bytes_max });
+                    return Err(TableError::RowTooLong { line, bytes_max: self.row_bytes_max });
                 }
                 Ok(true) => {
                     if let Some(error) = self.unclosed_quote_error(offset, line) {
@@ -387,14 +394,14 @@ impl<R: Read> TableReader<R> {
         let cells = self.record.iter().zip(1..);
         let found = cells.filter(|(cell, _)| !cell.trim().is_empty()).last().map_or(0, |(_, number)| number);
         if found > expected {
-            return Err(TableError::Columns { line, found, expected });
+            return Err(TableError::TooManyCells { line, found, expected });
         }
         if self.record.len() < expected {
             if self.reader.get_ref().is_truncated_at(self.reader.position().byte()) {
                 return Err(TableError::Truncated { line });
             }
             if !self.allow_short_rows {
-                return Err(TableError::Columns { line, found: self.record.len(), expected });
+                return Err(TableError::TooManyCells { line, found: self.record.len(), expected });
             }
         }
         Ok(())
@@ -408,7 +415,7 @@ fn table_error(line: u64, error: csv::Error) -> TableError {
         return TableError::Encoding(table_error);
     }
     match error.get_ref().and_then(|inner| inner.downcast_ref::<RowTooLong>()) {
-        Some(RowTooLong(bytes_max)) => TableError::TooLong { line, bytes_max: *bytes_max },
+        Some(RowTooLong(bytes_max)) => TableError::RowTooLong { line, bytes_max: *bytes_max },
         None => TableError::Unreadable { line, message },
     }
 }
@@ -425,7 +432,7 @@ mod tests {
 
     fn test_config(columns: &[&str]) -> TableConfig {
         TableConfig {
-            columns: columns.iter().map(|name| (*name).to_owned()).collect(),
+            expected_column_names: columns.iter().map(|name| (*name).to_owned()).collect(),
             ..TableConfig::default()
         }
     }
@@ -463,7 +470,7 @@ mod tests {
         assert_eq!(table.find_column("betrag"), Ok(Some(2)));
         assert_eq!(table.find_column("WA\u{308}HRUNG"), Ok(Some(3)));
         assert_eq!(table.find_column("Saldo"), Ok(None));
-        assert_eq!(table.find_column("BETRAG").unwrap_err().found, ["Betrag", "betrag"]);
+        assert_eq!(table.find_column("BETRAG").unwrap_err().matching_headers, ["Betrag", "betrag"]);
         let twice = TableReader::open(&b"Amount,Currency,Amount\n"[..], &test_config(&["amount"])).unwrap();
         let error = twice.find_column("Amount").unwrap_err().to_string();
         assert_eq!(error, "'Amount' appears in the header twice; select the column by its number: 1 or 3");
@@ -478,7 +485,7 @@ mod tests {
     fn rows_of_wrong_length_are_errors() {
         let strict = test_config(&["a", "b"]);
         let text = b"a,b\n1\n1,2,3\n4,5\n6";
-        let columns = |line, found| Err(TableError::Columns { line, found, expected: 2 });
+        let columns = |line, found| Err(TableError::TooManyCells { line, found, expected: 2 });
         let truncated = || Err(TableError::Truncated { line: 5 });
         assert_eq!(
             read_rows(text, &strict),
@@ -495,7 +502,7 @@ mod tests {
     fn unnamed_column_is_addressed_by_number() {
         let text = b"date;amount; ;\n2026-03-02;5,00;S\n";
         assert_eq!(read_rows(text, &test_config(&["date"]))[0].clone().unwrap_err().line(), 2);
-        let known = TableConfig { width: 3, ..test_config(&["date"]) };
+        let known = TableConfig { numbered_column_count: 3, ..test_config(&["date"]) };
         assert_eq!(read_rows(text, &known), [expected_row(2, "2026-03-02|5,00")]);
     }
 
@@ -520,7 +527,7 @@ mod tests {
     fn missing_quote_does_not_exhaust_memory() {
         let text = "a,b\n1,2\n3,\"4\n".to_owned() + &"5,6\n".repeat(100_000);
         let config = TableConfig { row_bytes_max: 1_000, ..test_config(&["a"]) };
-        let too_long = Err(TableError::TooLong { line: 3, bytes_max: 1_000 });
+        let too_long = Err(TableError::RowTooLong { line: 3, bytes_max: 1_000 });
         assert_eq!(read_rows(text.as_bytes(), &config), [expected_row(2, "1|2"), too_long]);
     }
 

@@ -102,13 +102,13 @@ pub struct EncodingError {
     /// The encoding used to read the text.
     pub encoding: TextEncoding,
     /// The most likely actual encoding, which the user can confirm by configuring it.
-    pub likely: TextEncoding,
+    pub likely_encoding: TextEncoding,
 }
 
 impl EncodingError {
     /// Returns the error message without the line number.
     pub(crate) fn message(self) -> String {
-        format!("the text is not {}; it looks like {}", self.encoding, self.likely)
+        format!("the text is not {}; it looks like {}", self.encoding, self.likely_encoding)
     }
 
     /// Extracts the encoding error from an I/O error of [`TextReader`], if it contains one.
@@ -162,38 +162,38 @@ impl NotTextError {
 /// All text before an error is returned first. Memory use is constant.
 pub struct TextReader<R> {
     reader: R,
-    configured: Option<TextEncoding>,
+    configured_encoding: Option<TextEncoding>,
     /// Whether input is passed on immediately, as needed for interactive use.
     is_interactive: bool,
     /// `None` while the input has been pure ASCII, which most encodings share.
     decoder: Option<Decoder>,
     input: Vec<u8>,
-    is_first: bool,
+    is_first_chunk: bool,
     is_eof: bool,
     output: Vec<u8>,
     /// The number of output bytes already returned.
     output_offset: usize,
-    line: LineCounter,
+    line_counter: LineCounter,
     error: Option<EncodingError>,
-    not_text: Option<NotTextError>,
+    not_text_error: Option<NotTextError>,
 }
 
 impl<R: Read> TextReader<R> {
     /// Reads `reader` in the given encoding, or UTF-8 by default, unless the text itself indicates another.
-    pub fn new(reader: R, configured: Option<TextEncoding>) -> Self {
+    pub fn new(reader: R, configured_encoding: Option<TextEncoding>) -> Self {
         Self {
             reader,
-            configured,
+            configured_encoding,
             is_interactive: false,
             decoder: None,
             input: Vec::new(),
-            is_first: true,
+            is_first_chunk: true,
             is_eof: false,
             output: Vec::new(),
             output_offset: 0,
-            line: LineCounter::starting_at(1),
+            line_counter: LineCounter::starting_at(1),
             error: None,
-            not_text: None,
+            not_text_error: None,
         }
     }
 
@@ -214,9 +214,9 @@ impl<R: Read> TextReader<R> {
         self.output_offset = 0;
         while self.output.is_empty() && self.error.is_none() && !self.is_eof {
             self.read_input()?;
-            if std::mem::take(&mut self.is_first) {
+            if std::mem::take(&mut self.is_first_chunk) {
                 self.detect_bom_or_utf_16();
-                if self.not_text.is_some() {
+                if self.not_text_error.is_some() {
                     return Ok(());
                 }
             }
@@ -238,7 +238,7 @@ impl<R: Read> TextReader<R> {
             return Ok(());
         }
         // Detection needs at least two UTF-16 characters.
-        let needed = if self.is_first { 4 } else { 1 };
+        let needed = if self.is_first_chunk { 4 } else { 1 };
         self.input.resize(buffered + capacity, 0);
         let mut read = 0;
         while read < needed && !self.is_eof {
@@ -260,14 +260,14 @@ impl<R: Read> TextReader<R> {
 
     /// Selects the encoding from a leading byte-order mark, or from the zero bytes of UTF-16 without one.
     fn detect_bom_or_utf_16(&mut self) {
-        self.not_text = NotTextError::detect(&self.input);
+        self.not_text_error = NotTextError::detect(&self.input);
         let bom = Encoding::for_bom(&self.input);
         if let Some((_, length)) = bom {
             self.input.drain(..length);
         }
         let utf_16_encoding = bom.map(|(encoding, _)| encoding).or_else(|| detect_utf_16(&self.input));
         let configured = self
-            .configured
+            .configured_encoding
             .map(|configured| configured.0)
             .filter(|configured| !configured.is_ascii_compatible());
         self.decoder = utf_16_encoding.or(configured).map(Encoding::new_decoder_without_bom_handling);
@@ -275,7 +275,7 @@ impl<R: Read> TextReader<R> {
 
     /// Selects the encoding from the first chunk that has non-ASCII characters.
     fn detect_encoding(&self) -> &'static Encoding {
-        let configured = self.configured.map_or(encoding_rs::UTF_8, |configured| configured.0);
+        let configured = self.configured_encoding.map_or(encoding_rs::UTF_8, |configured| configured.0);
         // An accidental valid UTF-8 sequence is rare in single-byte encodings, but not in double-byte ones.
         let characters_min = if configured.is_single_byte() { 1 } else { 4 };
         if count_utf_8_characters(&self.input).is_some_and(|characters| characters >= characters_min) {
@@ -289,18 +289,21 @@ impl<R: Read> TextReader<R> {
         let Some(decoder) = &mut self.decoder else {
             std::mem::swap(&mut self.input, &mut self.output);
             self.input.clear();
-            self.line.advance(&self.output);
+            self.line_counter.advance(&self.output);
             return;
         };
         self.output.resize(OUTPUT_BUFFER_BYTES, 0);
         let (result, read, written) =
             decoder.decode_to_utf8_without_replacement(&self.input, &mut self.output, self.is_eof);
         self.output.truncate(written);
-        let line = self.line.advance(&self.output);
+        let line = self.line_counter.advance(&self.output);
         if let DecoderResult::Malformed(..) = result {
             let encoding = TextEncoding(decoder.encoding());
-            self.error =
-                Some(EncodingError { line, encoding, likely: TextEncoding::guess_from_bytes(&self.input) });
+            self.error = Some(EncodingError {
+                line,
+                encoding,
+                likely_encoding: TextEncoding::guess_from_bytes(&self.input),
+            });
         }
         self.input.drain(..read);
     }
@@ -309,10 +312,10 @@ impl<R: Read> TextReader<R> {
 impl<R: Read> Read for TextReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.output_offset == self.output.len() {
-            if self.error.is_none() && self.not_text.is_none() {
+            if self.error.is_none() && self.not_text_error.is_none() {
                 self.decode_next_chunk()?;
             }
-            if let Some(not_text) = self.not_text {
+            if let Some(not_text) = self.not_text_error {
                 return Err(io::Error::new(io::ErrorKind::InvalidData, not_text));
             }
             if let (Some(error), true) = (self.error, self.output_offset == self.output.len()) {
@@ -440,7 +443,7 @@ mod tests {
         let (bytes, ..) =
             encoding_rs::GB18030.encode("a\nb\n交易日期,金额,摘要,余额\n2025-03-01,12.50,工资收入,100.00\n");
         let error = read(&bytes, None).unwrap_err();
-        assert_eq!((error.line, error.likely.name()), (3, "gb18030"));
+        assert_eq!((error.line, error.likely_encoding.name()), (3, "gb18030"));
         for names in ["王伟,李娜", "张敏", "刘洋,陈静,杨丽"] {
             let (bytes, ..) = encoding_rs::GB18030.encode(names);
             let list = [b"id,creditor_name,amount\nA,", &*bytes, b",5\n"].concat();

@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 /// A service that decides credit applications.
 pub struct DecisionService<'b> {
     decider: Decider,
-    stop_file: Option<PathBuf>,
+    kill_switch_file: Option<PathBuf>,
     recorder: Option<DecisionRecorder<'b>>,
 }
 
@@ -28,8 +28,8 @@ impl<'b> DecisionService<'b> {
     /// Creates a service from a policy, the directory that contains it, and a recorder if decisions are to be
     /// recorded.
     pub fn new(decider: Decider, directory: &Path, recorder: Option<DecisionRecorder<'b>>) -> Self {
-        let stop_file = decider.policy().stop_file.as_ref().map(|name| directory.join(name));
-        Self { decider, stop_file, recorder }
+        let kill_switch_file = decider.policy().stop_file.as_ref().map(|name| directory.join(name));
+        Self { decider, kill_switch_file, recorder }
     }
 
     /// Returns the policy with its models.
@@ -50,7 +50,7 @@ impl<'b> DecisionService<'b> {
         }
         // Consent withdrawals are stored on the customer's shard.
         let is_sharded = || recorder.connection.shard_count().is_some_and(|shards| shards > 1);
-        if case.account.is_none() && !case.shared.is_empty() && is_sharded() {
+        if case.account.is_none() && !case.consented_records.is_empty() && is_sharded() {
             return Some((
                 "account",
                 "is missing: the ledger needs it to check whether consent was withdrawn",
@@ -70,10 +70,10 @@ impl<'b> DecisionService<'b> {
         scratch: &mut ScorerScratch,
     ) -> Result<(Decision<'_>, RecordedDecision), CommandError> {
         let request = DecisionRequest {
-            subject: case.subject(),
+            applicant_id: case.subject(),
             amount: case.amount,
-            is_stopped: self.stop_file.as_deref().is_some_and(Path::exists),
-            shared: &case.shared,
+            is_auto_decision_stopped: self.kill_switch_file.as_deref().is_some_and(Path::exists),
+            consented_records: &case.consented_records,
             ..DecisionRequest::new(&case.features)
         };
         match (&self.recorder, &case.id) {

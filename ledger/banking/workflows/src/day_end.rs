@@ -16,13 +16,13 @@ pub struct DayEndProgress {
     /// The current business date.
     pub business_date: Option<BusinessDate>,
     /// The number of loans that changed.
-    pub loans: u64,
+    pub changed_loan_count: u64,
     /// The reason why the last day was not closed.
     pub rejection: Option<LoanStatus>,
     /// The message ids of the payment files that were processed.
-    pub files: Vec<String>,
+    pub processed_files: Vec<String>,
     /// The files that were skipped, each with the reason.
-    pub skipped: Vec<(String, String)>,
+    pub skipped_files: Vec<(String, String)>,
 }
 
 /// Closes all days through the given date and reports progress along the way.
@@ -43,7 +43,7 @@ pub fn close_days_through(
         Ok::<_, PaymentFilesError>(next_due_on)
     };
     let last = close_days(connection, through, &mut state, run_files, |(progress, on_progress), chunk| {
-        progress.loans += u64::from(chunk.loans);
+        progress.changed_loan_count += u64::from(chunk.loans);
         progress.business_date = Some(chunk.business_date);
         on_progress(progress);
     })?;
@@ -117,15 +117,15 @@ fn execute_due_payment_files(
     payment_files.for_each_due_file(taken, |due| {
         let entry = match due {
             DuePaymentWork::File(entry) => entry,
-            DuePaymentWork::Unauthorised(error) => {
-                progress.skipped.push(("standing instructions".to_owned(), error.to_string()));
+            DuePaymentWork::UnauthorisedInstructions(error) => {
+                progress.skipped_files.push(("standing instructions".to_owned(), error.to_string()));
                 return;
             }
         };
         let name = entry.file.message_id.clone();
         match payment_files.execute_due_items(entry) {
-            Ok(_outcome) => progress.files.push(name),
-            Err(error) => progress.skipped.push((name, error.to_string())),
+            Ok(_outcome) => progress.processed_files.push(name),
+            Err(error) => progress.skipped_files.push((name, error.to_string())),
         }
     })
 }

@@ -47,10 +47,10 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 /// A ledger connection and the directory that stores its payment files.
 pub struct PaymentFiles<'b> {
-    books: ConnectedLedger<&'b (dyn fen_connection::Connection + 'b)>,
+    ledger: ConnectedLedger<&'b (dyn fen_connection::Connection + 'b)>,
     store: FileStore,
     /// The cluster nodes that store remittance texts.
-    nodes: Option<Arc<dyn RemittanceNodes>>,
+    remittance_nodes: Option<Arc<dyn RemittanceNodes>>,
     on_progress: Option<&'b dyn Fn(FileProgressEvent<'_>)>,
 }
 
@@ -60,14 +60,14 @@ pub enum DuePaymentWork<'e> {
     /// A file with items to execute.
     File(&'e BatchEntry),
     /// Standing instructions that the caller is not authorised to run.
-    Unauthorised(PaymentFilesError),
+    UnauthorisedInstructions(PaymentFilesError),
 }
 
 /// A progress event during file processing.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FileProgressEvent<'s> {
     /// This many more bytes were read.
-    Read(u64),
+    BytesRead(u64),
     /// The file is executing and has made this much progress.
     Progress(&'s BatchFile, &'s BatchProgress),
     /// The remittance texts are missing on some nodes. Lists those nodes and the reasons.
@@ -80,9 +80,9 @@ pub struct FileCheckResult {
     /// Findings from the file alone.
     pub inspection: FileInspection,
     /// Items that are booked on a date other than the requested one.
-    pub rescheduled: Vec<RescheduledItems>,
+    pub rescheduled_items: Vec<RescheduledItems>,
     /// Payments that earlier files already made.
-    pub repeats: DuplicateReport,
+    pub duplicates: DuplicateReport,
     /// Items that the ledger would reject.
     pub rejections: PredictedRejections,
     /// The file's state, if it has already been submitted.
@@ -106,31 +106,31 @@ pub enum DuplicatePolicy {
 #[derive(Debug)]
 pub struct SubmittedFile {
     /// Its registry entry.
-    pub entry: BatchEntry,
+    pub registry_entry: BatchEntry,
     /// Findings from checking the file.
     pub inspection: FileInspection,
     /// Items that are booked on a date other than the requested one.
-    pub rescheduled: Vec<RescheduledItems>,
+    pub rescheduled_items: Vec<RescheduledItems>,
     /// Whether the file was new to the registry.
     pub is_new: bool,
     /// Items skipped because earlier files already paid them.
-    pub skipped: DuplicateReport,
+    pub skipped_duplicates: DuplicateReport,
 }
 
 /// The result of erasing remittance texts.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct EraseRemittanceTextsResult {
     /// Whether there was anything to erase.
-    pub existed: bool,
+    pub had_texts: bool,
     /// The nodes that still have the texts, each with the reason.
-    pub missing: Vec<String>,
+    pub unerased_nodes: Vec<String>,
 }
 
 /// The rules for accepting a file, and their source text, which is stored with the file.
 #[derive(Clone, Debug, Default)]
 pub struct LoadedRules {
     rules: PaymentFileRules,
-    text: String,
+    source_text: String,
 }
 
 impl LoadedRules {
@@ -139,8 +139,8 @@ impl LoadedRules {
     /// # Errors
     /// Returns an error that includes the location.
     pub fn parse_rules(bytes: &[u8]) -> Result<Self, RulesError> {
-        let text = PaymentFileRules::decode(bytes)?;
-        Ok(Self { rules: PaymentFileRules::parse(&text)?, text })
+        let source_text = PaymentFileRules::decode(bytes)?;
+        Ok(Self { rules: PaymentFileRules::parse(&source_text)?, source_text })
     }
 
     /// Returns the parsed rules.
@@ -179,12 +179,18 @@ pub enum ReportFormat {
 pub fn check_offline(
     path: &Path,
     loaded_rules: &LoadedRules,
-    message_id: Option<&str>,
+    default_message_id: Option<&str>,
     on_progress: &mut dyn FnMut(u64),
 ) -> Result<FileCheckResult, PaymentFilesError> {
-    let now = loaded_rules.local_day_and_minute();
-    let submission =
-        Submission { by: "", message_id, today: now.0, now, chain_max: EVENTS_MAX, only_new: false };
+    let local_time = loaded_rules.local_day_and_minute();
+    let submission = Submission {
+        submitted_by: "",
+        default_message_id,
+        today: local_time.0,
+        local_time,
+        linked_transfers_max: EVENTS_MAX,
+        skips_duplicates: false,
+    };
     let inspection = look_at(path, &loaded_rules.rules, &submission, on_progress)?;
     Ok(FileCheckResult::from_inspection(inspection, loaded_rules, &submission))
 }
@@ -196,8 +202,8 @@ impl FileCheckResult {
         submission: &Submission<'_>,
     ) -> Self {
         Self {
-            rescheduled: inspection.rescheduled_items(&loaded_rules.rules, submission),
-            repeats: DuplicateReport::default(),
+            rescheduled_items: inspection.rescheduled_items(&loaded_rules.rules, submission),
+            duplicates: DuplicateReport::default(),
             rejections: PredictedRejections::default(),
             existing_state: None,
             today: submission.today,
@@ -207,10 +213,10 @@ impl FileCheckResult {
 
     /// Returns whether the file should be reviewed before it is submitted.
     pub fn needs_review(&self) -> bool {
-        let checked = &self.inspection.checked;
-        let has_own_errors = checked.errors > 0 || !checked.duplicates.is_empty();
-        let has_rejected_dates = self.rescheduled.iter().any(|moved| moved.booked_on.is_none());
-        has_own_errors || has_rejected_dates || self.repeats.count > 0 || self.rejections.count > 0
+        let checked = &self.inspection.validation_summary;
+        let has_own_errors = checked.invalid_item_count > 0 || !checked.duplicate_hashes.is_empty();
+        let has_rejected_dates = self.rescheduled_items.iter().any(|moved| moved.booked_on.is_none());
+        has_own_errors || has_rejected_dates || self.duplicates.count > 0 || self.rejections.count > 0
     }
 }
 
@@ -218,9 +224,9 @@ impl<'b> PaymentFiles<'b> {
     /// Creates a handle for a ledger and the directory of its files.
     pub fn new(books: &'b (dyn fen_connection::Connection + 'b), dir: impl Into<PathBuf>) -> Self {
         Self {
-            books: ConnectedLedger(books),
+            ledger: ConnectedLedger(books),
             store: FileStore::new(dir),
-            nodes: books.remittance_nodes(),
+            remittance_nodes: books.remittance_nodes(),
             on_progress: None,
         }
     }
@@ -239,7 +245,7 @@ impl<'b> PaymentFiles<'b> {
 
     /// Returns the store of remittance texts, covering local files and those on the nodes.
     pub fn remittance_store(&self) -> RemittanceStore {
-        self.store.payer_texts().with_nodes(self.nodes.clone())
+        self.store.payer_texts().with_nodes(self.remittance_nodes.clone())
     }
 
     /// Returns the business date, or `None` if there is none yet.
@@ -247,24 +253,24 @@ impl<'b> PaymentFiles<'b> {
     /// # Errors
     /// Returns an error if the ledger request fails.
     pub fn business_date(&self) -> Result<Option<Day>, PaymentFilesError> {
-        Ok(self.books.business_date()?.and_then(|date| Day::from_number(date.get())))
+        Ok(self.ledger.business_date()?.and_then(|date| Day::from_number(date.get())))
     }
 
     fn build_submission<'s>(
         &self,
         loaded_rules: &LoadedRules,
         submitted_by: &'s str,
-        message_id: Option<&'s str>,
+        default_message_id: Option<&'s str>,
     ) -> Result<Submission<'s>, PaymentFilesError> {
         let today = self.business_date()?.unwrap_or(loaded_rules.local_day_and_minute().0);
-        let chain_max = self.books.batch_limits().chain;
+        let linked_transfers_max = self.ledger.batch_limits().linked_transfers_max;
         Ok(Submission {
-            by: submitted_by,
-            message_id,
+            submitted_by,
+            default_message_id,
             today,
-            now: loaded_rules.local_day_and_minute(),
-            chain_max,
-            only_new: false,
+            local_time: loaded_rules.local_day_and_minute(),
+            linked_transfers_max,
+            skips_duplicates: false,
         })
     }
 
@@ -280,30 +286,30 @@ impl<'b> PaymentFiles<'b> {
     ) -> Result<FileCheckResult, PaymentFilesError> {
         let (rules, submission) = (&loaded_rules.rules, self.build_submission(loaded_rules, "", message_id)?);
         let mut inspection = look_at(path, rules, &submission, &mut |bytes| {
-            self.report_progress(FileProgressEvent::Read(bytes));
+            self.report_progress(FileProgressEvent::BytesRead(bytes));
         })?;
         if self.business_date()?.is_none() {
             inspection = inspection.for_new_ledger(rules);
-            check_first_business_date(&inspection, submission.now.0)?;
+            check_first_business_date(&inspection, submission.local_time.0)?;
         }
         let mut check = FileCheckResult::from_inspection(inspection, loaded_rules, &submission);
-        if let Some(known) = self.registry_entry(&check.inspection.file)? {
-            if !known.file.is_same_as(&check.inspection.file) {
+        if let Some(known) = self.registry_entry(&check.inspection.registry_record)? {
+            if !known.file.is_same_as(&check.inspection.registry_record) {
                 return Err(FileStoreError::Rejected(content_mismatch(&check.inspection, &known)).into());
             }
             check.existing_state = Some(known.state);
             return Ok(check);
         }
-        let known = |ids: &[AccountId]| known_accounts(&self.books, ids);
+        let known = |ids: &[AccountId]| known_accounts(&self.ledger, ids);
         let reopen = || -> Result<Box<dyn ItemSource + '_>, FileStoreError> {
             let file = uploads::open(path).map_err(|error| FileStoreError::Io(path.to_owned(), error))?;
             let source = fen_payments::open::open(BufReader::with_capacity(1 << 20, file), rules)?;
             Ok(Box::new(AccountResolvingSource::new(source, &known)))
         };
-        check.repeats =
-            repeats::find_duplicate_payments(&self.books, &self.store, &check.inspection, &reopen)?;
-        let first_on = Day::from_number(check.inspection.file.first_on.get()).unwrap_or(Day::MIN);
-        check.rejections = preview_items(&self.books, rules, reopen()?.as_mut(), first_on)?;
+        check.duplicates =
+            repeats::find_duplicate_payments(&self.ledger, &self.store, &check.inspection, &reopen)?;
+        let first_on = Day::from_number(check.inspection.registry_record.first_on.get()).unwrap_or(Day::MIN);
+        check.rejections = preview_items(&self.ledger, rules, reopen()?.as_mut(), first_on)?;
         Ok(check)
     }
 
@@ -323,7 +329,7 @@ impl<'b> PaymentFiles<'b> {
         let duplicate_policy = if is_confirmed { DuplicatePolicy::PayAgain } else { DuplicatePolicy::Hold };
         Ok(self
             .submit_with_check_result(path, loaded_rules, (submitted_by, message_id), duplicate_policy)?
-            .entry)
+            .registry_entry)
     }
 
     /// Like [`Self::submit`], but also returns the findings from checking the file.
@@ -337,20 +343,21 @@ impl<'b> PaymentFiles<'b> {
         (submitted_by, message_id): (&str, Option<&str>),
         duplicate_policy: DuplicatePolicy,
     ) -> Result<SubmittedFile, PaymentFilesError> {
-        let only_new = duplicate_policy == DuplicatePolicy::PayOnlyNew;
+        let skips_duplicates = duplicate_policy == DuplicatePolicy::PayOnlyNew;
         let submission =
-            Submission { only_new, ..self.build_submission(loaded_rules, submitted_by, message_id)? };
-        let rules = (&loaded_rules.rules, loaded_rules.text.as_str());
-        let mut on_progress = |bytes| self.report_progress(FileProgressEvent::Read(bytes));
+            Submission { skips_duplicates, ..self.build_submission(loaded_rules, submitted_by, message_id)? };
+        let rules = (&loaded_rules.rules, loaded_rules.source_text.as_str());
+        let mut on_progress = |bytes| self.report_progress(FileProgressEvent::BytesRead(bytes));
         let inspection =
-            self.store.validate_and_store(&self.books, path, rules, &submission, &mut on_progress)?;
-        let known = self.registry_entry(&inspection.file)?;
+            self.store.validate_and_store(&self.ledger, path, rules, &submission, &mut on_progress)?;
+        let known = self.registry_entry(&inspection.registry_record)?;
         let is_new = known.is_none();
-        if let (true, Err(error)) = (is_new, check_first_business_date(&inspection, submission.now.0)) {
-            self.store.remove(&inspection.file)?;
+        if let (true, Err(error)) = (is_new, check_first_business_date(&inspection, submission.local_time.0))
+        {
+            self.store.remove(&inspection.registry_record)?;
             return Err(error);
         }
-        let skipped = match duplicate_policy {
+        let skipped_duplicates = match duplicate_policy {
             DuplicatePolicy::Hold if is_new => {
                 self.reject_file_with_duplicates(&inspection)?;
                 DuplicateReport::default()
@@ -361,19 +368,29 @@ impl<'b> PaymentFiles<'b> {
                 self.skip_duplicates(&inspection, is_new)?
             }
             DuplicatePolicy::PayOnlyNew => {
-                let count =
-                    self.store.open_stored(&inspection.file)?.count_duplicates(inspection.file.items)?;
+                let count = self
+                    .store
+                    .open_stored(&inspection.registry_record)?
+                    .count_duplicates(inspection.registry_record.items)?;
                 DuplicateReport { count, ..DuplicateReport::default() }
             }
             DuplicatePolicy::Hold | DuplicatePolicy::PayAgain => DuplicateReport::default(),
         };
-        match self.send_command(&BatchOrder::Enter(Box::new(inspection.file.clone()))) {
-            Ok(entry) => {
-                let rescheduled = inspection.rescheduled_items(&loaded_rules.rules, &submission);
-                Ok(SubmittedFile { entry, inspection, rescheduled, is_new, skipped })
+        match self.send_command(&BatchOrder::Enter(Box::new(inspection.registry_record.clone()))) {
+            Ok(registry_entry) => {
+                let rescheduled_items = inspection.rescheduled_items(&loaded_rules.rules, &submission);
+                Ok(SubmittedFile {
+                    registry_entry,
+                    inspection,
+                    rescheduled_items,
+                    is_new,
+                    skipped_duplicates,
+                })
             }
             Err(PaymentFilesError::Rejected(BatchStatus::ExistsWithDifferentContent)) => {
-                let known = self.registry_entry(&inspection.file)?.ok_or(PaymentFilesError::Unknown)?;
+                let known = self
+                    .registry_entry(&inspection.registry_record)?
+                    .ok_or(PaymentFilesError::FileNotFound)?;
                 Err(FileStoreError::Rejected(content_mismatch(&inspection, &known)).into())
             }
             Err(error) => Err(error),
@@ -382,14 +399,14 @@ impl<'b> PaymentFiles<'b> {
 
     /// Rejects a file that repeats earlier payments, and deletes its stored copy.
     fn reject_file_with_duplicates(&self, inspection: &FileInspection) -> Result<(), PaymentFilesError> {
-        let stored = self.store.open_stored(&inspection.file)?;
+        let stored = self.store.open_stored(&inspection.registry_record)?;
         let found =
-            repeats::find_duplicate_payments(&self.books, &self.store, inspection, &|| stored.open_items());
+            repeats::find_duplicate_payments(&self.ledger, &self.store, inspection, &|| stored.open_items());
         if found.as_ref().is_ok_and(|found| found.count == 0) {
             return Ok(());
         }
-        self.store.remove(&inspection.file)?;
-        Err(PaymentFilesError::Repeats(found?))
+        self.store.remove(&inspection.registry_record)?;
+        Err(PaymentFilesError::DuplicatePayments(found?))
     }
 
     /// Rejects the items that earlier files already paid, so that only the rest are executed.
@@ -398,9 +415,9 @@ impl<'b> PaymentFiles<'b> {
         inspection: &FileInspection,
         is_new: bool,
     ) -> Result<DuplicateReport, PaymentFilesError> {
-        let stored = self.store.open_stored(&inspection.file)?;
+        let stored = self.store.open_stored(&inspection.registry_record)?;
         let found =
-            repeats::find_duplicate_payments(&self.books, &self.store, inspection, &|| stored.open_items());
+            repeats::find_duplicate_payments(&self.ledger, &self.store, inspection, &|| stored.open_items());
         let error = match &found {
             Ok(found) if found.count == 0 => return Ok(DuplicateReport::default()),
             Ok(found) if found.new_count == 0 => {
@@ -410,7 +427,7 @@ impl<'b> PaymentFiles<'b> {
                         .with_help("nothing was executed, and no action is needed"),
                 )
             }
-            Ok(_) if inspection.file.acceptance != Acceptance::Items => {
+            Ok(_) if inspection.registry_record.acceptance != Acceptance::Items => {
                 let message = "the file is all-or-nothing, and earlier files already paid some of its items";
                 Some(
                     FileError::with_reason(Reason::Duplicate, "group header", message)
@@ -420,7 +437,7 @@ impl<'b> PaymentFiles<'b> {
             Ok(_) | Err(_) => None,
         };
         if is_new && (error.is_some() || found.is_err()) {
-            self.store.remove(&inspection.file)?;
+            self.store.remove(&inspection.registry_record)?;
         }
         if let Some(error) = error {
             return Err(FileStoreError::Rejected(error).into());
@@ -453,7 +470,7 @@ impl<'b> PaymentFiles<'b> {
         &self,
         message_id: Option<&str>,
     ) -> Result<Vec<BatchEntry>, PaymentFilesError> {
-        let mut entries = self.books.batches(message_id)?;
+        let mut entries = self.ledger.batches(message_id)?;
         entries.sort_by_key(|entry| entry.submitted_at);
         Ok(entries)
     }
@@ -466,7 +483,7 @@ impl<'b> PaymentFiles<'b> {
         self.files_by_message_id(None)?
             .into_iter()
             .find(|entry| entry.file.key == key)
-            .ok_or(PaymentFilesError::Unknown)
+            .ok_or(PaymentFilesError::FileNotFound)
     }
 
     /// Returns a file's current registry entry.
@@ -474,7 +491,7 @@ impl<'b> PaymentFiles<'b> {
     /// # Errors
     /// Returns an error if the ledger request fails.
     pub fn reload_entry(&self, entry: &BatchEntry) -> Result<BatchEntry, PaymentFilesError> {
-        self.registry_entry(&entry.file)?.ok_or(PaymentFilesError::Unknown)
+        self.registry_entry(&entry.file)?.ok_or(PaymentFilesError::FileNotFound)
     }
 
     /// Sends a command about a file to the registry.
@@ -482,7 +499,7 @@ impl<'b> PaymentFiles<'b> {
     /// # Errors
     /// Returns an error if the registry rejects it.
     pub fn send_command(&self, command: &BatchOrder) -> Result<BatchEntry, PaymentFilesError> {
-        let reply = self.books.registry(command)?;
+        let reply = self.ledger.registry(command)?;
         match (reply.outcome.status, reply.entry) {
             (BatchStatus::Created | BatchStatus::Exists, Some(entry)) => Ok(*entry),
             (status, _) => Err(PaymentFilesError::Rejected(status)),
@@ -507,7 +524,7 @@ impl<'b> PaymentFiles<'b> {
             let mut on_progress = |progress: &BatchProgress| {
                 self.report_progress(FileProgressEvent::Progress(&entry.file, progress));
             };
-            finished = Some(stored.execute(&self.books, entry, day, &mut on_progress)?);
+            finished = Some(stored.execute(&self.ledger, entry, day, &mut on_progress)?);
         }
         if self.is_stored_locally(entry) {
             self.report_replication_failures(self.replicate_texts(entry));
@@ -521,7 +538,7 @@ impl<'b> PaymentFiles<'b> {
     /// # Errors
     /// Returns an error if the file is not stored locally or no node is reachable.
     pub fn replicate_texts(&self, entry: &BatchEntry) -> Result<Vec<String>, PaymentFilesError> {
-        let Some(nodes) = &self.nodes else { return Ok(Vec::new()) };
+        let Some(nodes) = &self.remittance_nodes else { return Ok(Vec::new()) };
         Ok(self.store.open_entry(entry)?.replicate_remittance_texts(&**nodes)?)
     }
 
@@ -587,14 +604,14 @@ impl<'b> PaymentFiles<'b> {
         let item = payment.map(|id| PaymentItem { end_to_end_id: id.to_owned(), ..PaymentItem::default() });
         let erased_locally = match self.store.open_entry(entry) {
             Ok(stored) => stored.erase_remittance_texts(item.as_ref())?,
-            Err(error) if self.nodes.is_none() => return Err(error.into()),
+            Err(error) if self.remittance_nodes.is_none() => return Err(error.into()),
             Err(_not_local) => false,
         };
-        let Some(nodes) = &self.nodes else {
-            return Ok(EraseRemittanceTextsResult { existed: erased_locally, missing: Vec::new() });
+        let Some(nodes) = &self.remittance_nodes else {
+            return Ok(EraseRemittanceTextsResult { had_texts: erased_locally, unerased_nodes: Vec::new() });
         };
-        let (missing, erased_on_nodes) = erase_texts_on_all_nodes(nodes, entry, item.as_ref())?;
-        Ok(EraseRemittanceTextsResult { existed: erased_locally || erased_on_nodes, missing })
+        let (unerased_nodes, erased_on_nodes) = erase_texts_on_all_nodes(nodes, entry, item.as_ref())?;
+        Ok(EraseRemittanceTextsResult { had_texts: erased_locally || erased_on_nodes, unerased_nodes })
     }
 
     /// Returns the files that may have work to execute, in submission order.
@@ -621,12 +638,12 @@ impl<'b> PaymentFiles<'b> {
     ) -> Result<Option<BusinessDate>, PaymentFilesError> {
         let next_standing = match self.register_instruction_files(loaded_rules) {
             Err(error) if error.is_permission_denied() => {
-                each(DuePaymentWork::Unauthorised(error));
+                each(DuePaymentWork::UnauthorisedInstructions(error));
                 None
             }
             entered => entered?.map(|day| BusinessDate::new(day.number())),
         };
-        let business_date = self.books.business_date()?;
+        let business_date = self.ledger.business_date()?;
         let is_due = |entry: &BatchEntry| business_date.is_none_or(|today| entry.next_on <= today);
         self.runnable_files()?
             .iter()
@@ -640,8 +657,9 @@ impl<'b> PaymentFiles<'b> {
 
 /// Rejects a loan file that would give a new ledger a first business date that looks mistyped.
 fn check_first_business_date(inspection: &FileInspection, today: Day) -> Result<(), PaymentFilesError> {
-    let Some(message) =
-        inspection.starts_on.and_then(|first| first_day::implausible_first_date_reason(first, today))
+    let Some(message) = inspection
+        .initial_business_date
+        .and_then(|first| first_day::implausible_first_date_reason(first, today))
     else {
         return Ok(());
     };
@@ -652,21 +670,21 @@ fn check_first_business_date(inspection: &FileInspection, today: Day) -> Result<
 
 /// Builds the error for a file whose message id is already in use.
 fn content_mismatch(inspection: &FileInspection, known: &BatchEntry) -> FileError {
-    if known.file.content == inspection.file.content {
+    if known.file.content == inspection.registry_record.content {
         let describe = |file: &BatchFile| {
             format!("{} items totalling {}", file.items, format_registry_total(file, file.sum))
         };
-        let (registered, found) = (describe(&known.file), describe(&inspection.file));
+        let (registered, found) = (describe(&known.file), describe(&inspection.registry_record));
         let message = format!("the file was registered with {registered}, but now has {found}");
         return FileError::with_reason(Reason::ControlSumWrong, "", message)
             .with_help("none of it is paid: cancel it, and submit it under a different message id");
     }
-    if known.file.content == new_payments_content_hash(inspection.file.content) {
+    if known.file.content == new_payments_content_hash(inspection.registry_record.content) {
         let message = "only the new payments in this file were accepted";
         return FileError::with_reason(Reason::MessageDuplicate, "", message)
             .with_help("repeat with --only-new to resume them; to pay the others again, submit it under another --message-id");
     }
-    let message = format!("message id '{}' was used for another file", inspection.file.message_id);
+    let message = format!("message id '{}' was used for another file", inspection.registry_record.message_id);
     FileError::with_reason(Reason::MessageDuplicate, "", message)
         .with_help("use a new message id for each new file")
 }
@@ -693,7 +711,7 @@ pub fn to_single_line(text: &str) -> String {
 /// Returns the counterparty and purpose as the payer wrote them, from the point of view of the credited or
 /// the debited account.
 pub fn payment_narrative(written: Option<RemittanceInfo>, is_credit: bool) -> Option<String> {
-    let texts = written?.texts;
+    let texts = written?.payer_texts;
     let counterparty = if is_credit { texts.debtor.name } else { texts.creditor.name };
     let parts = [counterparty, texts.remittance.join(" "), texts.reference].into_iter();
     let all = parts.filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ");

@@ -171,7 +171,7 @@ mod tests {
     }
 
     fn parse_exec_loan_event(line: &Value) -> Result<LoanOrder, FieldError> {
-        let ExecCommand::Loans(_, mut events) = parse_exec_line(line)? else { panic!("{line}") };
+        let ExecCommand::LoanEvents(_, mut events) = parse_exec_line(line)? else { panic!("{line}") };
         Ok(events.remove(0).into_command())
     }
 

@@ -84,7 +84,7 @@ struct DepositHistory {
     /// Reversed payments.
     reversals: Vec<ReversedPayment>,
     /// Posted interest by booking date.
-    posted: BTreeMap<Day, i128>,
+    posted_interest_by_date: BTreeMap<Day, i128>,
 }
 
 /// Loads a deposit's history, optionally overriding the value date of one transfer.
@@ -122,7 +122,7 @@ fn load_deposit_history(
         deposit.through = matures_on.map_or(deposit.through, |matures_on| matures_on.max(deposit.through));
     }
     deposit.closed_on = closed_on.filter(|day| matures_on.is_some_and(|matures_on| *day < matures_on));
-    let mut posted = BTreeMap::new();
+    let mut posted_interest_by_date = BTreeMap::new();
     let value_dates = view.value_dates.iter().filter_map(|value| {
         let transfer_id: u128 = value.transfer_id.parse().ok()?;
         Some((transfer_id, Day::parse(&value.value_on)?))
@@ -134,12 +134,13 @@ fn load_deposit_history(
         core::iter::once(transfer_id.get()).chain(steps).map(move |id| (id, on))
     });
     let value_dates: BTreeMap<u128, Day> = value_dates.chain(value_date_override).collect();
-    let (movements, mut reversals) = load_movements(books, account, &deposit, &value_dates, &mut posted)?;
+    let (movements, mut reversals) =
+        load_movements(books, account, &deposit, &value_dates, &mut posted_interest_by_date)?;
     deposit.movements = movements;
     // Drops pairs in which the payment or its reversal is still in the future.
     reversals.retain(|reversal| today.is_none_or(|today| reversal.since() <= today));
     let (is_closed, product_id) = (closed_on.is_some(), view.product_id);
-    Ok(DepositHistory { currency, product_id, today, is_closed, deposit, reversals, posted })
+    Ok(DepositHistory { currency, product_id, today, is_closed, deposit, reversals, posted_interest_by_date })
 }
 
 fn calculation_error(status: fen_deposits::DepositStatus) -> InterestError {
@@ -156,8 +157,15 @@ pub fn explain_deposit_interest(
     account: AccountId,
     each_day: bool,
 ) -> Result<InterestReport, InterestError> {
-    let DepositHistory { currency, product_id, today, is_closed, deposit, reversals, posted } =
-        load_deposit_history(books, account, None)?;
+    let DepositHistory {
+        currency,
+        product_id,
+        today,
+        is_closed,
+        deposit,
+        reversals,
+        posted_interest_by_date,
+    } = load_deposit_history(books, account, None)?;
     let calculations = if deposit.through <= deposit.opened_on {
         Vec::new()
     } else {
@@ -170,7 +178,8 @@ pub fn explain_deposit_interest(
         .into_iter()
         .zip(ends)
         .map(|(calculation, next)| {
-            let mut amounts = posted.range(calculation.on..next).map(|(_, amount)| *amount).peekable();
+            let mut amounts =
+                posted_interest_by_date.range(calculation.on..next).map(|(_, amount)| *amount).peekable();
             let is_posted = is_past(calculation.on) && amounts.peek().is_some();
             InterestPosting { interest: is_posted.then(|| amounts.sum()), calculation }
         })

@@ -47,7 +47,7 @@ impl CommandOutcome {
 pub enum CommandError {
     /// The command has an invalid field.
     #[error("{field}: {reason}")]
-    Field {
+    InvalidField {
         /// The field's name in `fen exec`.
         field: String,
         /// Description of the problem.
@@ -63,7 +63,7 @@ pub enum CommandError {
 
 impl From<FieldError> for CommandError {
     fn from(FieldError { field, reason }: FieldError) -> Self {
-        Self::Field { field, reason }
+        Self::InvalidField { field, reason }
     }
 }
 

@@ -27,9 +27,9 @@ pub struct PaymentOrder {
     /// The idempotency key.
     pub id: u128,
     /// The account to debit.
-    pub from: u128,
+    pub debit_account_id: u128,
     /// The account to credit.
-    pub to: u128,
+    pub credit_account_id: u128,
     /// The amount in minor units.
     pub amount: u128,
     /// The accounts' currency.
@@ -45,8 +45,8 @@ impl PaymentOrder {
     pub fn to_transfer(&self) -> Transfer {
         Transfer {
             id: TransferId::new(self.id),
-            debit_account_id: AccountId::new(self.from),
-            credit_account_id: AccountId::new(self.to),
+            debit_account_id: AccountId::new(self.debit_account_id),
+            credit_account_id: AccountId::new(self.credit_account_id),
             amount: Amount::new(self.amount),
             ledger: LedgerCode::new(self.ledger),
             code: Code::new(self.code),
@@ -60,7 +60,7 @@ impl PaymentOrder {
     /// # Errors
     /// Returns an error if `seconds` exceeds the maximum timeout.
     pub fn to_pending_transfer(&self, seconds: u64) -> Result<Transfer, CommandError> {
-        let timeout = u32::try_from(seconds).map_err(|_| CommandError::Field {
+        let timeout = u32::try_from(seconds).map_err(|_| CommandError::InvalidField {
             field: "timeout".to_owned(),
             reason: format!("exceeds the maximum of {}", u32::MAX),
         })?;

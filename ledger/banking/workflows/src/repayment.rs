@@ -16,9 +16,9 @@ pub enum RepaymentAmount {
     /// The amount due on the day.
     Due,
     /// The full balance, which settles the loan.
-    All,
+    FullBalance,
     /// A fixed amount in minor units.
-    Minor(u128),
+    Fixed(u128),
 }
 
 /// A loan repayment.
@@ -29,11 +29,11 @@ pub struct Repayment {
     /// The loan.
     pub loan: u128,
     /// The amount to repay.
-    pub sum: RepaymentAmount,
+    pub amount: RepaymentAmount,
     /// The account to debit. Defaults to the loan's own account.
-    pub from: Option<u128>,
+    pub debit_account_id: Option<u128>,
     /// The effective date. Defaults to the business date.
-    pub on: Option<Day>,
+    pub value_date: Option<Day>,
 }
 
 impl Repayment {
@@ -44,13 +44,13 @@ impl Repayment {
     /// Same as [`submit_loan_event`].
     pub fn send(&self, books: &dyn Connection, payoff: i128) -> Result<CommandOutcome, CommandError> {
         let payoff = u128::try_from(payoff).unwrap_or(0);
-        let account_id = payer_account_id(self.from);
-        let send = |action| submit_loan_event(books, self.id, self.loan, self.on, action);
+        let account_id = payer_account_id(self.debit_account_id);
+        let send = |action| submit_loan_event(books, self.id, self.loan, self.value_date, action);
         let repay = |amount| LoanAction::Repay { account_id, amount, in_advance: None };
-        let (settles, minor) = match self.sum {
+        let (settles, minor) = match self.amount {
             RepaymentAmount::Due => return send(repay(ALL_AMOUNTS_DUE)),
-            RepaymentAmount::All => (true, self.amount_if_already_executed(books)?.unwrap_or(payoff)),
-            RepaymentAmount::Minor(minor) => (payoff > 0 && minor >= payoff, minor),
+            RepaymentAmount::FullBalance => (true, self.amount_if_already_executed(books)?.unwrap_or(payoff)),
+            RepaymentAmount::Fixed(minor) => (payoff > 0 && minor >= payoff, minor),
         };
         let amount = Amount::new(minor);
         let prepay = LoanAction::Prepay { account_id, amount };

@@ -82,7 +82,7 @@ pub fn post_voucher(
     }
     let file = file.ok_or_else(|| field_error("narrative", "cannot be stored: there is no customer file"))?;
     let payer = legs.first().map_or(0, |leg| crate::customer::customer_number(leg.debit_account_id.get()));
-    file.execute(CustomerRequest::Explain {
+    file.execute(CustomerRequest::SetPaymentPurpose {
         payment: payment_purpose_key(voucher.id),
         payer,
         text: voucher.narrative,

@@ -58,9 +58,9 @@ pub struct Accounts {
     limit_positions: LimitRecordPositions,
     /// The hash slots (customer partitions, not table positions) that this shard serves, if it has been split.
     /// Accounts in other hash slots remain in the table, but lookups do not find them.
-    pub(crate) served: Option<Box<Slots>>,
-    /// The value of `served` when the book was last packed.
-    pub(crate) served_at_last_packing: Option<Box<Slots>>,
+    pub(crate) served_hash_slots: Option<Box<Slots>>,
+    /// The value of `served_hash_slots` when the book was last packed.
+    pub(crate) hash_slots_at_last_packing: Option<Box<Slots>>,
 }
 
 impl Accounts {
@@ -85,8 +85,8 @@ impl Accounts {
             index,
             packed_index,
             limit_positions,
-            served: None,
-            served_at_last_packing: None,
+            served_hash_slots: None,
+            hash_slots_at_last_packing: None,
         }
     }
 
@@ -114,7 +114,7 @@ impl Accounts {
     /// Returns whether this book serves the account. Always true unless the shard has been split.
     #[inline]
     pub fn serves(&self, id: AccountId) -> bool {
-        self.served.as_ref().is_none_or(|served| match home(id) {
+        self.served_hash_slots.as_ref().is_none_or(|served| match home(id) {
             Home::Slot(slot) => served.has(slot),
             Home::Everywhere | Home::Inherited => true,
         })

@@ -33,15 +33,15 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct Book {
     pub(crate) accounts: Accounts,
     pub(crate) pendings: Pendings,
-    pub(crate) tail: Tail,
+    pub(crate) journal_tail: Tail,
     /// Products, loans and the business date.
     pub(crate) loans: Loans,
     /// Interest-bearing accounts.
     pub(crate) deposits: Deposits,
     /// Spending restrictions on accounts.
-    pub(crate) purposes: Purposes,
+    pub(crate) account_restrictions: Purposes,
     /// Credit decisions.
-    pub(crate) decisions: Decisions,
+    pub(crate) credit_decisions: Decisions,
     /// Collection cases and the portfolio at each month-end.
     pub(crate) collections: CollectionCaseRegister,
     /// The payees on other shards of the current command's transfers.
@@ -51,7 +51,7 @@ pub struct Book {
     /// The current command's transfers that are steps of cross-shard payments.
     pub(crate) payment_steps: BTreeMap<TransferId, PaymentStep>,
     /// Whether the current command's transfers may be steps of cross-shard payments.
-    pub(crate) is_cross_shard: bool,
+    pub(crate) is_cross_shard_command: bool,
     /// Whether the current command's posts of cross-shard reservations come from a client.
     pub(crate) has_client_posts: bool,
     /// The current command's posts whose payee is on another shard and closed.
@@ -61,11 +61,11 @@ pub struct Book {
     /// Takings loans, and the security of all loans.
     pub(crate) microfinance: MicrofinanceRegister,
     /// Payment files.
-    pub(crate) batches: Batches,
+    pub(crate) payment_files: Batches,
     /// The callers of commands.
     pub(crate) callers: CallerTrackingState,
     /// The checkpoint that holds the retired records.
-    pub(crate) retirement: RecordRetirementState,
+    pub(crate) record_retirement: RecordRetirementState,
     /// The timestamp of the last applied event.
     pub(crate) clock: Timestamp,
     /// A buffer for the transfers of a loan event, reused between events.
@@ -73,7 +73,7 @@ pub struct Book {
     /// Pending transfers that ended during the current command.
     pub(crate) ended_pendings: BTreeMap<TransferId, Transfer>,
     /// The item that a day-end is processing.
-    pub(crate) day_end_item: Option<DayEndTask>,
+    pub(crate) current_day_end_task: Option<DayEndTask>,
 }
 
 impl Default for Book {
@@ -88,27 +88,27 @@ impl Book {
         Self {
             accounts: Accounts::new(),
             pendings: Pendings::new(),
-            tail: Tail::new(),
+            journal_tail: Tail::new(),
             loans: Loans::default(),
             deposits: Deposits::default(),
-            purposes: Purposes::default(),
-            decisions: Decisions::default(),
+            account_restrictions: Purposes::default(),
+            credit_decisions: Decisions::default(),
             collections: CollectionCaseRegister::default(),
             remote_payees: BTreeMap::new(),
             remote_claim_payments: BTreeSet::new(),
             payment_steps: BTreeMap::new(),
-            is_cross_shard: false,
+            is_cross_shard_command: false,
             has_client_posts: false,
             posts_to_closed_payees: BTreeSet::new(),
             receivables: Receivables::default(),
             microfinance: MicrofinanceRegister::default(),
-            batches: Batches::default(),
+            payment_files: Batches::default(),
             callers: CallerTrackingState::default(),
-            retirement: RecordRetirementState::default(),
+            record_retirement: RecordRetirementState::default(),
             clock: Timestamp::ZERO,
             leg_buffer: Vec::new(),
             ended_pendings: BTreeMap::new(),
-            day_end_item: None,
+            current_day_end_task: None,
         }
     }
 
@@ -128,7 +128,7 @@ impl Book {
             self.loans.schedule_funder_reallocation(&self.accounts);
         }
         if activates(Behaviour::charges_early_withdrawal_penalty_once) && self.deposits.has_deposits() {
-            self.deposits.details.penalties_from = self.loans.business_date;
+            self.deposits.sparse_details.penalties_counted_from = self.loans.business_date;
         }
         if activates(Behaviour::counts_free_payments_by_month) && self.deposits.has_deposits() {
             self.deposits.count_payments_by_month();
@@ -158,17 +158,17 @@ impl Book {
 
     /// Returns the spending restrictions and holds on accounts.
     pub fn purposes(&self) -> &Purposes {
-        &self.purposes
+        &self.account_restrictions
     }
 
     /// Returns the credit decisions and withdrawn consents.
     pub fn decisions(&self) -> &Decisions {
-        &self.decisions
+        &self.credit_decisions
     }
 
     /// Returns the payment files.
     pub fn batches(&self) -> &Batches {
-        &self.batches
+        &self.payment_files
     }
 
     /// Returns all open pending transfers.
@@ -178,24 +178,24 @@ impl Book {
 
     /// Returns the in-memory tail of the journal.
     pub fn tail(&self) -> &Tail {
-        &self.tail
+        &self.journal_tail
     }
 
     /// Evicts the full chunk `number`, which storage has sealed and indexed. No result changes.
     pub fn evict_sealed_chunk(&mut self, number: u32) {
-        self.tail.evict_chunk(number);
+        self.journal_tail.evict_chunk(number);
     }
 
     /// Frees the temporary copies that access to the records of another shard's customers has created. Each
     /// command does this. Call it after a read, because the next command may be a long time away.
     pub fn free_unpacked_records(&mut self) {
-        if self.accounts.served_at_last_packing.is_none() {
+        if self.accounts.hash_slots_at_last_packing.is_none() {
             return;
         }
         self.accounts.table.free_unpacked_records();
         self.loans.register.free_unpacked_records();
         self.deposits.records.free_unpacked_records();
-        self.decisions.records.free_unpacked_records();
+        self.credit_decisions.records.free_unpacked_records();
         self.receivables.free_unpacked_records();
     }
 
@@ -214,7 +214,7 @@ impl Book {
     /// Allows the next command's transfers to be steps of cross-shard payments, as built by
     /// [`clearing`](crate::clearing). Called by a log owner that has this information.
     pub fn allow_cross_shard_steps(&mut self) {
-        self.is_cross_shard = true;
+        self.is_cross_shard_command = true;
     }
 
     /// Declares that the next command's posts of cross-shard reservations come from a client. No other shard

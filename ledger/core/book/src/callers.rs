@@ -30,7 +30,7 @@ pub struct RecordedCallers {
 #[derive(Clone, Default, Debug)]
 pub(crate) struct CallerTrackingState {
     /// The caller of the next commands.
-    pub(crate) current: String,
+    pub(crate) current_caller: String,
     pub(crate) recorded: RecordedCallers,
 }
 
@@ -40,7 +40,7 @@ impl CallerTrackingState {
         let since = self.recorded.since.map_or(0, |since| since.get().saturating_add(1));
         let mut bytes = since.to_le_bytes().to_vec();
         bytes.extend_from_slice(&self.recorded.told_at.get().to_le_bytes());
-        for name in [&self.current, &self.recorded.name] {
+        for name in [&self.current_caller, &self.recorded.name] {
             bytes.push(u8::try_from(name.len()).unwrap_or(0));
             bytes.extend_from_slice(name.as_bytes());
         }
@@ -57,10 +57,10 @@ impl CallerTrackingState {
             rest = remaining;
             String::from_utf8(name.to_vec()).ok()
         };
-        let (current, name) = (name()?, name()?);
+        let (current_caller, name) = (name()?, name()?);
         let since = u64::from_le_bytes(*since).checked_sub(1).map(RecordNumber::new);
         let recorded_at = RecordNumber::new(u64::from_le_bytes(*recorded_at));
-        Some(Self { current, recorded: RecordedCallers { since, name, told_at: recorded_at } })
+        Some(Self { current_caller, recorded: RecordedCallers { since, name, told_at: recorded_at } })
     }
 }
 
@@ -112,8 +112,8 @@ mod tests {
             name: "person/clerk-1".to_owned(),
             told_at: RecordNumber::new(9),
         };
-        let callers = CallerTrackingState { current: "person/clerk-2".to_owned(), recorded };
+        let callers = CallerTrackingState { current_caller: "person/clerk-2".to_owned(), recorded };
         let restored = CallerTrackingState::read(&callers.encode()).unwrap();
-        assert_eq!((restored.current, restored.recorded), (callers.current, callers.recorded));
+        assert_eq!((restored.current_caller, restored.recorded), (callers.current_caller, callers.recorded));
     }
 }

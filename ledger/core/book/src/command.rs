@@ -164,11 +164,12 @@ impl<'a> Command<'a> {
                 Command::Agreements(body)
             }
             kind::SET_BEHAVIOUR_VERSION => Command::Behave(
-                Behaviour::ref_from_bytes(body).map_err(|_| DecodeError::BehaviourVersion { bytes })?,
+                Behaviour::ref_from_bytes(body)
+                    .map_err(|_| DecodeError::InvalidBehaviourVersion { bytes })?,
             ),
             kind::CALLER => {
                 let name = core::str::from_utf8(body).ok().filter(|name| name.len() <= CALLER_NAME_BYTES_MAX);
-                Command::Caller(name.ok_or(DecodeError::CallerName { bytes })?)
+                Command::Caller(name.ok_or(DecodeError::InvalidCallerName { bytes })?)
             }
             _ => return Err(DecodeError::UnknownKind { kind: number, bytes }),
         };
@@ -236,7 +237,7 @@ impl<'a> Command<'a> {
 
 fn decode_events<T: FromBytes + Immutable + KnownLayout>(body: &[u8]) -> Result<&[T], DecodeError> {
     <[T]>::ref_from_bytes(body)
-        .map_err(|_| DecodeError::Records { bytes: body.len(), record_bytes: size_of::<T>() })
+        .map_err(|_| DecodeError::MisalignedRecords { bytes: body.len(), record_bytes: size_of::<T>() })
 }
 
 /// The results of a command, in the order of its events.

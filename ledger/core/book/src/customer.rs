@@ -65,12 +65,12 @@ pub struct Customer {
     pub record: CustomerRecord,
     pub(crate) accounts: BTreeSet<AccountSlot>,
     /// Payments to others in the currency of the limits.
-    pub(crate) paid: DayAndYearSpending,
+    pub(crate) spending: DayAndYearSpending,
     /// Payments in other currencies, in case the currency of the limits changes later.
-    pub(crate) paid_in_other_currencies: BTreeMap<LedgerCode, DayAndYearSpending>,
+    pub(crate) other_currency_spending: BTreeMap<LedgerCode, DayAndYearSpending>,
     /// The timestamp of the last transfer before each account was added to the record. Reservations made up
     /// to then do not count.
-    pub(crate) since: BTreeMap<AccountSlot, Timestamp>,
+    pub(crate) spending_counted_after: BTreeMap<AccountSlot, Timestamp>,
 }
 
 /// The amounts paid on a day and in the year to that date.
@@ -86,24 +86,24 @@ impl Customer {
         Self {
             record: record.clone(),
             accounts: BTreeSet::new(),
-            paid: DayAndYearSpending::default(),
-            paid_in_other_currencies: BTreeMap::new(),
-            since: BTreeMap::new(),
+            spending: DayAndYearSpending::default(),
+            other_currency_spending: BTreeMap::new(),
+            spending_counted_after: BTreeMap::new(),
         }
     }
 
     /// Returns the amounts paid to others on a day and in the year to date, in the currency of the limits.
     pub fn spent_on(&self, today: Day) -> (u128, u128) {
-        self.paid.day_and_year_totals(today)
+        self.spending.day_and_year_totals(today)
     }
 
     /// Replaces the record. Earlier payments in the currency of the new limits still count.
     pub(crate) fn set_record(&mut self, record: &CustomerRecord) {
         if record.ledger != self.record.ledger {
-            let paid = self.paid_in_other_currencies.remove(&record.ledger).unwrap_or_default();
-            let before = core::mem::replace(&mut self.paid, paid);
+            let paid = self.other_currency_spending.remove(&record.ledger).unwrap_or_default();
+            let before = core::mem::replace(&mut self.spending, paid);
             if before != DayAndYearSpending::default() {
-                self.paid_in_other_currencies.insert(self.record.ledger, before);
+                self.other_currency_spending.insert(self.record.ledger, before);
             }
         }
         self.record = record.clone();
@@ -113,17 +113,17 @@ impl Customer {
     pub(crate) fn record_spending_change(&mut self, change: &SpendingChange) {
         // An account with its own spending rule gets here even if it has not been added to the customer's record.
         // It then uses the earliest timestamp of the record's accounts.
-        let since = if self.accounts.contains(&change.slot) {
-            self.since.get(&change.slot).copied()
+        let since = if self.accounts.contains(&change.account_slot) {
+            self.spending_counted_after.get(&change.account_slot).copied()
         } else {
-            self.since.values().min().copied()
+            self.spending_counted_after.values().min().copied()
         };
         let since = since.unwrap_or_default();
         let returned = if change.counted_at > since { change.returned } else { 0 };
         let paid = if change.ledger == self.record.ledger {
-            &mut self.paid
+            &mut self.spending
         } else {
-            self.paid_in_other_currencies.entry(change.ledger).or_default()
+            self.other_currency_spending.entry(change.ledger).or_default()
         };
         paid.record_spending(change.today, (change.paid.unwrap_or(0), returned), Some(change.counted_on));
     }
@@ -258,7 +258,7 @@ impl Customers {
         reserved_on: Option<Day>,
     ) {
         if let Some(entry) = self.by_number.get_mut(&customer_id_of(account)) {
-            entry.paid.record_spending(today, change, reserved_on);
+            entry.spending.record_spending(today, change, reserved_on);
         }
     }
 
@@ -288,25 +288,25 @@ impl Customers {
             writer.write_customer_record(&entry.record);
             writer.u32(u32::try_from(entry.accounts.len()).unwrap_or(u32::MAX));
             entry.accounts.iter().for_each(|slot| writer.u32(slot.get()));
-            writer.write_spending(entry.paid);
+            writer.write_spending(entry.spending);
         }
     }
 
     /// Returns whether there is data for the fields added by later releases.
     pub(crate) fn has_extensions(&self) -> bool {
-        self.by_number
-            .values()
-            .any(|entry| !entry.paid_in_other_currencies.is_empty() || !entry.since.is_empty())
+        self.by_number.values().any(|entry| {
+            !entry.other_currency_spending.is_empty() || !entry.spending_counted_after.is_empty()
+        })
     }
 
     /// Writes the customer fields added by later releases, after all the original fields.
     pub(crate) fn write_extensions(&self, writer: &mut FieldWriter) {
         for entry in self.by_number.values() {
-            writer.map(&entry.paid_in_other_currencies, |writer, (ledger, paid)| {
+            writer.map(&entry.other_currency_spending, |writer, (ledger, paid)| {
                 writer.u32(ledger.get());
                 writer.write_spending(*paid);
             });
-            writer.map(&entry.since, |writer, (slot, since)| {
+            writer.map(&entry.spending_counted_after, |writer, (slot, since)| {
                 writer.u32(slot.get());
                 writer.u64(since.get());
             });
@@ -315,9 +315,9 @@ impl Customers {
 
     pub(crate) fn read_extensions(&mut self, reader: &mut FieldReader<'_>) -> Option<()> {
         for entry in self.by_number.values_mut() {
-            entry.paid_in_other_currencies =
+            entry.other_currency_spending =
                 reader.map(|reader| Some((LedgerCode::new(reader.u32()?), reader.read_spending()?)))?;
-            entry.since = reader
+            entry.spending_counted_after = reader
                 .map(|reader| Some((AccountSlot::new(reader.u32()?), Timestamp::new(reader.u64()?))))?;
         }
         Some(())
@@ -328,7 +328,7 @@ impl Customers {
         for _ in 0..reader.u32()? {
             let (number, record, count) = (reader.u128()?, reader.read_customer_record()?, reader.u32()?);
             let accounts = (0..count).map(|_| reader.u32().map(AccountSlot::new)).collect::<Option<_>>()?;
-            let customer = Customer { accounts, paid: reader.read_spending()?, ..Customer::new(&record) };
+            let customer = Customer { accounts, spending: reader.read_spending()?, ..Customer::new(&record) };
             by_number.insert(number, customer);
         }
         let is_restricted = |entry: &Customer| entry.record.state != CustomerState::Active;

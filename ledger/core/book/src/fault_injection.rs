@@ -67,5 +67,5 @@ pub fn inject_corrupt_borrower_lists(book: &mut Book, listed: &[u32], separately
     for slot in listed {
         borrowers.add(*slot, borrower_of);
     }
-    book.loans.register.borrowers = borrowers;
+    book.loans.register.open_loans_by_borrower = borrowers;
 }

@@ -36,7 +36,7 @@ impl Book {
             transfers.get(if next == 0 { 0 } else { start }..end).unwrap_or_default()
         };
         // Decisions are never mixed with other events.
-        if self.is_cross_shard && transfers.get(next).is_some_and(is_payment_decision) {
+        if self.is_cross_shard_command && transfers.get(next).is_some_and(is_payment_decision) {
             let distances = [INDEX_PREFETCH_DISTANCE, RECORD_PREFETCH_DISTANCE, PAYER_PREFETCH_DISTANCE];
             self.prefetch_decisions(distances.map(ahead));
             return TRANSFERS_PER_PREFETCH;
@@ -53,7 +53,7 @@ impl Book {
     fn prefetch_decisions(&self, [for_index, for_reservation, for_payer]: [&[Transfer]; 3]) {
         for decision in for_index {
             self.pendings.prefetch_index_entry(hash_of(decision.id.get()));
-            self.tail.prefetch_index_entries(decision.id);
+            self.journal_tail.prefetch_index_entries(decision.id);
         }
         for decision in for_reservation {
             self.pendings.prefetch(hash_of(decision.id.get()));
@@ -68,8 +68,8 @@ impl Book {
     fn prefetch_index_entries(&self, transfer: &Transfer) {
         self.accounts.prefetch_index_entry(hash_of(transfer.debit_account_id.get()));
         self.accounts.prefetch_index_entry(hash_of(transfer.credit_account_id.get()));
-        self.tail.prefetch_index_entries(transfer.id);
-        if self.is_cross_shard {
+        self.journal_tail.prefetch_index_entries(transfer.id);
+        if self.is_cross_shard_command {
             self.pendings.prefetch_index_entry(hash_of(transfer.id.get()));
         }
     }

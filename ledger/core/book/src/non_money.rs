@@ -171,25 +171,25 @@ pub enum NonMoneyReadStep {
 /// Reassembles non-money records from their parts.
 #[derive(Clone, Default)]
 pub struct NonMoneyReader {
-    partial: Option<(NonMoneyRecord, usize)>,
+    partial_record: Option<(NonMoneyRecord, usize)>,
 }
 
 impl NonMoneyReader {
     /// Returns whether a non-money record is partially read.
     pub fn is_mid_record(&self) -> bool {
-        self.partial.is_some()
+        self.partial_record.is_some()
     }
 
     /// Discards the partial record because its next parts are missing.
     pub fn discard_partial(&mut self) {
-        self.partial = None;
+        self.partial_record = None;
     }
 
     /// Consumes the next record that has [`TransferFlags::NON_MONEY`].
     pub fn take(&mut self, record: &Transfer) -> NonMoneyReadStep {
         let length = usize::try_from(record.timeout.get()).unwrap_or(usize::MAX);
         let (non_money, remaining) = if record.code.is_zero() {
-            let Some((mut non_money, remaining)) = self.partial.take() else {
+            let Some((mut non_money, remaining)) = self.partial_record.take() else {
                 return NonMoneyReadStep::Stray;
             };
             if remaining != length {
@@ -213,7 +213,7 @@ impl NonMoneyReader {
         if remaining == 0 {
             return NonMoneyReadStep::Whole(non_money);
         }
-        self.partial = Some((non_money, remaining));
+        self.partial_record = Some((non_money, remaining));
         NonMoneyReadStep::Part
     }
 }

@@ -19,14 +19,14 @@ impl Book {
     /// Sets the part of a product's limits that other shards hold. It applies until it is set again.
     pub fn set_remote_product_usage(&mut self, product: ProductId, usage: ProductUsage) {
         if let Some(versions) = self.loans.products.get_mut(&product) {
-            versions.remote_usage = usage;
+            versions.other_shards_limit_usage = usage;
         }
     }
 
     /// Returns what this book has lent under a product.
     pub fn product_usage(&self, product: ProductId) -> ProductUsage {
         let versions = self.loans.products.get(&product);
-        versions.map_or([0; 2], |versions| [versions.exposure.get(), i128::from(versions.borrowers)])
+        versions.map_or([0; 2], |versions| [versions.exposure.get(), i128::from(versions.borrower_count)])
     }
 
     /// Returns a product's limits on the quantities of [`ProductUsage`].

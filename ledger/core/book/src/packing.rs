@@ -13,7 +13,7 @@ impl Book {
     ///
     /// Takes time proportional to the size of the book, unless the served slots are those of the last call.
     pub fn pack_customers_of_other_shards(&mut self) {
-        if self.accounts.served == self.accounts.served_at_last_packing {
+        if self.accounts.served_hash_slots == self.accounts.hash_slots_at_last_packing {
             return;
         }
         let accounts = &self.accounts;
@@ -23,11 +23,11 @@ impl Book {
             let is_cold_account = |slot: AccountSlot| is_cold[slot_to_index(slot)];
             self.loans.register.pack_moved_loans();
             self.deposits.records.pack_cold_records(&|_, deposit| is_cold_account(deposit.account));
-            self.decisions.records.pack_cold_records(&|_, decision| !decision.is_served());
+            self.credit_decisions.records.pack_cold_records(&|_, decision| !decision.is_served());
             self.receivables.pack_moved_claims(&|debtor| !accounts.serves(debtor));
             self.accounts.pack_cold_accounts(&is_cold);
         }
-        self.accounts.served_at_last_packing.clone_from(&self.accounts.served);
+        self.accounts.hash_slots_at_last_packing.clone_from(&self.accounts.served_hash_slots);
     }
 
     /// Returns the bytes allocated for accounts, loans and loan events with their id indexes, and for the
@@ -37,7 +37,7 @@ impl Book {
             self.accounts.allocated_bytes(),
             self.loans.register.allocated_bytes(),
             self.deposits.records.allocated_bytes(),
-            self.decisions.records.allocated_bytes(),
+            self.credit_decisions.records.allocated_bytes(),
             self.receivables.allocated_bytes(),
         ];
         parts.into_iter().sum()

@@ -58,7 +58,7 @@ enum PageCheckpointState {
     /// Modified since the last checkpoint.
     Dirty,
     /// Modified before the running checkpoint's freeze, and not copied yet.
-    Frozen,
+    AwaitingCopy,
 }
 
 /// A record that can be stored in a page.
@@ -105,12 +105,12 @@ impl<T: Record, const PER_PAGE: usize> RestoredPage<T, PER_PAGE> {
 /// The representation of a page in memory.
 enum PageRepresentation<T, const PER_PAGE: usize> {
     Plain(Box<AlignedPage<T, PER_PAGE>>),
-    Restored(Box<RestoredPage<T, PER_PAGE>>),
+    RestoredPacked(Box<RestoredPage<T, PER_PAGE>>),
     Packed(Box<PackedPage<T>>),
     /// Some records are only in the checkpoint.
-    Sparse(Box<SparsePage<T>>),
+    PartlyEvicted(Box<SparsePage<T>>),
     /// All records are only in the checkpoint.
-    Absent,
+    Evicted,
 }
 
 /// The panic message for borrowing an evicted record. Only a [`TieredTable`] evicts records, and it never borrows
@@ -122,23 +122,23 @@ struct CopyOnWriteRecord<T> {
     record: T,
     index_in_page: u16,
     /// The 1-based index of the previous saved record of the same page, or 0 for none.
-    previous: u32,
+    previous_record_link: u32,
 }
 
 /// A growable table of records. `PER_PAGE` is the number of records that fit in a page.
 pub struct PagedTable<T, const PER_PAGE: usize> {
     pages: Vec<PageRepresentation<T, PER_PAGE>>,
     /// Whether a packed page holds a temporary copy of its cold records.
-    has_unpacked: AtomicBool,
-    states: Vec<PageCheckpointState>,
+    has_unpacked_pages: AtomicBool,
+    checkpoint_states: Vec<PageCheckpointState>,
     len: usize,
-    copies: Vec<PageCopy>,
-    saved: Vec<CopyOnWriteRecord<T>>,
-    /// The most recently saved record of each page, encoded as in [`CopyOnWriteRecord::previous`].
-    last_saved: Vec<u32>,
-    next_frozen: usize,
+    frozen_page_copies: Vec<PageCopy>,
+    copy_on_write_records: Vec<CopyOnWriteRecord<T>>,
+    /// The most recently saved record of each page, encoded as in [`CopyOnWriteRecord::previous_record_link`].
+    last_saved_record_links: Vec<u32>,
+    next_frozen_page: usize,
     /// The checkpoint that holds the evicted records, and this table's number in it.
-    storage: Option<(Arc<CachedPageSource>, u16)>,
+    evicted_page_source: Option<(Arc<CachedPageSource>, u16)>,
 }
 
 #[allow(
@@ -168,9 +168,20 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     /// Creates an empty table.
     pub fn new() -> Self {
         const { assert!(PER_PAGE == per_page::<T>(), "a page holds as many records as fit") };
-        let (pages, states, copies) = (Vec::new(), Vec::new(), Vec::new());
-        let (saved, last_saved, has_unpacked) = (Vec::new(), Vec::new(), AtomicBool::new(false));
-        Self { pages, has_unpacked, states, len: 0, copies, saved, last_saved, next_frozen: 0, storage: None }
+        let (pages, checkpoint_states, frozen_page_copies) = (Vec::new(), Vec::new(), Vec::new());
+        let (copy_on_write_records, last_saved_record_links, has_unpacked_pages) =
+            (Vec::new(), Vec::new(), AtomicBool::new(false));
+        Self {
+            pages,
+            has_unpacked_pages,
+            checkpoint_states,
+            len: 0,
+            frozen_page_copies,
+            copy_on_write_records,
+            last_saved_record_links,
+            next_frozen_page: 0,
+            evicted_page_source: None,
+        }
     }
 
     /// Returns the number of records.
@@ -210,12 +221,12 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     fn get_from_compacted_page(&self, page: usize, index_in_page: usize) -> &T {
         match &self.pages[page] {
             PageRepresentation::Plain(page) => &page.0[index_in_page],
-            PageRepresentation::Restored(page) => &page.records()[index_in_page],
+            PageRepresentation::RestoredPacked(page) => &page.records()[index_in_page],
             PageRepresentation::Packed(page) => {
-                page.get(index_in_page, || self.has_unpacked.store(true, Ordering::Relaxed))
+                page.get(index_in_page, || self.has_unpacked_pages.store(true, Ordering::Relaxed))
             }
-            PageRepresentation::Sparse(page) => page.get(index_in_page).expect(RESIDENCY_INVARIANT),
-            PageRepresentation::Absent => unreachable!("{RESIDENCY_INVARIANT}"),
+            PageRepresentation::PartlyEvicted(page) => page.get(index_in_page).expect(RESIDENCY_INVARIANT),
+            PageRepresentation::Evicted => unreachable!("{RESIDENCY_INVARIANT}"),
         }
     }
 
@@ -226,7 +237,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         let page = self.pages.get(page);
         if let Some(PageRepresentation::Plain(page)) = page {
             crate::cpu_cache::prefetch(&page.0[index_in_page]);
-        } else if let Some(PageRepresentation::Restored(page)) = page {
+        } else if let Some(PageRepresentation::RestoredPacked(page)) = page {
             page.rows.prefetch(index_in_page);
         }
     }
@@ -263,12 +274,12 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     fn read_from_compacted_page(&self, page: usize, index_in_page: usize) -> T {
         match &self.pages[page] {
             PageRepresentation::Plain(page) => page.0[index_in_page],
-            PageRepresentation::Restored(page) => page.read(index_in_page),
+            PageRepresentation::RestoredPacked(page) => page.read(index_in_page),
             PageRepresentation::Packed(page) => page.read(index_in_page),
-            PageRepresentation::Sparse(sparse) => {
+            PageRepresentation::PartlyEvicted(sparse) => {
                 sparse.get(index_in_page).copied().unwrap_or_else(|| self.read_evicted(page, index_in_page))
             }
-            PageRepresentation::Absent => self.read_evicted(page, index_in_page),
+            PageRepresentation::Evicted => self.read_evicted(page, index_in_page),
         }
     }
 
@@ -276,17 +287,19 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     #[inline]
     pub fn get_mut(&mut self, slot: usize) -> &mut T {
         let (page, index_in_page) = Self::page_and_index(slot);
-        if self.states[page] != PageCheckpointState::Dirty {
+        if self.checkpoint_states[page] != PageCheckpointState::Dirty {
             self.mark_dirty(page, index_in_page);
         }
         match &mut self.pages[page] {
             PageRepresentation::Plain(page) => &mut page.0[index_in_page],
-            PageRepresentation::Restored(_) => unreachable!("a page is unpacked when it becomes dirty"),
+            PageRepresentation::RestoredPacked(_) => unreachable!("a page is unpacked when it becomes dirty"),
             PageRepresentation::Packed(page) => {
-                page.get_mut(index_in_page, || *self.has_unpacked.get_mut() = true)
+                page.get_mut(index_in_page, || *self.has_unpacked_pages.get_mut() = true)
             }
-            PageRepresentation::Sparse(page) => page.get_mut(index_in_page).expect(RESIDENCY_INVARIANT),
-            PageRepresentation::Absent => unreachable!("{RESIDENCY_INVARIANT}"),
+            PageRepresentation::PartlyEvicted(page) => {
+                page.get_mut(index_in_page).expect(RESIDENCY_INVARIANT)
+            }
+            PageRepresentation::Evicted => unreachable!("{RESIDENCY_INVARIANT}"),
         }
     }
 
@@ -295,8 +308,8 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         let slot = self.len;
         if slot.is_multiple_of(PER_PAGE) {
             self.pages.push(PageRepresentation::Plain(empty_page()));
-            self.states.push(PageCheckpointState::Dirty);
-            self.last_saved.push(0);
+            self.checkpoint_states.push(PageCheckpointState::Dirty);
+            self.last_saved_record_links.push(0);
         }
         self.len = slot.checked_add(1).expect("a table fits in memory");
         *self.get_mut(slot) = record;
@@ -321,24 +334,25 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     fn page_records(&self, page: usize) -> Vec<T> {
         match &self.pages[page] {
             PageRepresentation::Plain(plain) => plain.0.to_vec(),
-            PageRepresentation::Restored(restored) => {
+            PageRepresentation::RestoredPacked(restored) => {
                 let mut records = T::new_vec_zeroed(PER_PAGE).expect("allocating a page succeeds");
                 restored.rows.read_all(records.as_mut_bytes());
                 records
             }
             PageRepresentation::Packed(packed) => (0..PER_PAGE).map(|index| packed.read(index)).collect(),
-            PageRepresentation::Sparse(sparse) => {
+            PageRepresentation::PartlyEvicted(sparse) => {
                 let stored = self.read_checkpoint_records(page).into_iter().enumerate();
                 stored.map(|(index, record)| sparse.get(index).copied().unwrap_or(record)).collect()
             }
-            PageRepresentation::Absent => self.read_checkpoint_records(page),
+            PageRepresentation::Evicted => self.read_checkpoint_records(page),
         }
     }
 
     /// Packs the records that `is_cold` selects by slot and value.
     pub(crate) fn pack_cold_records(&mut self, is_cold: &dyn Fn(usize, &T) -> bool) {
         for page in 0..self.pages.len() {
-            if matches!(self.pages[page], PageRepresentation::Sparse(_) | PageRepresentation::Absent) {
+            if matches!(self.pages[page], PageRepresentation::PartlyEvicted(_) | PageRepresentation::Evicted)
+            {
                 continue;
             }
             let records = self.page_records(page);
@@ -353,7 +367,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
 
     /// Frees the temporary copies that references to packed records have created.
     pub(crate) fn free_unpacked_records(&mut self) {
-        if !core::mem::take(self.has_unpacked.get_mut()) {
+        if !core::mem::take(self.has_unpacked_pages.get_mut()) {
             return;
         }
         for page in &mut self.pages {
@@ -367,60 +381,61 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     pub(crate) fn allocated_bytes(&self) -> usize {
         let bytes = |page: &PageRepresentation<T, PER_PAGE>| match page {
             PageRepresentation::Plain(page) => size_of_val(&**page),
-            PageRepresentation::Restored(page) => {
+            PageRepresentation::RestoredPacked(page) => {
                 let unpacked = page.unpacked.get().map_or(0, |unpacked| size_of_val(&**unpacked));
                 page.rows.allocated_bytes().saturating_add(unpacked)
             }
             PageRepresentation::Packed(page) => page.allocated_bytes(),
-            PageRepresentation::Sparse(page) => page.allocated_bytes(),
-            PageRepresentation::Absent => 0,
+            PageRepresentation::PartlyEvicted(page) => page.allocated_bytes(),
+            PageRepresentation::Evicted => 0,
         };
         self.pages.iter().map(bytes).sum()
     }
 
     #[cold]
     fn mark_dirty(&mut self, page: usize, index_in_page: usize) {
-        if let PageRepresentation::Restored(restored) = &mut self.pages[page] {
+        if let PageRepresentation::RestoredPacked(restored) = &mut self.pages[page] {
             restored.records();
             self.pages[page] =
                 PageRepresentation::Plain(restored.unpacked.take().expect("the page was just unpacked"));
         }
-        if self.states[page] == PageCheckpointState::Frozen {
+        if self.checkpoint_states[page] == PageCheckpointState::AwaitingCopy {
             self.save_frozen_record(page, index_in_page);
-            if !self.saved.len().is_multiple_of(FROZEN_WRITES_PER_PAGE_COPY) {
+            if !self.copy_on_write_records.len().is_multiple_of(FROZEN_WRITES_PER_PAGE_COPY) {
                 return;
             }
             let copy = self.copy_frozen_page(page);
-            self.copies.push(copy);
+            self.frozen_page_copies.push(copy);
         }
-        self.states[page] = PageCheckpointState::Dirty;
+        self.checkpoint_states[page] = PageCheckpointState::Dirty;
     }
 
     fn save_frozen_record(&mut self, page: usize, index_in_page: usize) {
-        let (record, previous) = (self.read_in_page(page, index_in_page), self.last_saved[page]);
+        let (record, previous_record_link) =
+            (self.read_in_page(page, index_in_page), self.last_saved_record_links[page]);
         let index_in_page = u16::try_from(index_in_page).expect("a page has at most 2^16 records");
-        self.saved.push(CopyOnWriteRecord { record, index_in_page, previous });
-        self.last_saved[page] =
-            u32::try_from(self.saved.len()).expect("64 saved records per page total less than 2^32");
+        self.copy_on_write_records.push(CopyOnWriteRecord { record, index_in_page, previous_record_link });
+        self.last_saved_record_links[page] = u32::try_from(self.copy_on_write_records.len())
+            .expect("64 saved records per page total less than 2^32");
     }
 
     /// Copies a page in its state at the freeze.
     fn copy_frozen_page(&mut self, page: usize) -> PageCopy {
         let mut bytes = match &self.pages[page] {
             PageRepresentation::Plain(page) => page_bytes(&page.0),
-            PageRepresentation::Restored(_)
+            PageRepresentation::RestoredPacked(_)
             | PageRepresentation::Packed(_)
-            | PageRepresentation::Sparse(_)
-            | PageRepresentation::Absent => page_bytes(&self.page_records(page)),
+            | PageRepresentation::PartlyEvicted(_)
+            | PageRepresentation::Evicted => page_bytes(&self.page_records(page)),
         };
         // Apply saved records from newest to oldest: the oldest one for each index has the value at the
         // freeze.
-        let mut next = core::mem::take(&mut self.last_saved[page]);
+        let mut next = core::mem::take(&mut self.last_saved_record_links[page]);
         let index = |number: u32| usize::try_from(number.checked_sub(1)?).ok();
-        while let Some(saved_record) = index(next).map(|index| &self.saved[index]) {
+        while let Some(saved_record) = index(next).map(|index| &self.copy_on_write_records[index]) {
             let offset = usize::from(saved_record.index_in_page).saturating_mul(size_of::<T>());
             bytes[offset..][..size_of::<T>()].copy_from_slice(saved_record.record.as_bytes());
-            next = saved_record.previous;
+            next = saved_record.previous_record_link;
         }
         PageCopy { page: u32::try_from(page).expect("a table has fewer than 2^32 pages"), bytes }
     }
@@ -431,13 +446,13 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     /// Panics if pages of an earlier freeze have not been taken yet. Checkpoints never overlap.
     pub fn freeze(&mut self) -> usize {
         assert!(!self.has_frozen(), "a checkpoint ends before the next one begins");
-        (self.next_frozen, self.saved) = (0, Vec::new());
+        (self.next_frozen_page, self.copy_on_write_records) = (0, Vec::new());
         let mut count = 0usize;
-        for state in &mut self.states {
+        for state in &mut self.checkpoint_states {
             match state {
                 PageCheckpointState::Clean => {}
-                PageCheckpointState::Dirty | PageCheckpointState::Frozen => {
-                    *state = PageCheckpointState::Frozen;
+                PageCheckpointState::Dirty | PageCheckpointState::AwaitingCopy => {
+                    *state = PageCheckpointState::AwaitingCopy;
                     count = count.saturating_add(1);
                 }
             }
@@ -447,28 +462,29 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
 
     /// Returns whether pages of the last freeze remain to be taken.
     pub fn has_frozen(&self) -> bool {
-        !self.copies.is_empty()
-            || self.states[self.next_frozen.min(self.states.len())..].contains(&PageCheckpointState::Frozen)
+        !self.frozen_page_copies.is_empty()
+            || self.checkpoint_states[self.next_frozen_page.min(self.checkpoint_states.len())..]
+                .contains(&PageCheckpointState::AwaitingCopy)
     }
 
     /// Returns up to `pages_max` pages of the last freeze, plus all pages that writes have copied in the
     /// meantime. Empty when none remain.
     pub fn take_frozen(&mut self, pages_max: usize) -> Vec<PageCopy> {
-        let mut pages = core::mem::take(&mut self.copies);
-        while pages.len() < pages_max && self.next_frozen < self.states.len() {
-            let page = self.next_frozen;
-            if self.states[page] == PageCheckpointState::Frozen {
-                self.states[page] = if self.last_saved[page] == 0 {
+        let mut pages = core::mem::take(&mut self.frozen_page_copies);
+        while pages.len() < pages_max && self.next_frozen_page < self.checkpoint_states.len() {
+            let page = self.next_frozen_page;
+            if self.checkpoint_states[page] == PageCheckpointState::AwaitingCopy {
+                self.checkpoint_states[page] = if self.last_saved_record_links[page] == 0 {
                     PageCheckpointState::Clean
                 } else {
                     PageCheckpointState::Dirty
                 };
                 pages.push(self.copy_frozen_page(page));
             }
-            self.next_frozen = page.saturating_add(1);
+            self.next_frozen_page = page.saturating_add(1);
         }
-        if self.next_frozen == self.states.len() {
-            self.saved = Vec::new();
+        if self.next_frozen_page == self.checkpoint_states.len() {
+            self.copy_on_write_records = Vec::new();
         }
         pages
     }
@@ -487,7 +503,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
             LoadedPage::Plain(bytes) => self.restore_page(bytes),
             LoadedPage::Columns(ColumnPage(rows)) if rows.row_bytes() == size_of::<T>() => {
                 let page = RestoredPage { rows, unpacked: OnceLock::new() };
-                self.push_clean_page(PageRepresentation::Restored(Box::new(page)));
+                self.push_clean_page(PageRepresentation::RestoredPacked(Box::new(page)));
             }
             LoadedPage::Columns(page) => self.restore_page(&page.to_bytes()),
         }
@@ -495,15 +511,15 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
 
     fn push_clean_page(&mut self, page: PageRepresentation<T, PER_PAGE>) {
         self.pages.push(page);
-        self.states.push(PageCheckpointState::Clean);
-        self.last_saved.push(0);
+        self.checkpoint_states.push(PageCheckpointState::Clean);
+        self.last_saved_record_links.push(0);
     }
 
     /// Returns the first field of each record in the most recently restored page, including the empty records past the
     /// end of the table.
     pub(crate) fn first_fields_of_last_restored_page<F: Record>(&self) -> Vec<F> {
         let (page, mut fields) = (self.pages.len().saturating_sub(1), vec![F::default(); PER_PAGE]);
-        if let PageRepresentation::Restored(restored) = &self.pages[page] {
+        if let PageRepresentation::RestoredPacked(restored) = &self.pages[page] {
             restored.rows.read_prefixes(fields.as_mut_bytes(), size_of::<F>());
         } else {
             for (field, record) in fields.iter_mut().zip(self.page_records(page)) {
@@ -539,7 +555,7 @@ mod tests {
         Push,
         Write(usize, u64),
         Freeze,
-        Take(usize),
+        TakeFrozenPages(usize),
     }
 
     fn operation_strategy() -> impl Strategy<Value = TableOperation> {
@@ -548,7 +564,7 @@ mod tests {
             // Favour a few slots so that they are written repeatedly.
             12 => (prop_oneof![0..3_usize, any::<usize>()], any::<u64>()).prop_map(|(index, value)| TableOperation::Write(index, value)),
             1 => Just(TableOperation::Freeze),
-            2 => (1..4_usize).prop_map(TableOperation::Take),
+            2 => (1..4_usize).prop_map(TableOperation::TakeFrozenPages),
         ]
     }
 
@@ -607,7 +623,7 @@ mod tests {
             }
             assert_eq!(restored.read_field(slot, |record| *record), *plain.get(slot));
         }
-        assert!(restored.pages.iter().any(|page| matches!(page, PageRepresentation::Restored(_))));
+        assert!(restored.pages.iter().any(|page| matches!(page, PageRepresentation::RestoredPacked(_))));
         assert!(restored.values().eq(plain.iter().copied()));
     }
 
@@ -618,7 +634,7 @@ mod tests {
             let mut table = PagedTable::<LargeRecord, PER_PAGE>::new();
             let (mut model, mut at_freeze): (Vec<u64>, Vec<u64>) = (Vec::new(), Vec::new());
             let (mut disk, mut seen_pages) = (BTreeMap::new(), Vec::new());
-            for step in steps.into_iter().chain([TableOperation::Take(1_000), TableOperation::Take(1_000), TableOperation::Freeze, TableOperation::Take(1_000)]) {
+            for step in steps.into_iter().chain([TableOperation::TakeFrozenPages(1_000), TableOperation::TakeFrozenPages(1_000), TableOperation::Freeze, TableOperation::TakeFrozenPages(1_000)]) {
                 match step {
                     TableOperation::Push => {
                         table.push([[7; 32]; 32]);
@@ -634,7 +650,7 @@ mod tests {
                         at_freeze.clone_from(&model);
                         seen_pages.clear();
                     }
-                    TableOperation::Take(pages_max) => {
+                    TableOperation::TakeFrozenPages(pages_max) => {
                         let was_running = table.has_frozen();
                         for copy in table.take_frozen(pages_max) {
                             prop_assert!(!seen_pages.contains(&copy.page), "page {} was returned twice", copy.page);

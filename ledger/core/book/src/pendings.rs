@@ -59,18 +59,18 @@ impl Pending {
 pub struct Pendings {
     pub(crate) table: PagedTable<Pending, { per_page::<Pending>() }>,
     index: SlotIndex,
-    free: Vec<usize>,
+    free_slots: Vec<usize>,
     expiries: BTreeMap<(Timestamp, Timestamp), usize>,
     by_account: BTreeMap<(AccountSlot, Timestamp), usize>,
     by_chain: BTreeMap<(Timestamp, Timestamp), usize>,
     /// The amounts reserved by transfers that have a journal record.
-    recorded: RecordedReservationTotals,
+    recorded_totals: RecordedReservationTotals,
     /// The number of transfers without a record, and their highest ids since that number was last zero.
-    unrecorded_len: usize,
-    unrecorded_highest: HighestIds,
+    unrecorded_count: usize,
+    unrecorded_highest_ids: HighestIds,
     /// After a shard split, the slots whose pending transfers expire here. The others stay open until their
     /// own shard reports the outcome.
-    owned_slots: Option<Box<Slots>>,
+    owned_hash_slots: Option<Box<Slots>>,
 }
 
 impl Pendings {
@@ -83,19 +83,19 @@ impl Pendings {
         let mut pendings = Self {
             index: SlotIndex::with_capacity(table.len()),
             table,
-            free: Vec::new(),
+            free_slots: Vec::new(),
             expiries: BTreeMap::new(),
             by_account: BTreeMap::new(),
             by_chain: BTreeMap::new(),
-            unrecorded_len: 0,
-            unrecorded_highest: HighestIds::default(),
-            recorded: RecordedReservationTotals::default(),
-            owned_slots: None,
+            unrecorded_count: 0,
+            unrecorded_highest_ids: HighestIds::default(),
+            recorded_totals: RecordedReservationTotals::default(),
+            owned_hash_slots: None,
         };
         for position in (0..pendings.table.len()).rev() {
             let pending = *pendings.table.get(position);
             if pending.transfer.id.is_zero() {
-                pendings.free.push(position);
+                pendings.free_slots.push(position);
             } else {
                 pendings.add_to_indexes(position, &pending);
             }
@@ -124,7 +124,7 @@ impl Pendings {
     }
 
     pub(crate) fn open(&mut self, pending: Pending) {
-        let position = match self.free.pop() {
+        let position = match self.free_slots.pop() {
             Some(position) => {
                 *self.table.get_mut(position) = pending;
                 position
@@ -139,15 +139,15 @@ impl Pendings {
         let slot = u32::try_from(position).expect("a shard holds fewer than 2^32 open pending transfers");
         self.index.insert(hash_of(pending.transfer.id.get()), slot);
         if !pending.is_recorded() {
-            if self.unrecorded_len == 0 {
-                self.unrecorded_highest = HighestIds::default();
+            if self.unrecorded_count == 0 {
+                self.unrecorded_highest_ids = HighestIds::default();
             }
-            self.unrecorded_len = self.unrecorded_len.saturating_add(1);
-            self.unrecorded_highest.record(pending.transfer.id.get());
+            self.unrecorded_count = self.unrecorded_count.saturating_add(1);
+            self.unrecorded_highest_ids.record(pending.transfer.id.get());
             return;
         }
-        self.recorded.add(pending.debit, AccountSide::Debit, pending.transfer.amount);
-        self.recorded.add(pending.credit, AccountSide::Credit, pending.transfer.amount);
+        self.recorded_totals.add(pending.debit, AccountSide::Debit, pending.transfer.amount);
+        self.recorded_totals.add(pending.credit, AccountSide::Credit, pending.transfer.amount);
         if let Some(expires_at) = pending.expires_at()
             && self.owns(pending)
         {
@@ -160,7 +160,7 @@ impl Pendings {
 
     /// Returns whether this book owns a pending transfer and so decides its outcome.
     pub fn owns(&self, pending: &Pending) -> bool {
-        self.owned_slots.as_ref().is_none_or(|slots| slots.decide(&pending.transfer))
+        self.owned_hash_slots.as_ref().is_none_or(|slots| slots.decide(&pending.transfer))
     }
 
     /// Returns the number of open pending transfers, without the frozen copies of those that another shard has
@@ -171,7 +171,7 @@ impl Pendings {
 
     /// Restricts expiry on this shard to the pending transfers of these slots.
     pub(crate) fn set_owned_slots(&mut self, slots: &Slots) {
-        self.owned_slots = Some(Box::new(*slots));
+        self.owned_hash_slots = Some(Box::new(*slots));
         self.expiries.clear();
         for position in 0..self.table.len() {
             let pending = *self.table.get(position);
@@ -191,8 +191,8 @@ impl Pendings {
         let slot = u32::try_from(position).expect("it was indexed under a 32-bit slot");
         self.index.remove(hash_of(id.get()), slot);
         if pending.is_recorded() {
-            self.recorded.release(pending.debit, AccountSide::Debit, pending.transfer.amount);
-            self.recorded.release(pending.credit, AccountSide::Credit, pending.transfer.amount);
+            self.recorded_totals.release(pending.debit, AccountSide::Debit, pending.transfer.amount);
+            self.recorded_totals.release(pending.credit, AccountSide::Credit, pending.transfer.amount);
             if let Some(expires_at) = pending.expires_at() {
                 self.expiries.remove(&(expires_at, timestamp));
             }
@@ -200,10 +200,10 @@ impl Pendings {
             self.by_account.remove(&(pending.credit, timestamp));
             self.by_chain.remove(&(pending.chain, timestamp));
         } else {
-            self.unrecorded_len = self.unrecorded_len.saturating_sub(1);
+            self.unrecorded_count = self.unrecorded_count.saturating_sub(1);
         }
         *self.table.get_mut(position) = Pending::default();
-        self.free.push(position);
+        self.free_slots.push(position);
         pending
     }
 
@@ -227,7 +227,7 @@ impl Pendings {
 
     /// Returns the in-flight payments to other shards, which have no records yet.
     pub fn unrecorded(&self) -> impl Iterator<Item = &Pending> {
-        let all = if self.unrecorded_len == 0 { 0 } else { self.table.len() };
+        let all = if self.unrecorded_count == 0 { 0 } else { self.table.len() };
         let open = (0..all)
             .map(|position| self.table.get(position))
             .filter(|pending| !pending.transfer.id.is_zero());
@@ -248,7 +248,7 @@ impl Pendings {
     /// Returns the in-flight cross-shard payment with this id.
     #[inline]
     pub(crate) fn find_in_flight_payment(&self, id: TransferId) -> Option<&Pending> {
-        if self.unrecorded_len == 0 || self.unrecorded_highest.is_above_recorded_ids(id.get()) {
+        if self.unrecorded_count == 0 || self.unrecorded_highest_ids.is_above_recorded_ids(id.get()) {
             return None;
         }
         self.get(id).filter(|pending| !pending.is_recorded())
@@ -257,7 +257,11 @@ impl Pendings {
     /// Converts an account's current balances to its balances according to the journal.
     #[inline]
     pub(crate) fn to_journal_balances(&self, slot: AccountSlot, balances: Balances) -> Balances {
-        if self.unrecorded_len == 0 { balances } else { self.recorded.recorded_balances(slot, balances) }
+        if self.unrecorded_count == 0 {
+            balances
+        } else {
+            self.recorded_totals.recorded_balances(slot, balances)
+        }
     }
 
     /// Returns the open transfers of a chain, in chain order.

@@ -110,7 +110,7 @@ impl ReferencedKeys {
 #[derive(Clone, Default, Debug)]
 pub struct Prefetch {
     transfers: BTreeMap<TransferId, Transfer>,
-    resolutions: BTreeMap<TransferId, Transfer>,
+    resolving_transfers: BTreeMap<TransferId, Transfer>,
     timestamps: BTreeSet<Timestamp>,
 }
 
@@ -127,7 +127,7 @@ impl Prefetch {
 
     /// Adds the sealed post, void or expiry of a pending transfer.
     pub fn add_resolution(&mut self, record: Transfer) {
-        self.resolutions.insert(record.pending_id, record);
+        self.resolving_transfers.insert(record.pending_id, record);
     }
 
     /// Records that a sealed transfer has exactly this timestamp. Only imported accounts need this.
@@ -140,7 +140,7 @@ impl Prefetch {
     }
 
     pub(crate) fn resolving_transfer(&self, pending_id: TransferId) -> Option<&Transfer> {
-        if self.resolutions.is_empty() { None } else { self.resolutions.get(&pending_id) }
+        if self.resolving_transfers.is_empty() { None } else { self.resolving_transfers.get(&pending_id) }
     }
 
     pub(crate) fn has_timestamp(&self, timestamp: Timestamp) -> bool {

@@ -17,7 +17,7 @@ use crate::slots::{SlotIndex, hash_of};
 #[derive(Clone, Copy, Default)]
 struct AccountReservationTotals {
     account: AccountSlot,
-    reservations: u32,
+    reservation_count: u32,
     debits: Amount,
     credits: Amount,
 }
@@ -26,8 +26,8 @@ struct AccountReservationTotals {
 #[derive(Default)]
 pub(crate) struct RecordedReservationTotals {
     index: SlotIndex,
-    sums: Vec<AccountReservationTotals>,
-    free: Vec<u32>,
+    account_totals: Vec<AccountReservationTotals>,
+    free_slots: Vec<u32>,
 }
 
 const RESERVED_TOTAL_INVARIANT: &str = "the reserved total fits in the account's pending balance";
@@ -55,26 +55,28 @@ impl RecordedReservationTotals {
             return None;
         }
         self.index.find(hash_account_slot(account), |position| {
-            self.sums[position_to_usize(position)].account == account
+            self.account_totals[position_to_usize(position)].account == account
         })
     }
 
     /// Adds a reservation.
     pub(crate) fn add(&mut self, account: AccountSlot, side: AccountSide, amount: Amount) {
         let position = self.find_position(account).unwrap_or_else(|| self.insert_account(account));
-        let sum = &mut self.sums[position_to_usize(position)];
-        sum.reservations = sum.reservations.checked_add(1).expect("a shard has fewer than 2^32 reservations");
+        let sum = &mut self.account_totals[position_to_usize(position)];
+        sum.reservation_count =
+            sum.reservation_count.checked_add(1).expect("a shard has fewer than 2^32 reservations");
         *sum.side_total_mut(side) =
             sum.side_total_mut(side).checked_add(amount).expect(RESERVED_TOTAL_INVARIANT);
     }
 
     fn insert_account(&mut self, account: AccountSlot) -> u32 {
         let sum = AccountReservationTotals { account, ..AccountReservationTotals::default() };
-        let position = self.free.pop().unwrap_or_else(|| {
-            self.sums.push(AccountReservationTotals::default());
-            u32::try_from(self.sums.len().saturating_sub(1)).expect("a shard has fewer than 2^32 accounts")
+        let position = self.free_slots.pop().unwrap_or_else(|| {
+            self.account_totals.push(AccountReservationTotals::default());
+            u32::try_from(self.account_totals.len().saturating_sub(1))
+                .expect("a shard has fewer than 2^32 accounts")
         });
-        self.sums[position_to_usize(position)] = sum;
+        self.account_totals[position_to_usize(position)] = sum;
         self.index.insert(hash_account_slot(account), position);
         position
     }
@@ -82,13 +84,13 @@ impl RecordedReservationTotals {
     /// Removes a reservation that has ended and released `amount`.
     pub(crate) fn release(&mut self, account: AccountSlot, side: AccountSide, amount: Amount) {
         let position = self.find_position(account).expect("a released amount must have been reserved");
-        let sum = &mut self.sums[position_to_usize(position)];
+        let sum = &mut self.account_totals[position_to_usize(position)];
         *sum.side_total_mut(side) =
             sum.side_total_mut(side).checked_sub(amount).expect(RESERVED_TOTAL_INVARIANT);
-        sum.reservations = sum.reservations.saturating_sub(1);
-        if sum.reservations == 0 {
+        sum.reservation_count = sum.reservation_count.saturating_sub(1);
+        if sum.reservation_count == 0 {
             self.index.remove(hash_account_slot(account), position);
-            self.free.push(position);
+            self.free_slots.push(position);
         }
     }
 
@@ -96,7 +98,7 @@ impl RecordedReservationTotals {
     pub(crate) fn recorded_balances(&self, account: AccountSlot, balances: Balances) -> Balances {
         let sum = self
             .find_position(account)
-            .map(|position| self.sums[position_to_usize(position)])
+            .map(|position| self.account_totals[position_to_usize(position)])
             .unwrap_or_default();
         Balances { debits_pending: sum.debits, credits_pending: sum.credits, ..balances }
     }

@@ -57,11 +57,11 @@ type IndexEntryBlock = Vec<(u32, u32)>;
 #[derive(Default)]
 pub(crate) struct RestoreIndexBuilder {
     /// The entries that have not been sent to the thread. A small table has no thread.
-    block: IndexEntryBlock,
-    repeated_hashes: DuplicateHashPolicy,
-    count: usize,
-    added: usize,
-    stored: Option<(Arc<dyn StoredIndexSource>, IdIndexKind)>,
+    unsent_entries: IndexEntryBlock,
+    duplicate_hash_policy: DuplicateHashPolicy,
+    expected_entry_count: usize,
+    added_entry_count: usize,
+    stored_index_source: Option<(Arc<dyn StoredIndexSource>, IdIndexKind)>,
     /// An empty block tells the thread that the table is complete.
     thread: Option<(SyncSender<IndexEntryBlock>, JoinHandle<LoadedIndex>)>,
 }
@@ -94,23 +94,27 @@ impl RestoreIndexBuilder {
     }
 
     /// Creates an index for `count` records, each of which has at most one entry.
-    pub(crate) fn for_record_count(count: u64, repeated_hashes: DuplicateHashPolicy) -> Self {
-        Self { repeated_hashes, count: usize::try_from(count).unwrap_or(usize::MAX), ..Self::default() }
+    pub(crate) fn for_record_count(count: u64, duplicate_hash_policy: DuplicateHashPolicy) -> Self {
+        Self {
+            duplicate_hash_policy,
+            expected_entry_count: usize::try_from(count).unwrap_or(usize::MAX),
+            ..Self::default()
+        }
     }
 
     /// Starts from a stored index, if the table is large and the source has one.
     pub(crate) fn use_stored_index(&mut self, source: &Arc<dyn StoredIndexSource>, kind: IdIndexKind) {
-        self.stored = Some((Arc::clone(source), kind));
+        self.stored_index_source = Some((Arc::clone(source), kind));
     }
 
     /// Returns the number of records added so far.
     pub(crate) fn added_count(&self) -> usize {
-        self.added
+        self.added_entry_count
     }
 
     /// Adds the ids of a page. Entries after the table's last id are ignored.
     pub(crate) fn add_page(&mut self, ids: impl Iterator<Item = u128>) {
-        ids.zip(u32::try_from(self.added).unwrap_or(u32::MAX)..=u32::MAX)
+        ids.zip(u32::try_from(self.added_entry_count).unwrap_or(u32::MAX)..=u32::MAX)
             .for_each(|(id, slot)| self.add(id, slot));
     }
 
@@ -123,33 +127,34 @@ impl RestoreIndexBuilder {
     /// Adds a record with its hash, if it has an entry, unless the expected number of records has been added.
     #[inline]
     pub(crate) fn add_record(&mut self, hash: Option<u32>, slot: u32) {
-        if self.added == self.count {
+        if self.added_entry_count == self.expected_entry_count {
             return;
         }
         if let Some(hash) = hash {
-            self.block.push((hash, slot));
+            self.unsent_entries.push((hash, slot));
         }
-        self.added = self.added.saturating_add(1);
-        if (self.added.is_multiple_of(BLOCK_ENTRIES) || self.added == self.count)
-            && self.count >= THREADED_INDEX_ENTRIES_MIN
+        self.added_entry_count = self.added_entry_count.saturating_add(1);
+        if (self.added_entry_count.is_multiple_of(BLOCK_ENTRIES)
+            || self.added_entry_count == self.expected_entry_count)
+            && self.expected_entry_count >= THREADED_INDEX_ENTRIES_MIN
         {
-            self.send_block(self.added == self.count);
+            self.send_block(self.added_entry_count == self.expected_entry_count);
         }
     }
 
     #[cold]
     fn send_block(&mut self, is_last: bool) {
-        let (count, repeated_hashes) = (self.count, self.repeated_hashes);
+        let (count, repeated_hashes) = (self.expected_entry_count, self.duplicate_hash_policy);
         let (sender, _) = self.thread.get_or_insert_with(|| {
             let (sender, blocks) = sync_channel(QUEUED_BLOCKS_MAX);
-            let stored = self.stored.take();
+            let stored = self.stored_index_source.take();
             let load = move || {
                 let stored = stored.and_then(|(source, kind)| source.load(kind));
                 load_blocks(&blocks, stored, count, repeated_hashes).unwrap_or_default()
             };
             (sender, thread::spawn(load))
         });
-        let block = std::mem::replace(&mut self.block, Vec::with_capacity(BLOCK_ENTRIES));
+        let block = std::mem::replace(&mut self.unsent_entries, Vec::with_capacity(BLOCK_ENTRIES));
         for block in Some(block).filter(|block| !block.is_empty()).into_iter().chain(is_last.then(Vec::new)) {
             // This fails only if the thread has panicked, which `finish` reports.
             let _panicked = sender.send(block);
@@ -158,15 +163,15 @@ impl RestoreIndexBuilder {
 
     /// Returns the index once all pages have been added.
     pub(crate) fn finish(mut self) -> LoadedIndex {
-        if self.thread.is_some() && self.added < self.count {
+        if self.thread.is_some() && self.added_entry_count < self.expected_entry_count {
             self.send_block(true);
         }
         if let Some((_sender, thread)) = self.thread {
             return thread.join().unwrap_or_else(|panic| resume_unwind(panic));
         }
-        let mut loader = BulkLoader::with_capacity(self.block.len());
-        loader.extend(self.block);
-        loader.finish(self.repeated_hashes)
+        let mut loader = BulkLoader::with_capacity(self.unsent_entries.len());
+        loader.extend(self.unsent_entries);
+        loader.finish(self.duplicate_hash_policy)
     }
 }
 
@@ -200,7 +205,8 @@ mod tests {
     #[test]
     fn records_without_an_entry_are_skipped() {
         let count = u32::try_from(THREADED_INDEX_ENTRIES_MIN).unwrap();
-        let mut builder = RestoreIndexBuilder::for_record_count(count.into(), DuplicateHashPolicy::Return);
+        let mut builder =
+            RestoreIndexBuilder::for_record_count(count.into(), DuplicateHashPolicy::ReturnToCaller);
         let hash = |slot: u32| slot.is_multiple_of(20_000).then(|| hash_of(slot.into()));
         (0..count - 1).for_each(|slot| builder.add_record(hash(slot), slot));
         let index = builder.finish().index;

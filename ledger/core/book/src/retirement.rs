@@ -38,11 +38,11 @@ pub(crate) type TieredTables<'a> = [(Table, &'a mut dyn AnyTieredTable); 8];
 /// The next stage of a retirement sweep. Each number is the page at which the stage continues.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum RetirementSweepStage {
-    Index,
+    UpdateStoredIndexes,
     Loans(usize),
-    Facts(usize),
-    Cases(usize),
-    Events(usize),
+    OriginationRecords(usize),
+    CollectionCases(usize),
+    LoanEvents(usize),
     Decisions(usize),
     Claims(usize),
     Assignments(usize),
@@ -51,11 +51,11 @@ pub(crate) enum RetirementSweepStage {
 /// A book's checkpoint, and the progress of retiring records to it.
 #[derive(Default)]
 pub(crate) struct RecordRetirementState {
-    pub(crate) storage: Option<Arc<CachedPageSource>>,
+    pub(crate) checkpoint_pages: Option<Arc<CachedPageSource>>,
     /// `None` unless a sweep is running, which requires the checkpoint of the last freeze.
-    pub(crate) stage: Option<RetirementSweepStage>,
+    pub(crate) sweep_stage: Option<RetirementSweepStage>,
     /// The business date on which a sweep last left nothing to retire.
-    pub(crate) swept_on: Option<Day>,
+    pub(crate) last_sweep_completed_on: Option<Day>,
     /// The business date on which the running sweep finished moving ids to the stored indexes. `None` before that,
     /// or if it has deferred ids to the next checkpoint.
     pub(crate) indexing_finished_on: Option<Day>,
@@ -82,14 +82,15 @@ pub enum RetiredRecordListError {
 /// The pages of a checkpoint that a restore does not need.
 #[derive(Clone, Default, Debug)]
 pub struct SkippedPages {
-    absent: BTreeMap<u16, Vec<bool>>,
+    is_page_absent_by_table: BTreeMap<u16, Vec<bool>>,
 }
 
 impl SkippedPages {
     /// Returns whether a page must be left out of the restore.
     pub fn contains(&self, table: u16, page: u32) -> bool {
         let flag = |flags: &Vec<bool>| flags.get(usize::try_from(page).ok()?).copied();
-        is_retirement_metadata_table(table) || self.absent.get(&table).and_then(flag).unwrap_or(false)
+        is_retirement_metadata_table(table)
+            || self.is_page_absent_by_table.get(&table).and_then(flag).unwrap_or(false)
     }
 }
 
@@ -123,8 +124,8 @@ impl RecordRetirementState {
         for (number, table) in tables {
             table.attach(&storage, number);
         }
-        (self.storage, self.stage, self.indexing_finished_on) =
-            (Some(storage), Some(RetirementSweepStage::Index), None);
+        (self.checkpoint_pages, self.sweep_stage, self.indexing_finished_on) =
+            (Some(storage), Some(RetirementSweepStage::UpdateStoredIndexes), None);
     }
 
     /// Prepares empty tables to be restored from a checkpoint without its retired records.
@@ -146,7 +147,7 @@ impl RecordRetirementState {
                 for (number, table) in &mut tables {
                     let absent = table.decode_layout(&mut reader);
                     let absent = absent.ok_or(RetiredRecordListError::Corrupt)?;
-                    skipped.absent.insert(number.number(), absent);
+                    skipped.is_page_absent_by_table.insert(number.number(), absent);
                 }
             }
             Some(version) => return Err(RetiredRecordListError::NewerFormat { version }),

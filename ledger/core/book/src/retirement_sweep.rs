@@ -27,12 +27,12 @@ impl Book {
             facts,
             events,
             orders,
-            (Table::DecisionRecords, &mut self.decisions.records),
+            (Table::DecisionRecords, &mut self.credit_decisions.records),
             claims,
             assignments,
             self.collections.tiered_table(),
         ];
-        (tables, &mut self.retirement)
+        (tables, &mut self.record_retirement)
     }
 
     /// Declares that `source` is the durable checkpoint of the last [`Book::freeze`]. Retired records are read
@@ -48,38 +48,40 @@ impl Book {
 
     /// Returns the reason why a retired record could not be read, if that has happened.
     pub fn storage_failure(&self) -> Option<&str> {
-        self.retirement.storage.as_ref()?.first_read_error()
+        self.record_retirement.checkpoint_pages.as_ref()?.first_read_error()
     }
 
     /// Ends the sweep, and returns the list of retired records for the checkpoint that is starting.
     pub(crate) fn checkpoint_retired_record_list(&mut self) -> Vec<u8> {
         let (tables, retirement) = self.tiered_tables();
-        retirement.stage = None;
+        retirement.sweep_stage = None;
         encode_layouts(&tables)
     }
 
     /// Retires a few pages of records. Returns `false` once there is nothing to do until the next
     /// [`Book::attach_checkpoint`]. Commands may be applied between two steps.
     pub fn run_retirement_step(&mut self) -> bool {
-        let is_due =
-            |today: &Day| self.behaviour().retires_closed_loans() && self.retirement.swept_on != Some(*today);
+        let is_due = |today: &Day| {
+            self.behaviour().retires_closed_loans()
+                && self.record_retirement.last_sweep_completed_on != Some(*today)
+        };
         let today = self.loans.business_date.filter(is_due);
         let horizon = today.and_then(|today| today.plus_days(LOAN_EVICTION_AFTER_DAYS.saturating_neg()));
         let Some(horizon) = horizon else {
-            self.retirement.stage = None;
+            self.record_retirement.sweep_stage = None;
             return false;
         };
         for _ in 0..PAGES_PER_RETIREMENT_STEP {
-            let Some(stage) = self.retirement.stage else { return false };
-            self.retirement.stage = self.advance_retirement_sweep(stage, horizon);
-            if self.retirement.stage.is_none() {
-                self.retirement.swept_on = self.retirement.indexing_finished_on;
+            let Some(stage) = self.record_retirement.sweep_stage else { return false };
+            self.record_retirement.sweep_stage = self.advance_retirement_sweep(stage, horizon);
+            if self.record_retirement.sweep_stage.is_none() {
+                self.record_retirement.last_sweep_completed_on = self.record_retirement.indexing_finished_on;
             }
-            if stage == RetirementSweepStage::Index {
+            if stage == RetirementSweepStage::UpdateStoredIndexes {
                 break;
             }
         }
-        self.retirement.stage.is_some()
+        self.record_retirement.sweep_stage.is_some()
     }
 
     fn advance_retirement_sweep(
@@ -89,8 +91,8 @@ impl Book {
     ) -> Option<RetirementSweepStage> {
         let register = &mut self.loans.register;
         match stage {
-            RetirementSweepStage::Index => Some(if self.advance_stored_indexes(horizon) {
-                RetirementSweepStage::Index
+            RetirementSweepStage::UpdateStoredIndexes => Some(if self.advance_stored_indexes(horizon) {
+                RetirementSweepStage::UpdateStoredIndexes
             } else {
                 RetirementSweepStage::Loans(0)
             }),
@@ -99,26 +101,27 @@ impl Book {
                 Some(
                     self.loans
                         .retire_page(page, horizon, month_ends_recorded_through)
-                        .map_or(RetirementSweepStage::Facts(0), RetirementSweepStage::Loans),
+                        .map_or(RetirementSweepStage::OriginationRecords(0), RetirementSweepStage::Loans),
                 )
             }
-            RetirementSweepStage::Facts(page) => Some(
-                register
-                    .retire_origination_records(page)
-                    .map_or(RetirementSweepStage::Cases(0), RetirementSweepStage::Facts),
-            ),
-            RetirementSweepStage::Cases(page) => Some(
+            RetirementSweepStage::OriginationRecords(page) => {
+                Some(register.retire_origination_records(page).map_or(
+                    RetirementSweepStage::CollectionCases(0),
+                    RetirementSweepStage::OriginationRecords,
+                ))
+            }
+            RetirementSweepStage::CollectionCases(page) => Some(
                 self.collections
                     .retire_cases(&self.loans, page)
-                    .map_or(RetirementSweepStage::Events(0), RetirementSweepStage::Cases),
+                    .map_or(RetirementSweepStage::LoanEvents(0), RetirementSweepStage::CollectionCases),
             ),
-            RetirementSweepStage::Events(page) => Some(
+            RetirementSweepStage::LoanEvents(page) => Some(
                 register
                     .retire_events(page)
-                    .map_or(RetirementSweepStage::Decisions(0), RetirementSweepStage::Events),
+                    .map_or(RetirementSweepStage::Decisions(0), RetirementSweepStage::LoanEvents),
             ),
             RetirementSweepStage::Decisions(page) => Some(
-                self.decisions
+                self.credit_decisions
                     .retire_page(page)
                     .map_or(RetirementSweepStage::Claims(0), RetirementSweepStage::Decisions),
             ),
@@ -148,10 +151,10 @@ impl Book {
             return false;
         }
         let has_indexed = self.loans.register.index_old_events(horizon)
-            || self.decisions.move_old_ids_to_stored_index(horizon)
+            || self.credit_decisions.move_old_ids_to_stored_index(horizon)
             || self.receivables.move_old_ids_to_stored_index(horizon);
         if !has_indexed {
-            self.retirement.indexing_finished_on = self.loans.business_date;
+            self.record_retirement.indexing_finished_on = self.loans.business_date;
         }
         has_indexed
     }

@@ -24,13 +24,13 @@ impl Book {
     /// Exposes only the accounts in the first set of slots, and expires only the reservations decided by the
     /// second set. Both sets are derived from the shard's state and are set again after a restart.
     pub fn serve(&mut self, visible: &Slots, deciding: &Slots) {
-        self.accounts.served = Some(Box::new(*visible));
+        self.accounts.served_hash_slots = Some(Box::new(*visible));
         self.pendings.set_owned_slots(deciding);
     }
 
     /// Separates the loans of the moving customers from all others, in a single pass.
     pub fn split_loans(&mut self, moving: &Slots, side: Side) {
-        self.decisions.apply_shard_split(moving, side);
+        self.credit_decisions.apply_shard_split(moving, side);
         let Self { loans, accounts, .. } = self;
         let today = loans.today();
         let mut moved: BTreeMap<ProductId, ProductUnbilledInterest> = BTreeMap::new();
@@ -57,16 +57,16 @@ impl Book {
                 loans.products.get_mut(&product_id).expect("a loan's product must be in the catalog");
             let zero = UnbilledAccrual::default();
             let (before, after) = if leaves { (&unbilled, &zero) } else { (&zero, &unbilled) };
-            product_entry.accruals.replace_accrual(before, after);
+            product_entry.unbilled_interest.replace_accrual(before, after);
             let borrowers = loans.register.update_indexes(slot, &record, accounts);
             product_entry.exposure +=
                 loans.register.record(slot).principal_towards_limits() - record.principal_towards_limits();
-            let count = product_entry.borrowers.checked_add_signed(borrowers);
-            product_entry.borrowers = count.expect("a removed borrower must have been counted");
+            let count = product_entry.borrower_count.checked_add_signed(borrowers);
+            product_entry.borrower_count = count.expect("a removed borrower must have been counted");
         }
         for (id, product_entry) in &mut loans.products {
             let moved_share = moved.get(id).map_or(Money::ZERO, |accruals| accruals.accrued_as_of(today));
-            let accruals = &mut product_entry.accruals;
+            let accruals = &mut product_entry.unbilled_interest;
             let total = accruals.posted + accruals.posted_for_moved_loans;
             accruals.posted = match side {
                 Side::Parent => accruals.posted - moved_share,
@@ -104,7 +104,7 @@ impl Book {
                 moved.entry(group).or_default().add(&earned, true);
             }
         }
-        let posted = core::mem::take(&mut self.deposits.accruals.posted);
+        let posted = core::mem::take(&mut self.deposits.accruals.posted_by_group);
         let mut retained = BTreeMap::new();
         for (group, (payable, receivable)) in posted {
             let accruing = Accruing { terms: &self.deposits.accrual_product(group).terms };
@@ -118,6 +118,6 @@ impl Book {
             retained.insert(group, part);
         }
         self.deposits.reset_accruals();
-        self.deposits.accruals.posted = retained;
+        self.deposits.accruals.posted_by_group = retained;
     }
 }

@@ -37,7 +37,7 @@ fn folded_multiply(a: u64, b: u64) -> u64 {
 /// A hash table from ids to slots.
 pub struct SlotIndex {
     entries: Vec<u64>,
-    bits: u32,
+    bucket_count_log2: u32,
     len: usize,
 }
 
@@ -52,8 +52,8 @@ impl Default for SlotIndex {
 impl SlotIndex {
     /// Creates a table that holds `count` entries without growing.
     pub fn with_capacity(count: usize) -> Self {
-        let bits = Self::bits_for(count);
-        Self { entries: vec![0; 1usize << bits], bits, len: 0 }
+        let bucket_count_log2 = Self::bits_for(count);
+        Self { entries: vec![0; 1usize << bucket_count_log2], bucket_count_log2, len: 0 }
     }
 
     /// Returns the base-2 logarithm of the number of buckets for `count` entries.
@@ -81,7 +81,7 @@ impl SlotIndex {
     #[inline]
     /// Returns the position at which probing for a hash starts.
     fn home_position(&self, hash: u32) -> usize {
-        usize::try_from(u64::from(hash) >> 32u32.saturating_sub(self.bits)).unwrap_or(0)
+        usize::try_from(u64::from(hash) >> 32u32.saturating_sub(self.bucket_count_log2)).unwrap_or(0)
     }
 
     #[inline]
@@ -149,10 +149,10 @@ impl SlotIndex {
 
     #[cold]
     fn double_capacity(&mut self) {
-        assert!(self.bits < 32, "an index holds at most three billion ids; add a shard");
+        assert!(self.bucket_count_log2 < 32, "an index holds at most three billion ids; add a shard");
         let old = core::mem::take(&mut self.entries);
-        self.bits = self.bits.saturating_add(1);
-        self.entries = vec![0; 1usize << self.bits];
+        self.bucket_count_log2 = self.bucket_count_log2.saturating_add(1);
+        self.entries = vec![0; 1usize << self.bucket_count_log2];
         for entry in old {
             if entry != 0 {
                 self.insert_entry(entry);

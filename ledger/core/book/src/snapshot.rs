@@ -139,15 +139,15 @@ impl Book {
         self.pendings.table.freeze();
         self.loans.register.freeze();
         self.deposits.freeze();
-        self.decisions.records.freeze();
+        self.credit_decisions.records.freeze();
         self.collections.freeze();
         self.receivables.freeze();
-        let chunk = self.tail.open_chunk();
+        let chunk = self.journal_tail.open_chunk();
         let loans = self.loans.to_bytes();
         let loan_counts = self.loans.register.record_counts();
         let header = Header {
             clock: self.clock,
-            last_transfer_stamp: self.tail.last_transfer_timestamp(),
+            last_transfer_stamp: self.journal_tail.last_transfer_timestamp(),
             accounts: len_to_u64(self.accounts.table.len()),
             limits: len_to_u64(self.accounts.limits.len()),
             pendings: len_to_u64(self.pendings.table.len()),
@@ -166,10 +166,10 @@ impl Book {
         pages.extend(split_into_pages(Table::Touches, &chunk.touches));
         pages.extend(split_into_pages(Table::PartPosts, &chunk.part_posts));
         pages.extend(split_bytes_into_pages(Table::Loans, &loans));
-        pages.extend(split_bytes_into_pages(Table::Batches, &self.batches.to_bytes()));
+        pages.extend(split_bytes_into_pages(Table::Batches, &self.payment_files.to_bytes()));
         pages.extend(split_bytes_into_pages(Table::Deposits, &self.deposits.to_bytes()));
-        pages.extend(split_bytes_into_pages(Table::Purposes, &self.purposes.to_bytes()));
-        pages.extend(split_bytes_into_pages(Table::Decisions, &self.decisions.to_bytes()));
+        pages.extend(split_bytes_into_pages(Table::Purposes, &self.account_restrictions.to_bytes()));
+        pages.extend(split_bytes_into_pages(Table::Decisions, &self.credit_decisions.to_bytes()));
         pages.extend(split_bytes_into_pages(Table::Collections, &self.collections.to_bytes()));
         pages.extend(split_bytes_into_pages(Table::Receivables, &self.receivables.to_bytes()));
         pages.extend(split_bytes_into_pages(Table::Microfinance, &self.microfinance.to_bytes()));
@@ -194,7 +194,7 @@ impl Book {
         pages.extend(self.pendings.table.take_frozen(remaining).into_iter().map(to_page(Table::Pendings)));
         self.loans.register.take_frozen(pages_max, &mut pages);
         self.deposits.take_frozen(pages_max, &mut pages);
-        self.decisions.take_frozen(pages_max, &mut pages);
+        self.credit_decisions.take_frozen(pages_max, &mut pages);
         self.collections.take_frozen(pages_max, &mut pages);
         self.receivables.take_frozen_pages(pages_max, &mut pages);
         pages
@@ -207,7 +207,7 @@ impl Book {
             || self.pendings.table.has_frozen()
             || self.loans.register.has_frozen()
             || self.deposits.has_frozen()
-            || self.decisions.records.has_frozen_pages()
+            || self.credit_decisions.records.has_frozen_pages()
             || self.collections.has_frozen()
             || self.receivables.has_frozen_pages()
     }
@@ -235,7 +235,7 @@ impl Book {
             IdIndexKind::Accounts => self.accounts.id_index().as_stored(),
             IdIndexKind::Loans => register.id_index().as_stored(),
             IdIndexKind::LoanEvents => register.events.id_index().as_stored(),
-            IdIndexKind::Borrowers => register.borrowers.to_stored(),
+            IdIndexKind::Borrowers => register.open_loans_by_borrower.to_stored(),
         }
     }
 }
@@ -245,30 +245,30 @@ impl Book {
 pub struct Restore {
     header: Header,
     accounts: PagedTable<crate::account::Account, { per_page::<crate::account::Account>() }>,
-    account_ids: RestoreIndexBuilder,
+    account_index_builder: RestoreIndexBuilder,
     limits: PagedTable<crate::accounts::LimitRecord, { per_page::<crate::accounts::LimitRecord>() }>,
     pendings: PagedTable<Pending, { per_page::<Pending>() }>,
-    records: PagedTable<Transfer, { per_page::<Transfer>() }>,
+    journal_records: PagedTable<Transfer, { per_page::<Transfer>() }>,
     opening_balances: PagedTable<OpeningBalance, { per_page::<OpeningBalance>() }>,
-    part_posts: PagedTable<PartialPost, { per_page::<PartialPost>() }>,
-    loans: Vec<u8>,
+    partial_posts: PagedTable<PartialPost, { per_page::<PartialPost>() }>,
+    loan_bytes: Vec<u8>,
     loan_tables: LoanTables,
-    batches: Vec<u8>,
-    deposits: Vec<u8>,
-    purposes: Vec<u8>,
-    microfinance: Vec<u8>,
-    decisions: Vec<u8>,
+    payment_file_bytes: Vec<u8>,
+    deposit_bytes: Vec<u8>,
+    restriction_bytes: Vec<u8>,
+    microfinance_bytes: Vec<u8>,
+    decision_bytes: Vec<u8>,
     decision_records: DecisionTable,
     collections: CollectionTables,
     receivables: ReceivableTables,
     deposit_records: DepositTable,
-    deposit_steps: ClosingBalanceTable,
-    value_days: PackedValueDaysTable,
+    deposit_closing_balances: ClosingBalanceTable,
+    value_date_movements: PackedValueDaysTable,
     behaviour: Behaviour,
     callers: CallerTrackingState,
     retirement: RecordRetirementState,
-    skipped: SkippedPages,
-    next: BTreeMap<u16, u32>,
+    skipped_pages: SkippedPages,
+    next_page_by_table: BTreeMap<u16, u32>,
 }
 
 impl Restore {
@@ -293,7 +293,7 @@ impl Restore {
         };
         Self {
             header: *header,
-            account_ids: RestoreIndexBuilder::for_id_count(header.accounts),
+            account_index_builder: RestoreIndexBuilder::for_id_count(header.accounts),
             loan_tables: LoanTables::for_record_counts(loan_counts),
             ..Self::default()
         }
@@ -320,15 +320,15 @@ impl Restore {
             assignments,
             self.collections.tiered_table(),
         ];
-        self.skipped = self.retirement.prepare_restore(source, tables)?;
+        self.skipped_pages = self.retirement.prepare_restore(source, tables)?;
         self.loan_tables.presize_id_indexes();
-        Ok(self.skipped.clone())
+        Ok(self.skipped_pages.clone())
     }
 
     /// Starts from stored id indexes, which changes only the time that the restore takes. Call it after
     /// [`Restore::leave_retired_records_on_disk`] and before the first page.
     pub fn use_stored_indexes(&mut self, source: &Arc<dyn StoredIndexSource>) {
-        self.account_ids.use_stored_index(source, IdIndexKind::Accounts);
+        self.account_index_builder.use_stored_index(source, IdIndexKind::Accounts);
         self.loan_tables.use_stored_indexes(source);
     }
 
@@ -337,8 +337,8 @@ impl Restore {
         const { assert!(core::mem::offset_of!(crate::account::Account, id) == 0) };
         let mut ids: Vec<AccountId> = self.accounts.first_fields_of_last_restored_page();
         let count = usize::try_from(self.header.accounts).unwrap_or(usize::MAX);
-        ids.truncate(count.saturating_sub(self.account_ids.added_count()));
-        self.account_ids.add_page(ids.iter().map(|id| id.get()));
+        ids.truncate(count.saturating_sub(self.account_index_builder.added_count()));
+        self.account_index_builder.add_page(ids.iter().map(|id| id.get()));
         self.loan_tables.add_accounts(ids.into_iter());
     }
 
@@ -367,13 +367,18 @@ impl Restore {
         if let LoadedPage::Plain(bytes) = loaded
             && bytes.len() != PAGE_BYTES
         {
-            return Err(RestoreError::PageSize { table, page, bytes: bytes.len(), expected: PAGE_BYTES });
+            return Err(RestoreError::WrongPageSize {
+                table,
+                page,
+                bytes: bytes.len(),
+                expected: PAGE_BYTES,
+            });
         }
-        let expected = self.next.entry(table).or_default();
+        let expected = self.next_page_by_table.entry(table).or_default();
         if is_retirement_metadata_table(table) {
             *expected = page;
         } else {
-            while self.skipped.contains(table, *expected) {
+            while self.skipped_pages.contains(table, *expected) {
                 *expected = expected.saturating_add(1);
             }
         }
@@ -396,36 +401,36 @@ impl Restore {
             Some(Table::Accounts) => self.restore_account_page(page),
             Some(Table::Limits) => self.limits.restore_page(bytes),
             Some(Table::Pendings) => self.pendings.restore_page(bytes),
-            Some(Table::Records) => self.records.restore_page(bytes),
+            Some(Table::Records) => self.journal_records.restore_page(bytes),
             Some(Table::Touches) => self.opening_balances.restore_page(bytes),
-            Some(Table::PartPosts) => self.part_posts.restore_page(bytes),
-            Some(Table::Loans) => self.loans.extend_from_slice(bytes),
+            Some(Table::PartPosts) => self.partial_posts.restore_page(bytes),
+            Some(Table::Loans) => self.loan_bytes.extend_from_slice(bytes),
             Some(Table::LoanRecords) => self.loan_tables.restore_records(page),
-            Some(Table::LoanFacts) => self.loan_tables.facts.restore_loaded_page(page),
+            Some(Table::LoanFacts) => self.loan_tables.origination_records.restore_loaded_page(page),
             Some(Table::LoanEvents) => self.loan_tables.restore_events(page),
-            Some(Table::LoanOrders) => self.loan_tables.orders.lines.restore_page(bytes),
-            Some(Table::LoanTerms) => self.loan_tables.terms.lines.restore_page(bytes),
-            Some(Table::Batches) => self.batches.extend_from_slice(bytes),
-            Some(Table::Deposits) => self.deposits.extend_from_slice(bytes),
-            Some(Table::Purposes) => self.purposes.extend_from_slice(bytes),
-            Some(Table::Microfinance) => self.microfinance.extend_from_slice(bytes),
-            Some(Table::Decisions) => self.decisions.extend_from_slice(bytes),
+            Some(Table::LoanOrders) => self.loan_tables.operation_blobs.blocks.restore_page(bytes),
+            Some(Table::LoanTerms) => self.loan_tables.terms_blobs.blocks.restore_page(bytes),
+            Some(Table::Batches) => self.payment_file_bytes.extend_from_slice(bytes),
+            Some(Table::Deposits) => self.deposit_bytes.extend_from_slice(bytes),
+            Some(Table::Purposes) => self.restriction_bytes.extend_from_slice(bytes),
+            Some(Table::Microfinance) => self.microfinance_bytes.extend_from_slice(bytes),
+            Some(Table::Decisions) => self.decision_bytes.extend_from_slice(bytes),
             Some(Table::DecisionRecords) => self.decision_records.restore_page(bytes),
             Some(Table::CollectionCases) => self.collections.restore_cases(page),
             Some(table @ (Table::Collections | Table::MonthEndTotals)) => {
                 self.collections.restore_page(table, bytes);
             }
-            Some(Table::Receivables) => self.receivables.bytes.extend_from_slice(bytes),
+            Some(Table::Receivables) => self.receivables.encoded_free_list_head.extend_from_slice(bytes),
             Some(Table::Claims) => self.receivables.claims.restore_page(bytes),
             Some(Table::ClaimParts) => self.receivables.parts.restore_page(bytes),
             Some(Table::Handovers) => self.receivables.assignments.restore_page(bytes),
             Some(Table::Backers) => self.receivables.guarantors.restore_page(bytes),
             Some(Table::DepositRecords) => self.deposit_records.restore_page(bytes),
-            Some(Table::DepositSteps) => self.deposit_steps.restore_page(bytes),
-            Some(Table::ValueDays) => self.value_days.restore_page(bytes),
+            Some(Table::DepositSteps) => self.deposit_closing_balances.restore_page(bytes),
+            Some(Table::ValueDays) => self.value_date_movements.restore_page(bytes),
             Some(Table::Behaviour) => {
                 let (version, callers) =
-                    Behaviour::read_from_prefix(bytes).map_err(|_| RestoreError::BehaviourVersion)?;
+                    Behaviour::read_from_prefix(bytes).map_err(|_| RestoreError::InvalidBehaviourVersion)?;
                 self.behaviour = version;
                 self.callers = CallerTrackingState::read(callers).unwrap_or_default();
             }
@@ -450,27 +455,32 @@ impl Restore {
             count: u64,
         ) -> Result<(), RestoreError> {
             let count = usize::try_from(count).map_err(|_| RestoreError::TableTooLarge { name, count })?;
-            if table.restore_len(count) { Ok(()) } else { Err(RestoreError::RecordCount { name, count }) }
+            if table.restore_len(count) {
+                Ok(())
+            } else {
+                Err(RestoreError::RecordCountMismatch { name, count })
+            }
         }
         let header = self.header;
         finish_table("accounts", &mut self.accounts, header.accounts)?;
         finish_table("limits", &mut self.limits, header.limits)?;
         finish_table("pending transfers", &mut self.pendings, header.pendings)?;
-        finish_table("records", &mut self.records, header.records)?;
+        finish_table("records", &mut self.journal_records, header.records)?;
         finish_table("touches", &mut self.opening_balances, header.touches)?;
-        finish_table("partial posts", &mut self.part_posts, header.part_posts)?;
+        finish_table("partial posts", &mut self.partial_posts, header.part_posts)?;
         let loan_bytes = usize::try_from(header.loan_bytes).unwrap_or(usize::MAX);
-        let loans = self.loans.get(..loan_bytes);
-        let loans = loans.ok_or(RestoreError::LoanBytes { bytes: loan_bytes })?;
+        let loans = self.loan_bytes.get(..loan_bytes);
+        let loans = loans.ok_or(RestoreError::LoanByteCountMismatch { bytes: loan_bytes })?;
         if !self.loan_tables.finish() {
-            return Err(RestoreError::LoanCount { count: header.loans });
+            return Err(RestoreError::LoanCountMismatch { count: header.loans });
         }
-        let accounts = Accounts::restore(self.accounts, self.limits, self.account_ids.finish().index);
+        let accounts =
+            Accounts::restore(self.accounts, self.limits, self.account_index_builder.finish().index);
         let mut loans = Loans::restore(loans, self.loan_tables, &accounts)?;
         loans.behaviour = self.behaviour;
         let slot = |id, record| accounts.slot_of(id).ok_or(RestoreError::UnknownAccount { record });
         let mut slots = Vec::with_capacity(crate::CHUNK_RECORDS);
-        for (number, record) in self.records.iter().enumerate() {
+        for (number, record) in self.journal_records.iter().enumerate() {
             slots.push(if record.debit_account_id.is_zero() {
                 [crate::NO_SLOT, crate::NO_SLOT]
             } else {
@@ -478,39 +488,39 @@ impl Restore {
             });
         }
         let mut records = Vec::with_capacity(crate::CHUNK_RECORDS);
-        records.extend(self.records.iter());
+        records.extend(self.journal_records.iter());
         let opening_balances = self.opening_balances.iter().copied().collect();
-        let part_posts = self.part_posts.iter().copied().collect();
+        let part_posts = self.partial_posts.iter().copied().collect();
         let chunk = Chunk { number: header.chunk, records, touches: opening_balances, slots, part_posts };
         Ok(Book {
             pendings: Pendings::restore(self.pendings),
-            tail: Tail::restore(chunk, header.last_transfer_stamp),
+            journal_tail: Tail::restore(chunk, header.last_transfer_stamp),
             accounts,
             loans,
-            batches: Batches::restore(&self.batches)?,
+            payment_files: Batches::restore(&self.payment_file_bytes)?,
             callers: self.callers,
-            purposes: Purposes::restore(&self.purposes)?,
-            microfinance: MicrofinanceRegister::restore(&self.microfinance)?,
-            decisions: Decisions::restore(&self.decisions, self.decision_records)?,
+            account_restrictions: Purposes::restore(&self.restriction_bytes)?,
+            microfinance: MicrofinanceRegister::restore(&self.microfinance_bytes)?,
+            credit_decisions: Decisions::restore(&self.decision_bytes, self.decision_records)?,
             collections: CollectionCaseRegister::restore(self.collections)?,
             remote_payees: BTreeMap::new(),
             remote_claim_payments: BTreeSet::new(),
             payment_steps: BTreeMap::new(),
-            is_cross_shard: false,
+            is_cross_shard_command: false,
             has_client_posts: false,
             posts_to_closed_payees: BTreeSet::new(),
             receivables: Receivables::restore(self.receivables)?,
             deposits: Deposits::restore(
-                &self.deposits,
+                &self.deposit_bytes,
                 self.deposit_records,
-                self.deposit_steps,
-                self.value_days,
+                self.deposit_closing_balances,
+                self.value_date_movements,
             )?,
             leg_buffer: Vec::new(),
-            retirement: self.retirement,
+            record_retirement: self.retirement,
             clock: header.clock,
             ended_pendings: BTreeMap::new(),
-            day_end_item: None,
+            current_day_end_task: None,
         })
     }
 }

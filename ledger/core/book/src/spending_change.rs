@@ -11,10 +11,10 @@ use fen_terms::Day;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SpendingChange {
     pub(crate) account: AccountId,
-    pub(crate) slot: AccountSlot,
+    pub(crate) account_slot: AccountSlot,
     pub(crate) ledger: LedgerCode,
     /// Whether the money goes to another customer.
-    pub(crate) is_to_others: bool,
+    pub(crate) is_to_other_customer: bool,
     pub(crate) today: Day,
     /// The amount paid or reserved, which counts as one more payment.
     pub(crate) paid: Option<u128>,

@@ -16,19 +16,19 @@ use std::sync::Arc;
 /// The in-memory indexes over one chunk of the tail.
 struct ChunkIndex {
     ids: SlotIndex,
-    highest: HighestIds,
-    resolutions: BTreeMap<TransferId, u32>,
+    highest_ids: HighestIds,
+    resolution_by_pending_id: BTreeMap<TransferId, u32>,
 }
 
 impl ChunkIndex {
     fn new() -> Self {
         let ids = SlotIndex::with_capacity(CHUNK_RECORDS);
-        Self { ids, highest: HighestIds::default(), resolutions: BTreeMap::new() }
+        Self { ids, highest_ids: HighestIds::default(), resolution_by_pending_id: BTreeMap::new() }
     }
 
     #[inline]
     fn find<'a>(&self, chunk: &'a Chunk, id: TransferId) -> Option<&'a Transfer> {
-        if self.highest.is_above_recorded_ids(id.get()) {
+        if self.highest_ids.is_above_recorded_ids(id.get()) {
             return None;
         }
         let record_at = |position| &chunk.records[slot_to_index(AccountSlot::new(position))];
@@ -36,7 +36,7 @@ impl ChunkIndex {
     }
 
     fn resolving_transfer<'a>(&self, chunk: &'a Chunk, pending_id: TransferId) -> Option<&'a Transfer> {
-        let position = self.resolutions.get(&pending_id)?;
+        let position = self.resolution_by_pending_id.get(&pending_id)?;
         chunk.records.get(slot_to_index(AccountSlot::new(*position)))
     }
 
@@ -44,10 +44,10 @@ impl ChunkIndex {
     fn insert(&mut self, record: &Transfer, position: u32) {
         if !record.id.is_zero() {
             self.ids.insert(hash_of(record.id.get()), position);
-            self.highest.record(record.id.get());
+            self.highest_ids.record(record.id.get());
         }
         if !record.ended_pending_id().is_zero() {
-            self.resolutions.insert(record.pending_id, position);
+            self.resolution_by_pending_id.insert(record.pending_id, position);
         }
     }
 }
@@ -64,13 +64,13 @@ fn empty_chunk(number: u32) -> Chunk {
 
 /// The tail of the journal. See the module documentation.
 pub struct Tail {
-    open: Chunk,
-    index: ChunkIndex,
-    full: VecDeque<(Arc<Chunk>, ChunkIndex)>,
+    open_chunk: Chunk,
+    open_chunk_index: ChunkIndex,
+    full_chunks: VecDeque<(Arc<Chunk>, ChunkIndex)>,
     /// An upper bound of the ids in the full chunks, so that a time-ordered id need not be compared with each.
-    highest_in_full: HighestIds,
+    highest_ids_in_full_chunks: HighestIds,
     /// The memory of an evicted chunk. Reusing it avoids page faults.
-    spare: Option<(Chunk, ChunkIndex)>,
+    spare_chunk: Option<(Chunk, ChunkIndex)>,
     last_transfer_timestamp: Timestamp,
 }
 
@@ -80,13 +80,20 @@ impl Tail {
     }
 
     /// Restores the tail from a checkpoint's open chunk.
-    pub(crate) fn restore(open: Chunk, last_transfer_timestamp: Timestamp) -> Self {
-        let mut index = ChunkIndex::new();
-        for (position, record) in open.records.iter().enumerate() {
-            index.insert(record, index_to_slot(position).get());
+    pub(crate) fn restore(open_chunk: Chunk, last_transfer_timestamp: Timestamp) -> Self {
+        let mut open_chunk_index = ChunkIndex::new();
+        for (position, record) in open_chunk.records.iter().enumerate() {
+            open_chunk_index.insert(record, index_to_slot(position).get());
         }
-        let (full, highest_in_full) = Default::default();
-        Self { open, index, full, highest_in_full, spare: None, last_transfer_timestamp }
+        let (full_chunks, highest_ids_in_full_chunks) = Default::default();
+        Self {
+            open_chunk,
+            open_chunk_index,
+            full_chunks,
+            highest_ids_in_full_chunks,
+            spare_chunk: None,
+            last_transfer_timestamp,
+        }
     }
 
     /// Returns the timestamp of the most recent transfer, or zero if there is none.
@@ -96,35 +103,35 @@ impl Tail {
 
     /// Returns the number of records in the journal, including sealed ones.
     pub fn next_number(&self) -> RecordNumber {
-        let open_records = u64::try_from(self.open.records.len()).unwrap_or(u64::MAX);
-        RecordNumber::new(self.open.first().get().saturating_add(open_records))
+        let open_records = u64::try_from(self.open_chunk.records.len()).unwrap_or(u64::MAX);
+        RecordNumber::new(self.open_chunk.first().get().saturating_add(open_records))
     }
 
     /// Returns the open chunk, to which records are appended.
     pub fn open_chunk(&self) -> &Chunk {
-        &self.open
+        &self.open_chunk
     }
 
     /// Returns the full chunks that storage has not sealed yet, oldest first.
     pub fn full_chunks(&self) -> impl DoubleEndedIterator<Item = &Arc<Chunk>> {
-        self.full.iter().map(|(chunk, _)| chunk)
+        self.full_chunks.iter().map(|(chunk, _)| chunk)
     }
 
     /// Returns all chunks of the tail, oldest first.
     pub fn chunks(&self) -> impl DoubleEndedIterator<Item = &Chunk> {
-        self.full.iter().map(|(chunk, _)| &**chunk).chain(core::iter::once(&self.open))
+        self.full_chunks.iter().map(|(chunk, _)| &**chunk).chain(core::iter::once(&self.open_chunk))
     }
 
     /// Returns the record with this id: a transfer or a burned-id marker.
     #[inline]
     pub fn find(&self, id: TransferId) -> Option<&Transfer> {
-        if let Some(record) = self.index.find(&self.open, id) {
+        if let Some(record) = self.open_chunk_index.find(&self.open_chunk, id) {
             return Some(record);
         }
-        if self.highest_in_full.is_above_recorded_ids(id.get()) {
+        if self.highest_ids_in_full_chunks.is_above_recorded_ids(id.get()) {
             return None;
         }
-        self.full.iter().rev().find_map(|(chunk, index)| index.find(chunk, id))
+        self.full_chunks.iter().rev().find_map(|(chunk, index)| index.find(chunk, id))
     }
 
     /// Prefetches an id's home bucket in the indexes that will be searched for it and in the index that it
@@ -132,20 +139,22 @@ impl Tail {
     #[inline]
     pub(crate) fn prefetch_index_entries(&self, id: TransferId) {
         let hash = hash_of(id.get());
-        self.index.ids.prefetch(hash);
-        if !self.highest_in_full.is_above_recorded_ids(id.get()) {
-            let searched =
-                self.full.iter().filter(|(_, index)| !index.highest.is_above_recorded_ids(id.get()));
+        self.open_chunk_index.ids.prefetch(hash);
+        if !self.highest_ids_in_full_chunks.is_above_recorded_ids(id.get()) {
+            let searched = self
+                .full_chunks
+                .iter()
+                .filter(|(_, index)| !index.highest_ids.is_above_recorded_ids(id.get()));
             searched.for_each(|(_, index)| index.ids.prefetch(hash));
         }
     }
 
     /// Returns the post, void or expiry that ended a pending transfer.
     pub fn resolution(&self, pending_id: TransferId) -> Option<&Transfer> {
-        if let Some(record) = self.index.resolving_transfer(&self.open, pending_id) {
+        if let Some(record) = self.open_chunk_index.resolving_transfer(&self.open_chunk, pending_id) {
             return Some(record);
         }
-        self.full.iter().rev().find_map(|(chunk, index)| index.resolving_transfer(chunk, pending_id))
+        self.full_chunks.iter().rev().find_map(|(chunk, index)| index.resolving_transfer(chunk, pending_id))
     }
 
     /// Returns whether a transfer in the tail has exactly this timestamp.
@@ -163,28 +172,29 @@ impl Tail {
     /// touches must be marked with this value.
     #[inline]
     pub(crate) fn reserve_record_space(&mut self) -> u32 {
-        if self.open.records.len() == CHUNK_RECORDS {
+        if self.open_chunk.records.len() == CHUNK_RECORDS {
             self.close_chunk();
         }
-        self.open.number.checked_add(1).expect("a journal has fewer than 2^32 chunks")
+        self.open_chunk.number.checked_add(1).expect("a journal has fewer than 2^32 chunks")
     }
 
     #[cold]
     fn close_chunk(&mut self) {
-        let number = self.open.number.checked_add(1).expect("a journal has fewer than 2^32 chunks");
-        let (mut next, index) = self.spare.take().unwrap_or_else(|| (empty_chunk(number), ChunkIndex::new()));
+        let number = self.open_chunk.number.checked_add(1).expect("a journal has fewer than 2^32 chunks");
+        let (mut next, index) =
+            self.spare_chunk.take().unwrap_or_else(|| (empty_chunk(number), ChunkIndex::new()));
         next.number = number;
-        let chunk = core::mem::replace(&mut self.open, next);
-        let index = core::mem::replace(&mut self.index, index);
-        self.highest_in_full.merge(index.highest);
-        self.full.push_back((Arc::new(chunk), index));
+        let chunk = core::mem::replace(&mut self.open_chunk, next);
+        let index = core::mem::replace(&mut self.open_chunk_index, index);
+        self.highest_ids_in_full_chunks.merge(index.highest_ids);
+        self.full_chunks.push_back((Arc::new(chunk), index));
     }
 
     /// Records an account's first entry in the open chunk, with its prior recorded balances and `previous`: one
     /// plus the number of the last earlier chunk with an entry for the account, or zero if there is none.
     #[inline]
     pub(crate) fn record_first_account_entry(&mut self, slot: AccountSlot, opening: Balances, previous: u32) {
-        self.open.touches.push(OpeningBalance { opening, slot, previous, reserved: 0 });
+        self.open_chunk.touches.push(OpeningBalance { opening, slot, previous, reserved: 0 });
     }
 
     /// Appends a record after space was made for it.
@@ -195,33 +205,33 @@ impl Tail {
             "timestamps must not decrease along the journal"
         );
         self.last_transfer_timestamp = record.timestamp;
-        let position = index_to_slot(self.open.records.len()).get();
-        self.index.insert(record, position);
-        self.open.records.push(*record);
-        self.open.slots.push(slots);
+        let position = index_to_slot(self.open_chunk.records.len()).get();
+        self.open_chunk_index.insert(record, position);
+        self.open_chunk.records.push(*record);
+        self.open_chunk.slots.push(slots);
     }
 
     /// Records that the next record posts less than its pending transfer reserved.
     #[inline]
     pub(crate) fn record_partial_post(&mut self, pending_amount: Amount) {
-        let position = index_to_slot(self.open.records.len()).get();
-        self.open.part_posts.push(PartialPost { pending_amount, position, reserved: [0; 3] });
+        let position = index_to_slot(self.open_chunk.records.len()).get();
+        self.open_chunk.part_posts.push(PartialPost { pending_amount, position, reserved: [0; 3] });
     }
 
     /// Evicts a full chunk that storage has sealed and indexed. Does nothing if the chunk is unknown or not
     /// the oldest.
     pub(crate) fn evict_chunk(&mut self, number: u32) {
-        let is_next = self.full.front().is_some_and(|(chunk, _)| chunk.number == number);
-        let Some((chunk, mut index)) = self.full.pop_front_if(|_| is_next) else { return };
+        let is_next = self.full_chunks.front().is_some_and(|(chunk, _)| chunk.number == number);
+        let Some((chunk, mut index)) = self.full_chunks.pop_front_if(|_| is_next) else { return };
         if let Ok(mut chunk) = Arc::try_unwrap(chunk) {
             chunk.records.clear();
             chunk.touches.clear();
             chunk.slots.clear();
             chunk.part_posts.clear();
             index.ids.clear();
-            index.highest = HighestIds::default();
-            index.resolutions.clear();
-            self.spare = Some((chunk, index));
+            index.highest_ids = HighestIds::default();
+            index.resolution_by_pending_id.clear();
+            self.spare_chunk = Some((chunk, index));
         }
     }
 }

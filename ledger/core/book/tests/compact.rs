@@ -136,7 +136,7 @@ fn product(id: u128, rng: &mut Rng) -> Product {
 
 struct Fixture {
     book: Book,
-    pages: InMemoryCheckpoint,
+    checkpoint: InMemoryCheckpoint,
     clock: u64,
     loans_max: u32,
 }
@@ -144,7 +144,7 @@ struct Fixture {
 impl Fixture {
     fn new(loans_max: u32) -> Self {
         let mut fixture =
-            Self { book: Book::new(), pages: InMemoryCheckpoint::default(), clock: 1_000, loans_max };
+            Self { book: Book::new(), checkpoint: InMemoryCheckpoint::default(), clock: 1_000, loans_max };
         let mut accounts: Vec<Account> = (1..=BORROWER_COUNT)
             .map(|id| Account {
                 id: AccountId::new(u128::from(id)),
@@ -177,8 +177,8 @@ impl Fixture {
     }
 
     fn restart(&mut self) {
-        self.pages.checkpoint(&mut self.book, 1);
-        let restored = self.pages.restore();
+        self.checkpoint.checkpoint(&mut self.book, 1);
+        let restored = self.checkpoint.restore();
         assert_eq!(
             loan_state_bytes(&restored),
             loan_state_bytes(&self.book),

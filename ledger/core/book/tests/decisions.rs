@@ -260,8 +260,8 @@ fn model_performance_is_reported_and_survives_restart() {
     assert!(band.bad.get() > 0 && band.bad.get() <= 1_200_000, "{band:?}");
     assert_eq!((model.first_time.loans, model.first_time.drawn.get()), (1, 700_000));
 
-    fixture.pages.checkpoint(&mut fixture.book, 1);
-    let restored = fixture.pages.restore();
+    fixture.checkpoint.checkpoint(&mut fixture.book, 1);
+    let restored = fixture.checkpoint.restore();
     assert_eq!(restored.model_performance(), models);
     assert_eq!(restored.decisions().get(2), fixture.book.decisions().get(2));
 }

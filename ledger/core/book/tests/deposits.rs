@@ -31,13 +31,13 @@ const LEDGER: LedgerCode = LedgerCode::new(156);
 
 struct Bank {
     book: Book,
-    transfers: u128,
+    last_transfer_id: u128,
     charges: Charges,
     dormant_after: u16,
     /// The number of accounts per day-end chunk. Zero means the maximum.
-    chunk: u32,
+    day_end_chunk_size: u32,
     /// The pages accumulated from all checkpoints so far, each of which is incremental.
-    pages: BTreeMap<(u16, u32), Vec<u8>>,
+    checkpoint_pages: BTreeMap<(u16, u32), Vec<u8>>,
 }
 
 fn day(text: &str) -> Day {
@@ -60,11 +60,11 @@ impl Bank {
         book.set_behaviour_version(version);
         let mut bank = Self {
             book,
-            transfers: 0,
+            last_transfer_id: 0,
             charges: Charges::default(),
             dormant_after: 0,
-            chunk: 0,
-            pages: BTreeMap::new(),
+            day_end_chunk_size: 0,
+            checkpoint_pages: BTreeMap::new(),
         };
         let account = |id| Account { id, ledger: LEDGER, code: Code::new(1), ..Account::default() };
         bank.apply(&Command::CreateAccounts(&[account(CASH), account(SAVINGS), account(RESERVE)]));
@@ -112,10 +112,10 @@ impl Bank {
     }
 
     fn try_to_pay(&mut self, account: AccountId, amount: i128) -> &'static str {
-        self.transfers += 1;
+        self.last_transfer_id += 1;
         let (debit, credit) = if amount > 0 { (CASH, account) } else { (account, CASH) };
         let transfer = Transfer {
-            id: TransferId::new(self.transfers),
+            id: TransferId::new(self.last_transfer_id),
             debit_account_id: debit,
             credit_account_id: credit,
             amount: Amount::new(amount.unsigned_abs()),
@@ -150,7 +150,7 @@ impl Bank {
     fn advance_to(&mut self, today: Day) {
         let through = date(today.plus_days(-1).unwrap());
         loop {
-            let command = LoanCommand::DayEnd { through, loans_max: self.chunk }.encode();
+            let command = LoanCommand::DayEnd { through, loans_max: self.day_end_chunk_size }.encode();
             let Reply::Loans(LoanReply::DayEnd(step)) = self.apply(&Command::Loans(&command)) else {
                 panic!("unexpected reply")
             };
@@ -179,9 +179,10 @@ impl Bank {
         while self.book.has_frozen() {
             pages.extend(self.book.take_frozen(64));
         }
-        self.pages.extend(pages.into_iter().map(|page| ((page.table.number(), page.page), page.bytes)));
+        self.checkpoint_pages
+            .extend(pages.into_iter().map(|page| ((page.table.number(), page.page), page.bytes)));
         let mut restore = Restore::of(&frozen.header).unwrap();
-        for ((table, page), bytes) in &self.pages {
+        for ((table, page), bytes) in &self.checkpoint_pages {
             restore.page(*table, *page, bytes).unwrap();
         }
         let book = restore.finish().unwrap();
@@ -483,8 +484,8 @@ fn overdraft_is_charged_daily_and_covers_fees() {
 
 /// Makes random payments on two accounts of one customer with a sweep between them. Returns the final deposit
 /// state and balances.
-fn run_sweep_scenario(chunk: u32, is_restored: bool) -> (Vec<u8>, [i128; 2]) {
-    let mut bank = Bank { chunk, dormant_after: 1, ..Bank::new() };
+fn run_sweep_scenario(day_end_chunk_size: u32, is_restored: bool) -> (Vec<u8>, [i128; 2]) {
+    let mut bank = Bank { day_end_chunk_size, dormant_after: 1, ..Bank::new() };
     assert_eq!(bank.put_product(&terms(PostingEvery::Month, Compounding::WhenPosted)), Status::Created);
     let mut today = day("2026-01-01");
     assert_eq!(bank.open(today, false), Status::Created);
@@ -646,7 +647,7 @@ fn reversed_payment_is_not_charged() {
         bank.put_product(&DepositTerms { tiers: Vec::from([zero_rate_tier()]), ..terms.clone() });
         bank.open(day("2026-01-01"), false);
         bank.deposit_or_withdraw(1_000_000);
-        let first = bank.transfers + 1;
+        let first = bank.last_transfer_id + 1;
         (0..3).for_each(|_| bank.deposit_or_withdraw(-100));
         let mut bank = bank.restored();
         bank.advance_to(day(reversed_on));
@@ -692,7 +693,7 @@ fn restart_between_payments_does_not_change_state() {
             }
         }
         // All pages of a newly restored book are dirty.
-        bank.restored().restored().pages
+        bank.restored().restored().checkpoint_pages
     };
     assert_eq!(run_scenario(false), run_scenario(true));
 }

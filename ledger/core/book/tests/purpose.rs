@@ -23,7 +23,7 @@ const WAGES: Code = Code::new(70);
 
 struct Bank {
     book: Book,
-    transfers: u128,
+    last_transfer_id: u128,
 }
 
 fn day(text: &str) -> Day {
@@ -39,7 +39,7 @@ impl Bank {
     fn of(version: Behaviour) -> Self {
         let mut book = Book::new();
         book.set_behaviour_version(version);
-        let mut bank = Self { book, transfers: 0 };
+        let mut bank = Self { book, last_transfer_id: 0 };
         let account =
             |id, code, flags| Account { id, ledger: LedgerCode::new(156), code, flags, ..Account::default() };
         let no_overdraft = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
@@ -88,9 +88,9 @@ impl Bank {
     }
 
     fn transfer(&mut self, from: AccountId, to: AccountId, amount: u128, flags: TransferFlags) -> Transfer {
-        self.transfers += 1;
+        self.last_transfer_id += 1;
         Transfer {
-            id: TransferId::new(self.transfers),
+            id: TransferId::new(self.last_transfer_id),
             debit_account_id: from,
             credit_account_id: to,
             amount: Amount::new(amount),

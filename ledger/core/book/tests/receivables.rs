@@ -32,9 +32,9 @@ struct Bank {
     book: Book,
     last_id: u128,
     /// The late payment terms for the claims confirmed next.
-    late: LatePaymentTerms,
+    late_payment_terms: LatePaymentTerms,
     /// The pages of the last checkpoint.
-    pages: BTreeMap<(Table, u32), Vec<u8>>,
+    checkpoint_pages: BTreeMap<(Table, u32), Vec<u8>>,
 }
 
 impl Bank {
@@ -42,7 +42,12 @@ impl Bank {
     fn new() -> Self {
         let mut book = Book::new();
         book.set_behaviour_version(Behaviour::NEWEST);
-        let mut bank = Self { book, last_id: 0, late: LatePaymentTerms::default(), pages: BTreeMap::new() };
+        let mut bank = Self {
+            book,
+            last_id: 0,
+            late_payment_terms: LatePaymentTerms::default(),
+            checkpoint_pages: BTreeMap::new(),
+        };
         let account =
             |id, flags| Account { id, ledger: LEDGER, code: Code::new(1), flags, ..Account::default() };
         let no_overdraft = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
@@ -114,7 +119,7 @@ impl Bank {
             amount,
             due_on,
             is_elsewhere: false,
-            late: self.late,
+            late: self.late_payment_terms,
         };
         assert_eq!(self.submit(BUYER, claim, action), AgreementStatus::Receivable(Status::Created));
     }
@@ -142,14 +147,14 @@ impl Bank {
     /// Restores the book from a new checkpoint, which reuses the unchanged pages of the previous one.
     fn restored(mut self) -> Self {
         let frozen = self.book.freeze();
-        self.pages.retain(|(table, _), _| !Table::REWRITTEN_BY_EVERY_CHECKPOINT.contains(table));
+        self.checkpoint_pages.retain(|(table, _), _| !Table::REWRITTEN_BY_EVERY_CHECKPOINT.contains(table));
         let mut pages = frozen.pages;
         while self.book.has_frozen() {
             pages.extend(self.book.take_frozen(3));
         }
-        self.pages.extend(pages.into_iter().map(|page| ((page.table, page.page), page.bytes)));
+        self.checkpoint_pages.extend(pages.into_iter().map(|page| ((page.table, page.page), page.bytes)));
         let mut restore = Restore::of(&frozen.header).unwrap();
-        for ((table, page), bytes) in &self.pages {
+        for ((table, page), bytes) in &self.checkpoint_pages {
             restore.page(table.number(), *page, bytes).unwrap();
         }
         let book = restore.finish().unwrap();
@@ -170,24 +175,24 @@ fn serialized_receivables(book: &Book) -> Vec<u8> {
 
 /// The reference model: only cash and holdings by account.
 struct Model {
-    money: BTreeMap<AccountId, u128>,
-    parts: BTreeMap<(u128, AccountId), u128>,
+    cash_by_account: BTreeMap<AccountId, u128>,
+    claim_holdings: BTreeMap<(u128, AccountId), u128>,
 }
 
 impl Model {
     fn assign(&mut self, claim: u128, (from, to): (AccountId, AccountId), amount: u128) -> bool {
-        let holdings = self.parts.entry((claim, from)).or_default();
+        let holdings = self.claim_holdings.entry((claim, from)).or_default();
         if amount == 0 || amount > *holdings {
             return false;
         }
         *holdings -= amount;
-        *self.parts.entry((claim, to)).or_default() += amount;
+        *self.claim_holdings.entry((claim, to)).or_default() += amount;
         true
     }
 
     fn holdings(&self, claim: u128) -> BTreeMap<AccountId, u128> {
         let claim_parts =
-            self.parts.iter().filter(|((claim_id, _), amount)| *claim_id == claim && **amount > 0);
+            self.claim_holdings.iter().filter(|((claim_id, _), amount)| *claim_id == claim && **amount > 0);
         claim_parts.map(|((_, holder), amount)| (*holder, *amount)).collect()
     }
 }
@@ -202,11 +207,11 @@ proptest! {
         funded in 0_u128..200_000,
     ) {
         let mut bank = Bank::new();
-        let mut model = Model { money: FIRMS.map(|firm| (firm, 100_000)).into(), parts: BTreeMap::new() };
+        let mut model = Model { cash_by_account: FIRMS.map(|firm| (firm, 100_000)).into(), claim_holdings: BTreeMap::new() };
         let due_on = day("2026-04-30");
         for (claim, amount) in (1_u128..).zip(&amounts) {
             bank.confirm(claim, *amount, due_on);
-            model.parts.insert((claim, FIRMS[0]), *amount);
+            model.claim_holdings.insert((claim, FIRMS[0]), *amount);
         }
         let count = u128::try_from(amounts.len()).unwrap();
         for (number, (claim, from, to, amount, price)) in actions.into_iter().enumerate() {
@@ -224,10 +229,10 @@ proptest! {
             } else {
                 ReceivableAction::Pass(assignment)
             };
-            let expected = from != to && (!is_sale || model.money[&to] >= price) && model.assign(claim, (from, to), amount);
+            let expected = from != to && (!is_sale || model.cash_by_account[&to] >= price) && model.assign(claim, (from, to), amount);
             if expected && is_sale {
-                *model.money.get_mut(&to).unwrap() -= price;
-                *model.money.get_mut(&from).unwrap() += price;
+                *model.cash_by_account.get_mut(&to).unwrap() -= price;
+                *model.cash_by_account.get_mut(&from).unwrap() += price;
             }
             let status = bank.submit(AccountId::ZERO, claim, action.clone());
             prop_assert_eq!(status == AgreementStatus::Receivable(Status::Created), expected, "{}", status);
@@ -241,7 +246,7 @@ proptest! {
             prop_assert_eq!(bank.book.receivables().violated_invariants(), Vec::<String>::new());
         }
         for firm in FIRMS {
-            prop_assert_eq!(bank.balance(firm), model.money[&firm]);
+            prop_assert_eq!(bank.balance(firm), model.cash_by_account[&firm]);
         }
         let before: u128 = FIRMS.iter().map(|firm| bank.balance(*firm)).sum();
         bank.pay_in(BUYER, funded);
@@ -366,7 +371,7 @@ fn status_numbers_round_trip() {
 fn late_payment_incurs_agreed_penalty_interest() {
     let mut bank = Bank::new();
     // 18 % a year: 5 fen a day on 100.00.
-    bank.late = LatePaymentTerms { penalty_rate: 180_000, product_id: 0 };
+    bank.late_payment_terms = LatePaymentTerms { penalty_rate: 180_000, product_id: 0 };
     bank.confirm(1, 10_000, day("2026-04-30"));
     let part = bank.assignment(FIRMS[0], FIRMS[1], 3_333);
     assert_eq!(bank.submit(BUYER, 1, ReceivableAction::Pass(part)).name(), "created");

@@ -64,7 +64,7 @@ fn decide(criterion: &mut Criterion) {
     group.bench_function("whole decision", |bencher| {
         bencher.iter(|| {
             let features = next.next().expect("a cycled iterator never ends");
-            let request = DecisionRequest { subject: Some("77"), ..DecisionRequest::new(features) };
+            let request = DecisionRequest { applicant_id: Some("77"), ..DecisionRequest::new(features) };
             black_box(decider.decide(&request, &mut scratch));
         });
     });

@@ -18,29 +18,29 @@ use fen_terms::{Money, Percent};
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum OutcomeCause {
     /// The score band determined the outcome.
-    Score,
+    ScoreBand,
     /// The stop switch is on.
-    Stopped,
+    AutoDecisionsStopped,
     /// A feature value that the model did not encounter in training.
-    Unseen,
+    UnseenFeatureValue,
     /// The requested amount exceeds the band's limit.
-    AboveLimit,
+    AboveBandLimit,
     /// The requested amount exceeds the limit for automatic approval.
-    AboveAutomatic,
+    AboveAutoApprovalLimit,
     /// The model is on trial and has reached its approval limit.
-    Sandbox,
+    TrialLimitReached,
 }
 
 impl OutcomeCause {
     /// Returns the name used in responses.
     pub const fn name(self) -> &'static str {
         match self {
-            Self::Score => "score",
-            Self::Stopped => "stopped",
-            Self::Unseen => "unseen",
-            Self::AboveLimit => "above_limit",
-            Self::AboveAutomatic => "above_automatic",
-            Self::Sandbox => "sandbox",
+            Self::ScoreBand => "score",
+            Self::AutoDecisionsStopped => "stopped",
+            Self::UnseenFeatureValue => "unseen",
+            Self::AboveBandLimit => "above_limit",
+            Self::AboveAutoApprovalLimit => "above_automatic",
+            Self::TrialLimitReached => "sandbox",
         }
     }
 }
@@ -56,24 +56,31 @@ impl fmt::Display for OutcomeCause {
 pub struct DecisionRequest<'r> {
     /// The applicant. The same subject is always assigned the same model. Defaults to the hash of the
     /// features.
-    pub subject: Option<&'r str>,
+    pub applicant_id: Option<&'r str>,
     /// The requested amount, in minor units.
     pub amount: Option<Money>,
     /// The applicant's features.
     pub features: &'r FeatureValues,
     /// Whether all applications must be referred for manual review.
-    pub is_stopped: bool,
+    pub is_auto_decision_stopped: bool,
     /// Whether the ledger reports that the policy's [`TrialApprovalLimits`](crate::TrialApprovalLimits) has no capacity for
     /// this application.
-    pub is_sandbox_full: bool,
+    pub is_trial_limit_reached: bool,
     /// The signed records that supplied features.
-    pub shared: &'r [ConsentedRecord],
+    pub consented_records: &'r [ConsentedRecord],
 }
 
 impl<'r> DecisionRequest<'r> {
     /// Creates a request with only these features and no restrictions.
     pub const fn new(features: &'r FeatureValues) -> Self {
-        Self { subject: None, amount: None, features, is_stopped: false, is_sandbox_full: false, shared: &[] }
+        Self {
+            applicant_id: None,
+            amount: None,
+            features,
+            is_auto_decision_stopped: false,
+            is_trial_limit_reached: false,
+            consented_records: &[],
+        }
     }
 }
 
@@ -95,7 +102,7 @@ pub struct FeatureReason<'d> {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ShadowResult {
     /// The hash of the model.
-    pub model: FileHash,
+    pub model_hash: FileHash,
     /// The model's score.
     pub score: Points,
     /// The outcome that its band would give.
@@ -114,27 +121,27 @@ pub struct Decision<'d> {
     /// The scale of that model's scores.
     pub scale: ModelScale,
     /// The band's name.
-    pub band: &'d str,
+    pub score_band_name: &'d str,
     /// The maximum amount that may be lent. For a referral, this is a recommendation.
     pub limit: Option<Money>,
     /// The interest rate in percent per year.
     pub annual_rate: Option<Percent>,
     /// The number of the product's repayment periods.
-    pub periods: Option<u32>,
+    pub repayment_periods: Option<u32>,
     /// The features that moved the score most in the direction of its band's outcome.
     pub reasons: Vec<FeatureReason<'d>>,
     /// The features whose value the model did not encounter in training.
-    pub unseen: Vec<&'d str>,
+    pub unseen_value_features: Vec<&'d str>,
     /// The hash of the deciding model.
-    pub model: FileHash,
+    pub model_hash: FileHash,
     /// The hash of the features.
-    pub features: FeaturesHash,
+    pub features_hash: FeaturesHash,
     /// The hash of the policy.
-    pub policy: FileHash,
+    pub policy_hash: FileHash,
     /// The signed records that supplied features.
-    pub shared: Vec<ConsentedRecord>,
+    pub consented_records: Vec<ConsentedRecord>,
     /// The result of the other model, if the policy has two.
-    pub shadow: Option<ShadowResult>,
+    pub shadow_result: Option<ShadowResult>,
 }
 
 impl Decision<'_> {
@@ -148,19 +155,22 @@ impl Decision<'_> {
     /// signed record.
     pub fn hash(&self) -> DecisionHash {
         let mut hasher = blake3::Hasher::new();
-        hasher.update(&self.model.get()).update(&self.features.get()).update(&self.policy.get());
+        hasher
+            .update(&self.model_hash.get())
+            .update(&self.features_hash.get())
+            .update(&self.policy_hash.get());
         let rate = self.annual_rate.map_or((0, 0), |rate| (rate.numerator(), rate.denominator()));
         hasher
             .update(&self.score.get().to_le_bytes())
             .update(&self.limit.unwrap_or_default().get().to_le_bytes())
             .update(&rate.0.to_le_bytes())
             .update(&rate.1.to_le_bytes())
-            .update(&self.periods.unwrap_or_default().to_le_bytes());
+            .update(&self.repayment_periods.unwrap_or_default().to_le_bytes());
         for name in [self.outcome.name(), self.cause.name()] {
             hasher.update(name.as_bytes()).update(&[0]);
         }
-        for ConsentedRecord { consent, record } in &self.shared {
-            hasher.update(&consent.to_le_bytes()).update(&record.get());
+        for ConsentedRecord { consent_id, record_hash } in &self.consented_records {
+            hasher.update(&consent_id.to_le_bytes()).update(&record_hash.get());
         }
         DecisionHash::new(hasher.finalize().into())
     }
@@ -189,7 +199,7 @@ impl Decider {
         if let Some(name) = policy.reason_texts.keys().find(|name| schema.index_of(name).is_none()) {
             return Err(FileError::in_field(format!("words.{name}"), "no model uses this feature"));
         }
-        let shared = policy.sources.iter().flat_map(|source| &source.features);
+        let shared = policy.trusted_data_sources.iter().flat_map(|source| &source.features);
         if let Some(name) = shared.into_iter().find(|name| schema.index_of(name).is_none()) {
             return Err(FileError::in_field("sources.features", format!("no model uses '{name}'")));
         }
@@ -215,21 +225,21 @@ impl Decider {
     pub fn decide(&self, request: &DecisionRequest, scratch: &mut ScorerScratch) -> Decision<'_> {
         let hash = request.features.hash(&self.schema);
         let subject =
-            request.subject.map_or_else(|| hash.get().to_vec(), |subject| subject.as_bytes().to_vec());
+            request.applicant_id.map_or_else(|| hash.get().to_vec(), |subject| subject.as_bytes().to_vec());
         let champion = (&self.champion, self.policy.bands.as_slice());
         let challenger = self.policy.challenger.as_ref().zip(self.challenger.as_ref());
         let challenger_decides = challenger.is_some_and(|(terms, scorer)| {
-            is_assigned_to_challenger(terms.share, scorer.model().hash(), &subject)
+            is_assigned_to_challenger(terms.application_share, scorer.model().hash(), &subject)
         });
         let challenger = challenger.map(|(terms, scorer)| (scorer, terms.bands.as_slice()));
         let (deciding, shadowing) = match challenger {
             Some(challenger) if challenger_decides => (challenger, Some(champion)),
             challenger => (champion, challenger),
         };
-        let shadow = shadowing.map(|(scorer, bands)| {
+        let shadow_result = shadowing.map(|(scorer, bands)| {
             let score = scorer.score(request.features, scratch);
             ShadowResult {
-                model: scorer.model().hash(),
+                model_hash: scorer.model().hash(),
                 score,
                 outcome: band_for_score(bands, score).outcome,
             }
@@ -240,38 +250,38 @@ impl Decider {
         let unseen = scorer.out_of_range_features(scratch);
         let (outcome, cause) = self.evaluate_policy(request, band, !unseen.is_empty());
         let limit = band.limit.map(|limit| match outcome {
-            PolicyOutcome::Approve => limit.min(self.policy.automatic_up_to),
+            PolicyOutcome::Approve => limit.min(self.policy.auto_approval_limit),
             PolicyOutcome::Refer | PolicyOutcome::Refuse => limit,
         });
         let strongest = scorer.strongest_contributions(
             scratch,
             score_direction_for_outcome(bands, band.outcome),
-            self.policy.reasons,
+            self.policy.reported_reason_count,
         );
         Decision {
             outcome,
             cause,
             score,
             scale: scorer.model().score_scale(),
-            band: &band.name,
+            score_band_name: &band.name,
             limit: limit.filter(|_| outcome != PolicyOutcome::Refuse),
             annual_rate: band.annual_rate.filter(|_| outcome != PolicyOutcome::Refuse),
-            periods: band.periods.filter(|_| outcome != PolicyOutcome::Refuse),
+            repayment_periods: band.repayment_periods.filter(|_| outcome != PolicyOutcome::Refuse),
             reasons: strongest
                 .iter()
                 .map(|contribution| {
                     self.build_reason(request.features, contribution.feature, contribution.points)
                 })
                 .collect(),
-            unseen: unseen
+            unseen_value_features: unseen
                 .iter()
                 .filter_map(|index| Some(self.schema.features().get(*index)?.name.as_str()))
                 .collect(),
-            model: scorer.model().hash(),
-            features: hash,
-            policy: self.policy.hash,
-            shared: request.shared.to_vec(),
-            shadow,
+            model_hash: scorer.model().hash(),
+            features_hash: hash,
+            policy_hash: self.policy.hash,
+            consented_records: request.consented_records.to_vec(),
+            shadow_result,
         }
     }
 
@@ -281,24 +291,26 @@ impl Decider {
         band: &ScoreBand,
         has_unseen: bool,
     ) -> (PolicyOutcome, OutcomeCause) {
-        if request.is_stopped || self.policy.is_stopped {
-            return (PolicyOutcome::Refer, OutcomeCause::Stopped);
+        if request.is_auto_decision_stopped || self.policy.is_auto_decision_stopped {
+            return (PolicyOutcome::Refer, OutcomeCause::AutoDecisionsStopped);
         }
         if band.outcome != PolicyOutcome::Approve {
-            return (band.outcome, OutcomeCause::Score);
+            return (band.outcome, OutcomeCause::ScoreBand);
         }
-        if has_unseen && self.policy.refers_unseen {
-            return (PolicyOutcome::Refer, OutcomeCause::Unseen);
+        if has_unseen && self.policy.refers_unseen_values {
+            return (PolicyOutcome::Refer, OutcomeCause::UnseenFeatureValue);
         }
         match request.amount {
             Some(amount) if band.limit.is_some_and(|limit| amount > limit) => {
-                (PolicyOutcome::Refer, OutcomeCause::AboveLimit)
+                (PolicyOutcome::Refer, OutcomeCause::AboveBandLimit)
             }
-            Some(amount) if amount > self.policy.automatic_up_to => {
-                (PolicyOutcome::Refer, OutcomeCause::AboveAutomatic)
+            Some(amount) if amount > self.policy.auto_approval_limit => {
+                (PolicyOutcome::Refer, OutcomeCause::AboveAutoApprovalLimit)
             }
-            Some(_) | None if request.is_sandbox_full => (PolicyOutcome::Refer, OutcomeCause::Sandbox),
-            Some(_) | None => (PolicyOutcome::Approve, OutcomeCause::Score),
+            Some(_) | None if request.is_trial_limit_reached => {
+                (PolicyOutcome::Refer, OutcomeCause::TrialLimitReached)
+            }
+            Some(_) | None => (PolicyOutcome::Approve, OutcomeCause::ScoreBand),
         }
     }
 
@@ -316,7 +328,7 @@ impl Decider {
 
 /// Returns the band of a score. One always exists, because the last band is unbounded.
 fn band_for_score(bands: &[ScoreBand], score: Points) -> &ScoreBand {
-    &bands[bands.partition_point(|band| band.below.is_some_and(|below| below <= score))]
+    &bands[bands.partition_point(|band| band.upper_bound.is_some_and(|below| below <= score))]
 }
 
 /// Returns the direction in which a feature must have moved the score to support the outcome: up, down, or
@@ -346,7 +358,7 @@ impl FeatureSchema {
     pub fn format_value(&self, features: &FeatureValues, index: usize) -> String {
         let value = features.values()[index];
         match &self.features()[index].kind {
-            FeatureKind::Number | FeatureKind::Code => value.to_string(),
+            FeatureKind::Number | FeatureKind::CategoryCode => value.to_string(),
             FeatureKind::OneOf(texts) => {
                 let text = value.category_code().and_then(|code| texts.get(usize::try_from(code).ok()?));
                 text.cloned().unwrap_or_else(|| value.to_string())

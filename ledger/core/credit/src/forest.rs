@@ -41,10 +41,10 @@ pub(crate) enum SplitCondition {
 #[derive(Clone, Copy, Debug)]
 struct TreeNode {
     threshold: i64,
-    deltas: [i64; 2],
-    next: [u32; 2],
-    feature: u16,
-    rule: u8,
+    child_score_deltas: [i64; 2],
+    child_indices: [u32; 2],
+    feature_index: u16,
+    split_flags: u8,
 }
 
 const MISSING_GOES_LEFT_FLAG: u8 = 1;
@@ -58,8 +58,8 @@ const LEAF_MARKER: u32 = 1 << 31;
 pub(crate) struct Forest {
     nodes: Vec<TreeNode>,
     roots: Vec<u32>,
-    categories: Vec<u32>,
-    base: i64,
+    category_bit_sets: Vec<u32>,
+    base_score: i64,
 }
 
 /// The maximum number of nodes over all trees: that of a maximum-size model with 4,096 leaves per tree.
@@ -68,7 +68,7 @@ pub(crate) const NODES_MAX: usize = 1 << 22;
 impl Forest {
     /// Adds an expected value to the base score.
     pub(crate) fn add_to_base(&mut self, delta: Points) {
-        self.base += delta.get();
+        self.base_score += delta.get();
     }
 
     /// Returns the number of nodes, which is also the index of the next node to be added.
@@ -83,8 +83,8 @@ impl Forest {
 
     /// Stores a set of categories, given as a bit set.
     pub(crate) fn store_categories(&mut self, words: &[u32]) -> SplitCondition {
-        let first = to_u32(self.categories.len());
-        self.categories.extend(words);
+        let first = to_u32(self.category_bit_sets.len());
+        self.category_bit_sets.extend(words);
         SplitCondition::InSet { first, words: to_u32(words.len()) }
     }
 
@@ -92,11 +92,11 @@ impl Forest {
     /// test.
     pub(crate) fn push(
         &mut self,
-        feature: u16,
+        feature_index: u16,
         condition: SplitCondition,
         children: [(NodeChild, Points); 2],
     ) {
-        let (threshold, rule) = match condition {
+        let (threshold, split_flags) = match condition {
             SplitCondition::AtMost { threshold, missing_left, zero_left } => {
                 let missing = if missing_left { MISSING_GOES_LEFT_FLAG } else { 0 };
                 (threshold, missing | if zero_left { ZERO_GOES_LEFT_FLAG } else { 0 })
@@ -105,32 +105,32 @@ impl Forest {
                 ((i64::from(first) << 32) | i64::from(words), CATEGORY_SPLIT_FLAG)
             }
         };
-        let next = children.map(|(child, _)| match child {
+        let child_indices = children.map(|(child, _)| match child {
             NodeChild::Node(node_index) => node_index,
             NodeChild::Leaf => LEAF_MARKER,
         });
         self.nodes.push(TreeNode {
             threshold,
-            deltas: children.map(|(_, delta)| delta.get()),
-            next,
-            feature,
-            rule,
+            child_score_deltas: children.map(|(_, delta)| delta.get()),
+            child_indices,
+            feature_index,
+            split_flags,
         });
     }
 
     /// Sums the trees for a row of keys, and adds each feature's contribution to `contributions`.
     pub(crate) fn sum_trees(&self, row: &[i64], contributions: &mut [i64]) -> i64 {
-        let mut sum = self.base;
+        let mut sum = self.base_score;
         for root in &self.roots {
             let mut position = *root;
             while position & LEAF_MARKER == 0 {
                 let node = &self.nodes[to_usize(position)];
-                let feature = usize::from(node.feature);
+                let feature = usize::from(node.feature_index);
                 let side = usize::from(!self.goes_left(node, row[feature]));
-                let delta = node.deltas[side];
+                let delta = node.child_score_deltas[side];
                 contributions[feature] = contributions[feature].saturating_add(delta);
                 sum += delta;
-                position = node.next[side];
+                position = node.child_indices[side];
             }
         }
         sum
@@ -138,11 +138,11 @@ impl Forest {
 
     #[inline]
     fn goes_left(&self, node: &TreeNode, key: i64) -> bool {
-        if node.rule & CATEGORY_SPLIT_FLAG != 0 {
+        if node.split_flags & CATEGORY_SPLIT_FLAG != 0 {
             return self.is_in_set(node.threshold, key);
         }
         let special = if key == i64::MIN { MISSING_GOES_LEFT_FLAG } else { ZERO_GOES_LEFT_FLAG };
-        if key == i64::MIN || key == 0 { node.rule & special != 0 } else { key <= node.threshold }
+        if key == i64::MIN || key == 0 { node.split_flags & special != 0 } else { key <= node.threshold }
     }
 
     fn is_in_set(&self, set: i64, code: i64) -> bool {
@@ -151,7 +151,8 @@ impl Forest {
         if code < 0 || word >= words {
             return false;
         }
-        let word = usize::try_from(first + word).ok().and_then(|position| self.categories.get(position));
+        let word =
+            usize::try_from(first + word).ok().and_then(|position| self.category_bit_sets.get(position));
         word.is_some_and(|word| word >> (code & 31) & 1 == 1)
     }
 }

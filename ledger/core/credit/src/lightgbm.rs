@@ -26,10 +26,10 @@ pub const TREES_MAX: usize = 1_000;
 pub(crate) struct LightGbmFile {
     pub(crate) features: Vec<Feature>,
     pub(crate) forest: Forest,
-    pub(crate) output: OutputTransform,
-    pub(crate) trees: usize,
+    pub(crate) output_transform: OutputTransform,
+    pub(crate) tree_count: usize,
     /// Whether the score is the mean of the trees rather than their sum.
-    pub(crate) is_mean: bool,
+    pub(crate) averages_trees: bool,
     pub(crate) version: String,
 }
 
@@ -45,40 +45,40 @@ pub(crate) fn read(text: &str) -> Result<LightGbmFile, FileError> {
     let mut features = header.parse_features()?;
     let mut forest = Forest::default();
     let mut categorical_use = vec![None; features.len()];
-    let mut trees = 0;
+    let mut tree_count = 0;
     while lines.peek().is_some_and(|line| line.text.starts_with("Tree=")) {
-        if trees == TREES_MAX {
+        if tree_count == TREES_MAX {
             return Err(FileError::for_whole_file(format!(
                 "the model exceeds the limit of {TREES_MAX} trees"
             )));
         }
         tree::read(&mut lines, &mut forest, &mut categorical_use)?;
-        trees += 1;
+        tree_count += 1;
         lines.skip_empty();
     }
-    check_complete(&lines, trees, &header)?;
+    check_complete(&lines, tree_count, &header)?;
     for (feature, is_category) in features.iter_mut().zip(&categorical_use) {
         match (is_category, &feature.kind) {
-            (Some(true), FeatureKind::Number) => feature.kind = FeatureKind::Code,
-            (Some(false), FeatureKind::Code) => {
+            (Some(true), FeatureKind::Number) => feature.kind = FeatureKind::CategoryCode,
+            (Some(false), FeatureKind::CategoryCode) => {
                 let message = "is a category in feature_infos, but a tree compares it as a number";
                 return Err(FileError::in_field(&feature.name, message));
             }
-            (Some(_) | None, FeatureKind::Number | FeatureKind::Code | FeatureKind::OneOf(_)) => {}
+            (Some(_) | None, FeatureKind::Number | FeatureKind::CategoryCode | FeatureKind::OneOf(_)) => {}
         }
     }
     let pandas_categories = read_trailer(&mut lines, &header.version)?;
     if let Some((line, json)) = pandas_categories {
         assign_category_names(line, json, &mut features)?;
     }
-    let LightGbmHeader { output, is_mean, version, .. } = header;
-    Ok(LightGbmFile { features, forest, output, trees, is_mean, version })
+    let LightGbmHeader { output_transform, averages_trees, version, .. } = header;
+    Ok(LightGbmFile { features, forest, output_transform, tree_count, averages_trees, version })
 }
 
 /// Checks for truncation: a truncated file has fewer trees than it declares, or no end marker.
 fn check_complete(lines: &NumberedLines, trees: usize, header: &LightGbmHeader) -> Result<(), FileError> {
-    if header.trees.is_some_and(|declared| declared != trees) {
-        let declared = header.trees.unwrap_or_default();
+    if header.tree_count.is_some_and(|declared| declared != trees) {
+        let declared = header.tree_count.unwrap_or_default();
         let message =
             format!("the file is truncated or modified: it declares {declared} trees but contains {trees}");
         return Err(FileError::in_field("tree_sizes", message));
@@ -145,7 +145,7 @@ fn assign_category_names(line: usize, json: &str, features: &mut [Feature]) -> R
     if lists.is_empty() {
         return Ok(());
     }
-    let categorical = features.iter_mut().filter(|feature| feature.kind == FeatureKind::Code);
+    let categorical = features.iter_mut().filter(|feature| feature.kind == FeatureKind::CategoryCode);
     let categorical: Vec<&mut Feature> = categorical.collect();
     if categorical.len() != lists.len() {
         let message = format!(

@@ -60,8 +60,14 @@ impl Model {
         let hash = FileHash::of_bytes(bytes);
         let text = &*decode_text(bytes)?;
         if lightgbm::is_lightgbm(text) {
-            let lightgbm::LightGbmFile { features, forest, output, trees, is_mean, version } =
-                lightgbm::read(text)?;
+            let lightgbm::LightGbmFile {
+                features,
+                forest,
+                output_transform: output,
+                tree_count: trees,
+                averages_trees: is_mean,
+                version,
+            } = lightgbm::read(text)?;
             let body = ModelBody::Trees { forest, output, trees, is_mean, version };
             return Ok(Model { hash, name: None, features, body });
         }
@@ -146,7 +152,7 @@ pub(crate) fn decode_text(bytes: &[u8]) -> Result<Cow<'_, str>, FileError> {
 #[derive(Clone, Debug)]
 pub struct Scorer {
     model: Model,
-    sources: Vec<FeatureMapping>,
+    feature_mappings: Vec<FeatureMapping>,
     /// The minimum and maximum key of each feature in training.
     training_range: Vec<(i64, i64)>,
 }
@@ -155,22 +161,22 @@ pub struct Scorer {
 #[derive(Clone, Debug)]
 struct FeatureMapping {
     schema_index: usize,
-    reading: FeatureConversion,
+    conversion: FeatureConversion,
 }
 
 #[derive(Clone, Debug)]
 enum FeatureConversion {
     Number,
-    Code,
+    CategoryCode,
     /// The model's own code for each value in the schema. A value that only another model knows is treated as
     /// missing.
-    Listed(Vec<i64>),
+    MappedCategories(Vec<i64>),
 }
 
 /// Reusable working memory for a [`Scorer`].
 #[derive(Clone, Default, Debug)]
 pub struct ScorerScratch {
-    row: Vec<i64>,
+    feature_values: Vec<i64>,
     contributions: Vec<i64>,
 }
 
@@ -189,27 +195,27 @@ impl Scorer {
     pub fn new(model: Model, schema: &FeatureSchema) -> Option<Scorer> {
         let source = |feature: &Feature| {
             let schema_index = schema.index_of(&feature.name)?;
-            let reading = match (&feature.kind, &schema.features().get(schema_index)?.kind) {
+            let conversion = match (&feature.kind, &schema.features().get(schema_index)?.kind) {
                 (FeatureKind::Number, _) => FeatureConversion::Number,
-                (FeatureKind::Code, _) => FeatureConversion::Code,
+                (FeatureKind::CategoryCode, _) => FeatureConversion::CategoryCode,
                 (FeatureKind::OneOf(model_values), FeatureKind::OneOf(schema_values)) => {
                     let code = |text: &String| model_values.iter().position(|value| value == text);
                     let code = |text| code(text).and_then(|code| i64::try_from(code).ok());
-                    FeatureConversion::Listed(
+                    FeatureConversion::MappedCategories(
                         schema_values.iter().map(|text| code(text).unwrap_or(i64::MIN)).collect(),
                     )
                 }
-                (FeatureKind::OneOf(_), FeatureKind::Number | FeatureKind::Code) => return None,
+                (FeatureKind::OneOf(_), FeatureKind::Number | FeatureKind::CategoryCode) => return None,
             };
-            Some(FeatureMapping { schema_index, reading })
+            Some(FeatureMapping { schema_index, conversion })
         };
-        let sources = model.features.iter().map(source).collect::<Option<_>>()?;
+        let feature_mappings = model.features.iter().map(source).collect::<Option<_>>()?;
         let training_range = model.features.iter().map(|feature| match feature.training_range {
             Some((low, high)) => (low.comparison_key(), high.comparison_key()),
             None => (i64::MIN, i64::MAX),
         });
         let training_range = training_range.collect();
-        Some(Scorer { model, sources, training_range })
+        Some(Scorer { model, feature_mappings, training_range })
     }
 
     /// Returns the model.
@@ -221,26 +227,26 @@ impl Scorer {
     /// and [`Self::out_of_range_features`].
     pub fn score(&self, features: &FeatureValues, scratch: &mut ScorerScratch) -> Points {
         let values = features.values();
-        scratch.row.clear();
-        scratch.row.extend(self.sources.iter().map(|source| {
+        scratch.feature_values.clear();
+        scratch.feature_values.extend(self.feature_mappings.iter().map(|source| {
             let value = values.get(source.schema_index).copied().unwrap_or(FeatureValue::MISSING);
-            match &source.reading {
+            match &source.conversion {
                 FeatureConversion::Number => value.comparison_key(),
-                FeatureConversion::Code => value.category_code().map_or(i64::MIN, i64::from),
-                FeatureConversion::Listed(codes) => {
+                FeatureConversion::CategoryCode => value.category_code().map_or(i64::MIN, i64::from),
+                FeatureConversion::MappedCategories(codes) => {
                     let code = value.category_code().and_then(|code| codes.get(usize::try_from(code).ok()?));
                     code.copied().unwrap_or(i64::MIN)
                 }
             }
         }));
         scratch.contributions.clear();
-        scratch.contributions.resize(self.sources.len(), 0);
+        scratch.contributions.resize(self.feature_mappings.len(), 0);
         match &self.model.body {
             ModelBody::Scorecard(card) => {
-                Points::new(card.total_score(&scratch.row, &mut scratch.contributions))
+                Points::new(card.total_score(&scratch.feature_values, &mut scratch.contributions))
             }
             ModelBody::Trees { forest, output: transform, trees, is_mean, .. } => {
-                let sum = forest.sum_trees(&scratch.row, &mut scratch.contributions);
+                let sum = forest.sum_trees(&scratch.feature_values, &mut scratch.contributions);
                 let count = i64::try_from(*trees).unwrap_or(1).max(1);
                 sum_to_score(Points::new(if *is_mean { sum / count } else { sum }), *transform)
             }
@@ -271,7 +277,7 @@ impl Scorer {
         }
         let to_contribution = |(_, index): (i64, usize)| {
             let points = Points::new(*scratch.contributions.get(index)?);
-            Some(Contribution { feature: self.sources.get(index)?.schema_index, points })
+            Some(Contribution { feature: self.feature_mappings.get(index)?.schema_index, points })
         };
         found.into_iter().filter_map(to_contribution).collect()
     }
@@ -280,8 +286,8 @@ impl Scorer {
     /// range.
     pub fn out_of_range_features(&self, scratch: &ScorerScratch) -> Vec<usize> {
         let is_outside = |key: i64, (low, high): (i64, i64)| key != i64::MIN && (key < low || key > high);
-        let pairs = scratch.row.iter().zip(&self.training_range).enumerate();
+        let pairs = scratch.feature_values.iter().zip(&self.training_range).enumerate();
         let outside = pairs.filter(|(_, (key, training_range))| is_outside(**key, **training_range));
-        outside.filter_map(|(index, _)| Some(self.sources.get(index)?.schema_index)).collect()
+        outside.filter_map(|(index, _)| Some(self.feature_mappings.get(index)?.schema_index)).collect()
     }
 }

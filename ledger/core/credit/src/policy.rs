@@ -90,7 +90,7 @@ pub struct ScoreBand {
     /// The band's name. Defaults to its 1-based number.
     pub name: String,
     /// The exclusive upper bound of the scores. The last band has none.
-    pub below: Option<Points>,
+    pub upper_bound: Option<Points>,
     /// The outcome.
     pub outcome: PolicyOutcome,
     /// The maximum amount that may be lent.
@@ -98,7 +98,7 @@ pub struct ScoreBand {
     /// The interest rate in percent per year.
     pub annual_rate: Option<Percent>,
     /// The number of the product's repayment periods.
-    pub periods: Option<u32>,
+    pub repayment_periods: Option<u32>,
 }
 
 /// A second model that decides a share of the applications, or runs only in shadow mode.
@@ -107,7 +107,7 @@ pub struct Challenger {
     /// The model's file name or hash.
     pub model: String,
     /// The share of applications that it decides. Zero in shadow mode.
-    pub share: Percent,
+    pub application_share: Percent,
     /// The bands that map its scores to outcomes.
     pub bands: Vec<ScoreBand>,
 }
@@ -116,9 +116,9 @@ pub struct Challenger {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct TrialApprovalLimits {
     /// The maximum number of approvals.
-    pub approvals: u32,
+    pub approval_count_max: u32,
     /// The maximum total amount approved.
-    pub amount: Money,
+    pub total_amount_max: Money,
     /// The last business date of the trial, inclusive.
     pub last_day: Option<Day>,
 }
@@ -137,23 +137,23 @@ pub struct Policy {
     /// The bands that map the model's scores to outcomes.
     pub bands: Vec<ScoreBand>,
     /// The maximum amount that is approved automatically.
-    pub automatic_up_to: Money,
+    pub auto_approval_limit: Money,
     /// Whether all applications are referred for manual review.
-    pub is_stopped: bool,
+    pub is_auto_decision_stopped: bool,
     /// A file whose presence causes all applications to be referred for manual review.
     pub stop_file: Option<String>,
     /// Whether a value that the model did not encounter in training causes a referral for manual review.
-    pub refers_unseen: bool,
+    pub refers_unseen_values: bool,
     /// The number of reasons reported for a decision.
-    pub reasons: usize,
+    pub reported_reason_count: usize,
     /// The user-facing description of each feature's contribution.
     pub reason_texts: BTreeMap<String, String>,
     /// The challenger model.
     pub challenger: Option<Challenger>,
     /// The approval limits while the model is on trial.
-    pub sandbox: Option<TrialApprovalLimits>,
+    pub trial_limits: Option<TrialApprovalLimits>,
     /// The third parties that supply data.
-    pub sources: Vec<TrustedDataSource>,
+    pub trusted_data_sources: Vec<TrustedDataSource>,
     /// For each restricted feature, the index of the only source that may supply it. This is looked up for
     /// every feature of every application.
     source_by_feature: BTreeMap<String, usize>,
@@ -257,13 +257,13 @@ impl Policy {
                 format!("{} is not an ISO 4217 currency number, such as 156 for the yuan", file.ledger);
             return Err(FileError::in_field("ledger", message));
         };
-        let reasons = file.reasons.unwrap_or(4);
-        if reasons > SCORE_BANDS_MAX {
+        let reported_reason_count = file.reasons.unwrap_or(4);
+        if reported_reason_count > SCORE_BANDS_MAX {
             return Err(FileError::in_field("reasons", format!("must be at most {SCORE_BANDS_MAX}")));
         }
         let challenger = file.challenger.map(|config| parse_challenger(&config)).transpose()?;
-        let sources = parse_fact_sources(file.sources)?;
-        let indexed_sources = sources.iter().enumerate();
+        let trusted_data_sources = parse_fact_sources(file.sources)?;
+        let indexed_sources = trusted_data_sources.iter().enumerate();
         let source_by_feature = indexed_sources
             .flat_map(|(index, source)| source.features.iter().map(move |name| (name.clone(), index)));
         Ok(Policy {
@@ -273,21 +273,21 @@ impl Policy {
             currency,
             model: file.model,
             bands: parse_bands("bands", &file.bands)?,
-            automatic_up_to: parse_money("automatic_up_to", &file.automatic_up_to)?,
-            is_stopped: file.stopped,
+            auto_approval_limit: parse_money("automatic_up_to", &file.automatic_up_to)?,
+            is_auto_decision_stopped: file.stopped,
             stop_file: file.stop_file,
-            refers_unseen: file.unseen == UnseenValueAction::Refer,
-            reasons,
+            refers_unseen_values: file.unseen == UnseenValueAction::Refer,
+            reported_reason_count,
             reason_texts: file.words,
             challenger,
-            sandbox: file.sandbox.map(|config| parse_sandbox_limits(&config)).transpose()?,
-            sources,
+            trial_limits: file.sandbox.map(|config| parse_sandbox_limits(&config)).transpose()?,
+            trusted_data_sources,
         })
     }
 
     /// Returns the only source that may supply a feature, if it is restricted.
     pub fn required_source_of(&self, feature: &str) -> Option<&TrustedDataSource> {
-        self.sources.get(*self.source_by_feature.get(feature)?)
+        self.trusted_data_sources.get(*self.source_by_feature.get(feature)?)
     }
 }
 
@@ -296,8 +296,12 @@ fn parse_sandbox_limits(config: &SandboxConfig) -> Result<TrialApprovalLimits, F
     if last_day == Some(None) {
         return Err(FileError::in_field("sandbox.last_day", "must be a date such as \"2026-12-31\""));
     }
-    let amount = parse_money("sandbox.amount", &config.amount)?;
-    Ok(TrialApprovalLimits { approvals: config.approvals, amount, last_day: last_day.flatten() })
+    let total_amount_max = parse_money("sandbox.amount", &config.amount)?;
+    Ok(TrialApprovalLimits {
+        approval_count_max: config.approvals,
+        total_amount_max,
+        last_day: last_day.flatten(),
+    })
 }
 
 fn parse_fact_sources(config: Vec<SourceConfig>) -> Result<Vec<TrustedDataSource>, FileError> {
@@ -317,7 +321,7 @@ fn parse_fact_sources(config: Vec<SourceConfig>) -> Result<Vec<TrustedDataSource
         if features.is_empty() || features.iter().any(is_taken) {
             return reject("features", "is empty, or contains a feature of another source");
         }
-        sources.push(TrustedDataSource { name, key, purpose, features });
+        sources.push(TrustedDataSource { name, public_key: key, consent_purpose: purpose, features });
     }
     Ok(sources)
 }
@@ -329,7 +333,7 @@ fn parse_challenger(config: &ChallengerConfig) -> Result<Challenger, FileError> 
     };
     Ok(Challenger {
         model: config.model.clone(),
-        share,
+        application_share: share,
         bands: parse_bands("challenger.bands", &config.bands)?,
     })
 }
@@ -362,7 +366,7 @@ fn parse_bands(field: &str, config: &[BandConfig]) -> Result<Vec<ScoreBand>, Fil
                 None => return reject(index, "below", "is not a score"),
             },
         };
-        if bands.last().is_some_and(|before| below.is_some_and(|below| before.below >= Some(below))) {
+        if bands.last().is_some_and(|before| below.is_some_and(|below| before.upper_bound >= Some(below))) {
             return reject(index, "below", "must be greater than that of the previous band");
         }
         let name = |name: &str| format!("{field}[{index}].{name}");
@@ -380,11 +384,11 @@ fn parse_bands(field: &str, config: &[BandConfig]) -> Result<Vec<ScoreBand>, Fil
         }
         bands.push(ScoreBand {
             name: band.name.clone().unwrap_or_else(|| (index + 1).to_string()),
-            below,
+            upper_bound: below,
             outcome: band.decision,
             limit,
             annual_rate: annual_rate.flatten(),
-            periods: band.periods,
+            repayment_periods: band.periods,
         });
     }
     Ok(bands)

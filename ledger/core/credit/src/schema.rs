@@ -23,7 +23,7 @@ pub enum FeatureKind {
     /// A number.
     Number,
     /// A category code: an integer, where a negative value means "none".
-    Code,
+    CategoryCode,
     /// One of these named values.
     OneOf(Vec<String>),
 }
@@ -53,7 +53,7 @@ pub enum FeatureInput<'a> {
     /// A boolean, treated as 1 or 0.
     Boolean(bool),
     /// A list or an object.
-    Other,
+    ListOrObject,
 }
 
 /// The reason why a feature is invalid.
@@ -62,9 +62,9 @@ pub enum FeatureErrorKind {
     /// No model uses the feature.
     Unknown,
     /// The feature was not provided.
-    Absent,
+    NotProvided,
     /// The value is marked as unknown, but the model requires one.
-    Required,
+    ValueRequired,
     /// The feature was provided more than once.
     Duplicate,
     /// The value is not a number.
@@ -72,25 +72,25 @@ pub enum FeatureErrorKind {
     /// The value exceeds the range of a double.
     TooLarge(String),
     /// The value is not an integer, as a category code must be.
-    NotACode(String),
+    NotACategoryCode(String),
     /// The value is not one of the listed values.
     NotListed(String, Vec<String>),
     /// The feature must come from this source, in a signed record.
-    MustBeShared(String),
+    RequiresSignedRecord(String),
 }
 
 impl fmt::Display for FeatureErrorKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Unknown => f.write_str("no model uses this feature"),
-            Self::Absent => f.write_str("is missing; use null if the value is unknown"),
-            Self::Required => f.write_str("the scorecard has no points for a missing value"),
+            Self::NotProvided => f.write_str("is missing; use null if the value is unknown"),
+            Self::ValueRequired => f.write_str("the scorecard has no points for a missing value"),
             Self::Duplicate => f.write_str("is specified twice"),
             Self::NotANumber(text) => {
                 write!(f, "'{text}' is not a number; use digits and a decimal point, as in 1234.5")
             }
             Self::TooLarge(text) => write!(f, "'{text}' is out of range"),
-            Self::NotACode(text) => {
+            Self::NotACategoryCode(text) => {
                 write!(f, "'{text}' is not a category code, which must be an integer")
             }
             Self::NotListed(text, allowed) => {
@@ -98,7 +98,7 @@ impl fmt::Display for FeatureErrorKind {
                 let ellipsis = if allowed.len() > first.len() { ", ..." } else { "" };
                 write!(f, "'{text}' is not one of {}{ellipsis}", first.join(", "))
             }
-            Self::MustBeShared(source) => {
+            Self::RequiresSignedRecord(source) => {
                 write!(f, "must come in a record signed by '{source}'; use null if nothing is shared")
             }
         }
@@ -134,7 +134,7 @@ pub enum SchemaError {
     /// The feature is a number in one model and a category in another.
     KindMismatch(String),
     /// The models require more than [`FEATURES_MAX`] features in total.
-    TooMany(usize),
+    TooManyFeatures(usize),
 }
 
 impl fmt::Display for SchemaError {
@@ -143,7 +143,7 @@ impl fmt::Display for SchemaError {
             Self::KindMismatch(name) => {
                 write!(f, "{name}: is a number for one model and a category for another")
             }
-            Self::TooMany(count) => {
+            Self::TooManyFeatures(count) => {
                 write!(
                     f,
                     "the models require {count} features in total; at most {FEATURES_MAX} are supported"
@@ -170,7 +170,7 @@ impl FeatureSchema {
             }
         }
         if by_name.len() > FEATURES_MAX {
-            return Err(SchemaError::TooMany(by_name.len()));
+            return Err(SchemaError::TooManyFeatures(by_name.len()));
         }
         let mut features: Vec<Feature> = by_name.into_values().collect();
         let mut hasher = blake3::Hasher::new();
@@ -205,22 +205,24 @@ impl FeatureSchema {
             (_, FeatureInput::Missing) => FeatureValue::MISSING,
             (FeatureKind::OneOf(texts), input) => category_index(texts, input)?,
             (
-                FeatureKind::Number | FeatureKind::Code,
+                FeatureKind::Number | FeatureKind::CategoryCode,
                 FeatureInput::Number(text) | FeatureInput::Text(text),
             ) => parse_number(text)?,
-            (FeatureKind::Number | FeatureKind::Code, FeatureInput::Boolean(flag)) => {
+            (FeatureKind::Number | FeatureKind::CategoryCode, FeatureInput::Boolean(flag)) => {
                 FeatureValue::from_integer(u32::from(flag))
             }
-            (FeatureKind::Number | FeatureKind::Code, FeatureInput::Other) => {
+            (FeatureKind::Number | FeatureKind::CategoryCode, FeatureInput::ListOrObject) => {
                 return Err(FeatureErrorKind::NotANumber("a list or an object".into()));
             }
         };
         if value.is_missing() && !feature.may_be_missing {
-            return Err(FeatureErrorKind::Required);
+            return Err(FeatureErrorKind::ValueRequired);
         }
-        if feature.kind == FeatureKind::Code && value >= FeatureValue::ZERO && value.category_code().is_none()
+        if feature.kind == FeatureKind::CategoryCode
+            && value >= FeatureValue::ZERO
+            && value.category_code().is_none()
         {
-            return Err(FeatureErrorKind::NotACode(value.to_string()));
+            return Err(FeatureErrorKind::NotACategoryCode(value.to_string()));
         }
         Ok(value)
     }
@@ -229,12 +231,13 @@ impl FeatureSchema {
 /// Merges two models' definitions of the same feature.
 fn merge_feature(merged: &mut Feature, other: &Feature) -> Result<(), SchemaError> {
     match (&mut merged.kind, &other.kind) {
-        (FeatureKind::Number, FeatureKind::Number) | (FeatureKind::Code, FeatureKind::Code) => {}
+        (FeatureKind::Number, FeatureKind::Number)
+        | (FeatureKind::CategoryCode, FeatureKind::CategoryCode) => {}
         (FeatureKind::OneOf(texts), FeatureKind::OneOf(other_texts)) => {
             let new: Vec<String> = other_texts.iter().filter(|text| !texts.contains(text)).cloned().collect();
             texts.extend(new);
         }
-        (FeatureKind::Number | FeatureKind::Code | FeatureKind::OneOf(_), _) => {
+        (FeatureKind::Number | FeatureKind::CategoryCode | FeatureKind::OneOf(_), _) => {
             return Err(SchemaError::KindMismatch(merged.name.clone()));
         }
     }
@@ -258,11 +261,14 @@ fn category_index(texts: &[String], input: FeatureInput) -> Result<FeatureValue,
     let text = match input {
         FeatureInput::Number(text) | FeatureInput::Text(text) => text,
         FeatureInput::Boolean(flag) => ["false", "true"][usize::from(flag)],
-        FeatureInput::Missing | FeatureInput::Other => "a list or an object",
+        FeatureInput::Missing | FeatureInput::ListOrObject => "a list or an object",
     };
     let index = texts.binary_search_by(|one| one.as_str().cmp(text)).ok().or_else(|| match input {
         FeatureInput::Boolean(_) => texts.iter().position(|one| one.eq_ignore_ascii_case(text)),
-        FeatureInput::Missing | FeatureInput::Number(_) | FeatureInput::Text(_) | FeatureInput::Other => {
+        FeatureInput::Missing
+        | FeatureInput::Number(_)
+        | FeatureInput::Text(_)
+        | FeatureInput::ListOrObject => {
             let value = FeatureValue::parse(text).ok()?;
             texts.iter().position(|one| FeatureValue::parse(one) == Ok(value))
         }
@@ -301,7 +307,7 @@ impl FeatureValues {
 #[derive(Debug)]
 pub struct FeatureReader<'s> {
     schema: &'s FeatureSchema,
-    order: Vec<usize>,
+    previous_input_order: Vec<usize>,
     provided_count: usize,
     values: Vec<Option<FeatureValue>>,
     errors: Vec<InvalidFeature>,
@@ -317,17 +323,26 @@ impl<'s> FeatureReader<'s> {
     }
 
     /// Creates a reader that starts from the input [order](FeatureReader::into_input_order) of an earlier reader.
-    pub fn with_input_order(schema: &'s FeatureSchema, mut order: Vec<usize>) -> FeatureReader<'s> {
+    pub fn with_input_order(
+        schema: &'s FeatureSchema,
+        mut previous_input_order: Vec<usize>,
+    ) -> FeatureReader<'s> {
         let count = schema.features.len();
-        if order.len() != count || order.iter().any(|index| *index >= count) {
-            order = (0..count).collect();
+        if previous_input_order.len() != count || previous_input_order.iter().any(|index| *index >= count) {
+            previous_input_order = (0..count).collect();
         }
-        FeatureReader { schema, order, provided_count: 0, values: vec![None; count], errors: Vec::new() }
+        FeatureReader {
+            schema,
+            previous_input_order,
+            provided_count: 0,
+            values: vec![None; count],
+            errors: Vec::new(),
+        }
     }
 
     /// Returns the last input order, for callers that cannot keep the reader.
     pub fn into_input_order(self) -> Vec<usize> {
-        self.order
+        self.previous_input_order
     }
 
     /// Returns the reader's schema.
@@ -337,13 +352,13 @@ impl<'s> FeatureReader<'s> {
 
     /// Adds one feature to the current set.
     pub fn add_feature(&mut self, name: &str, input: FeatureInput) {
-        let expected = self.order.get(self.provided_count).copied();
+        let expected = self.previous_input_order.get(self.provided_count).copied();
         let index = match expected {
             Some(index) if self.schema.features[index].name == name => Some(index),
             Some(_) | None => self.schema.index_of(name),
         };
         let Some(index) = index else { return self.record_error(name, FeatureErrorKind::Unknown) };
-        if let Some(slot) = self.order.get_mut(self.provided_count) {
+        if let Some(slot) = self.previous_input_order.get_mut(self.provided_count) {
             *slot = index;
         }
         self.provided_count += 1;
@@ -376,7 +391,7 @@ impl<'s> FeatureReader<'s> {
         let schema = self.schema;
         for (position, feature) in schema.features.iter().enumerate() {
             if self.values[position].is_none() {
-                self.record_error(&feature.name, FeatureErrorKind::Absent);
+                self.record_error(&feature.name, FeatureErrorKind::NotProvided);
             }
         }
         self.provided_count = 0;

@@ -68,7 +68,7 @@ pub(crate) struct ParsedScorecard {
 /// The points for each characteristic. Each one belongs to the feature at the same index.
 #[derive(Clone, Debug)]
 pub(crate) struct Scorecard {
-    base: i64,
+    base_points: i64,
     characteristics: Vec<Characteristic>,
 }
 
@@ -77,23 +77,23 @@ struct Characteristic {
     /// The upper bounds of the bands, in ascending order. A listed value maps to the band at its index.
     upper_bounds: Vec<i64>,
     points: Vec<i64>,
-    missing: i64,
-    neutral: i64,
+    missing_value_points: i64,
+    neutral_points: i64,
 }
 
 impl Scorecard {
     /// Returns the total score for a row of keys, and writes each characteristic's contribution.
     pub(crate) fn total_score(&self, row: &[i64], contributions: &mut [i64]) -> i64 {
-        let mut sum = self.base;
+        let mut sum = self.base_points;
         for ((characteristic, key), contribution) in self.characteristics.iter().zip(row).zip(contributions) {
             let points = if *key == i64::MIN {
-                characteristic.missing
+                characteristic.missing_value_points
             } else {
                 let band = characteristic.upper_bounds.partition_point(|end| end <= key);
-                characteristic.points.get(band).copied().unwrap_or(characteristic.missing)
+                characteristic.points.get(band).copied().unwrap_or(characteristic.missing_value_points)
             };
             sum += points;
-            *contribution = points - characteristic.neutral;
+            *contribution = points - characteristic.neutral_points;
         }
         sum
     }
@@ -111,7 +111,7 @@ pub(crate) fn read(text: &str) -> Result<ParsedScorecard, FileError> {
             format!("there are {}; at most {FEATURES_MAX} are supported", file.characteristic.len());
         return Err(FileError::in_field("characteristic", message));
     }
-    let base = points_from_f64("scorecard.base", file.scorecard.base)?.get();
+    let base_points = points_from_f64("scorecard.base", file.scorecard.base)?.get();
     let mut features: Vec<Feature> = Vec::with_capacity(file.characteristic.len());
     let mut characteristics = Vec::with_capacity(features.capacity());
     for fields in &file.characteristic {
@@ -124,7 +124,11 @@ pub(crate) fn read(text: &str) -> Result<ParsedScorecard, FileError> {
         features.push(Feature { name, kind, training_range: None, may_be_missing });
         characteristics.push(characteristic);
     }
-    Ok(ParsedScorecard { name: file.scorecard.name, features, card: Scorecard { base, characteristics } })
+    Ok(ParsedScorecard {
+        name: file.scorecard.name,
+        features,
+        card: Scorecard { base_points, characteristics },
+    })
 }
 
 fn points_from_f64(field: &str, double: f64) -> Result<Points, FileError> {
@@ -170,8 +174,8 @@ impl CharacteristicFields {
             Characteristic {
                 upper_bounds,
                 points: units,
-                missing: missing.unwrap_or_default().get(),
-                neutral: neutral.map_or(middle, Points::get),
+                missing_value_points: missing.unwrap_or_default().get(),
+                neutral_points: neutral.map_or(middle, Points::get),
             },
         ))
     }

@@ -36,9 +36,9 @@ pub struct TrustedDataSource {
     /// The source's name, as it appears in its records.
     pub name: String,
     /// The source's public key.
-    pub key: [u8; 32],
+    pub public_key: [u8; 32],
     /// The purpose that consents must specify.
-    pub purpose: String,
+    pub consent_purpose: String,
     /// The features that it may provide. They are accepted from no other source.
     pub features: Vec<String>,
 }
@@ -47,9 +47,9 @@ pub struct TrustedDataSource {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ConsentedRecord {
     /// The consent's id.
-    pub consent: u128,
+    pub consent_id: u128,
     /// The hash of the record as received.
-    pub record: RecordHash,
+    pub record_hash: RecordHash,
 }
 
 /// The reason why a record is rejected.
@@ -60,7 +60,7 @@ pub enum SharedRecordError {
     /// The policy does not trust the source.
     UnknownSource(String),
     /// The record was signed with another key or has been modified.
-    Signature(String),
+    InvalidSignature(String),
     /// The record is about a different customer.
     OtherCustomer(String),
     /// The consent is for a different purpose.
@@ -68,7 +68,7 @@ pub enum SharedRecordError {
     /// The consent has expired.
     Expired(String),
     /// The source may not provide this feature.
-    Feature(String),
+    FeatureNotAllowed(String),
 }
 
 impl fmt::Display for SharedRecordError {
@@ -76,7 +76,7 @@ impl fmt::Display for SharedRecordError {
         match self {
             Self::Malformed(reason) => write!(f, "is not a valid signed record: {reason}"),
             Self::UnknownSource(name) => write!(f, "the policy has no source '{name}'"),
-            Self::Signature(name) => {
+            Self::InvalidSignature(name) => {
                 write!(f, "the signature is not from '{name}', or the record was modified")
             }
             Self::OtherCustomer(name) => write!(f, "is about '{name}', not about the customer of this case"),
@@ -86,7 +86,7 @@ impl fmt::Display for SharedRecordError {
             Self::Expired(day) => {
                 write!(f, "the consent expired on {day}; omit the record or request a new one")
             }
-            Self::Feature(name) => {
+            Self::FeatureNotAllowed(name) => {
                 write!(f, "contains '{name}', which the policy does not accept from this source")
             }
         }
@@ -162,17 +162,17 @@ pub fn verify_record(
     let Some(source) = sources.iter().find(|source| source.name == claims.iss) else {
         return Err(SharedRecordError::UnknownSource(claims.iss));
     };
-    let key = UnparsedPublicKey::new(&ED25519, source.key);
+    let key = UnparsedPublicKey::new(&ED25519, source.public_key);
     if key.verify(signed.as_bytes(), &bytes(signature)?).is_err() {
-        return Err(SharedRecordError::Signature(claims.iss));
+        return Err(SharedRecordError::InvalidSignature(claims.iss));
     }
-    let consent =
+    let consent_id =
         claims.consent.id().ok_or_else(|| malformed("its consent is neither a UUID nor a number"))?;
     check_consent(&claims, source, (customer, now))?;
     for (name, value) in &claims.facts {
         add_json_feature(reader, name, value.get());
     }
-    Ok(ConsentedRecord { consent, record: RecordHash::of(record.as_bytes()) })
+    Ok(ConsentedRecord { consent_id, record_hash: RecordHash::of(record.as_bytes()) })
 }
 
 /// Whether a consent covers this use.
@@ -184,7 +184,7 @@ fn check_consent(
     if claims.sub != customer {
         return Err(SharedRecordError::OtherCustomer(claims.sub.clone()));
     }
-    if claims.purpose != source.purpose {
+    if claims.purpose != source.consent_purpose {
         return Err(SharedRecordError::OtherPurpose(claims.purpose.clone()));
     }
     if claims.exp <= now {
@@ -194,7 +194,7 @@ fn check_consent(
         ));
     }
     match claims.facts.keys().find(|name| !source.features.contains(name)) {
-        Some(name) => Err(SharedRecordError::Feature(name.clone())),
+        Some(name) => Err(SharedRecordError::FeatureNotAllowed(name.clone())),
         None => Ok(()),
     }
 }
@@ -208,7 +208,7 @@ fn add_json_feature(reader: &mut FeatureReader, name: &str, json: &str) {
             let text: String = serde_json::from_str(json).unwrap_or_default();
             reader.add_feature(name, FeatureInput::Text(&text));
         }
-        Some(b'[' | b'{') | None => reader.add_feature(name, FeatureInput::Other),
+        Some(b'[' | b'{') | None => reader.add_feature(name, FeatureInput::ListOrObject),
         Some(_digit) => reader.add_feature(name, FeatureInput::Number(json)),
     }
 }

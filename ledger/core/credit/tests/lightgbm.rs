@@ -44,7 +44,7 @@ fn model_file_declares_its_features() {
     );
     let names: Vec<&str> = plain.features().iter().map(|feature| feature.name.as_str()).collect();
     assert_eq!(names, ["income", "months_employed", "debt", "region", "age"]);
-    assert_eq!(plain.features()[3].kind, FeatureKind::Code);
+    assert_eq!(plain.features()[3].kind, FeatureKind::CategoryCode);
     let (low, high) = plain.features()[4].training_range.unwrap();
     assert_eq!((low.to_string(), high.to_string()), ("18".into(), "79".into()));
 

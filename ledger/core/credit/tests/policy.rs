@@ -68,7 +68,7 @@ fn decide<'d>(decider: &'d Decider, employed: &str, home: &str, amount: Option<u
     reader.add_feature("home", FeatureInput::Text(home));
     let features = reader.finish().unwrap();
     let amount = amount.map(Money::new);
-    let request = DecisionRequest { subject: Some("77"), amount, ..DecisionRequest::new(&features) };
+    let request = DecisionRequest { applicant_id: Some("77"), amount, ..DecisionRequest::new(&features) };
     decider.decide(&request, &mut ScorerScratch::default())
 }
 
@@ -83,10 +83,10 @@ fn score_maps_to_a_band() {
     ] {
         let decision = decide(&decider, employed, home, None);
         assert_eq!(
-            (decision.score.to_string().as_str(), decision.outcome, decision.band),
+            (decision.score.to_string().as_str(), decision.outcome, decision.score_band_name),
             (score, outcome, band)
         );
-        assert_eq!(decision.cause, OutcomeCause::Score);
+        assert_eq!(decision.cause, OutcomeCause::ScoreBand);
     }
 }
 
@@ -94,15 +94,15 @@ fn score_maps_to_a_band() {
 fn only_small_amounts_are_approved_automatically() {
     let decider = decider(POLICY).unwrap();
     for (amount, outcome, cause, limit) in [
-        (None, PolicyOutcome::Approve, OutcomeCause::Score, 20_000_000),
-        (Some(20_000_000), PolicyOutcome::Approve, OutcomeCause::Score, 20_000_000),
-        (Some(20_000_001), PolicyOutcome::Refer, OutcomeCause::AboveAutomatic, 30_000_000),
-        (Some(30_000_001), PolicyOutcome::Refer, OutcomeCause::AboveLimit, 30_000_000),
+        (None, PolicyOutcome::Approve, OutcomeCause::ScoreBand, 20_000_000),
+        (Some(20_000_000), PolicyOutcome::Approve, OutcomeCause::ScoreBand, 20_000_000),
+        (Some(20_000_001), PolicyOutcome::Refer, OutcomeCause::AboveAutoApprovalLimit, 30_000_000),
+        (Some(30_000_001), PolicyOutcome::Refer, OutcomeCause::AboveBandLimit, 30_000_000),
     ] {
         let decision = decide(&decider, "30", "own", amount);
         assert_eq!((decision.outcome, decision.cause), (outcome, cause));
         assert_eq!(decision.limit, Some(Money::new(limit)));
-        assert_eq!(decision.periods, Some(12));
+        assert_eq!(decision.repayment_periods, Some(12));
         assert_eq!(decision.annual_rate.unwrap().to_string(), "7.2");
     }
     assert_eq!(decide(&decider, "0", "rent", None).limit, None);
@@ -131,7 +131,10 @@ fn reasons_support_the_outcome() {
 fn stopped_policy_refers_every_case() {
     let stopped = decider(&POLICY.replace("reasons = 1", "stopped = true")).unwrap();
     let decision = decide(&stopped, "30", "own", Some(1));
-    assert_eq!((decision.outcome, decision.cause), (PolicyOutcome::Refer, OutcomeCause::Stopped));
+    assert_eq!(
+        (decision.outcome, decision.cause),
+        (PolicyOutcome::Refer, OutcomeCause::AutoDecisionsStopped)
+    );
 }
 
 #[test]
@@ -142,14 +145,14 @@ fn challenger_model_runs_in_shadow_or_decides_its_share() {
     };
     let shadow = with("0");
     let decision = decide(&shadow, "30", "own", None);
-    let other = decision.shadow.unwrap();
+    let other = decision.shadow_result.unwrap();
     assert_eq!((decision.outcome, other.outcome), (PolicyOutcome::Approve, PolicyOutcome::Refer));
     assert_eq!(other.score.to_string(), "1");
 
     let deciding = with("100");
     let decision = decide(&deciding, "30", "own", None);
-    assert_eq!((decision.outcome, decision.model), (PolicyOutcome::Refer, other.model));
-    assert_eq!(decision.shadow.unwrap().outcome, PolicyOutcome::Approve);
+    assert_eq!((decision.outcome, decision.model_hash), (PolicyOutcome::Refer, other.model_hash));
+    assert_eq!(decision.shadow_result.unwrap().outcome, PolicyOutcome::Approve);
 
     // The challenger decides a share of the subjects, always the same ones.
     let half = with("\"25\"");
@@ -159,7 +162,7 @@ fn challenger_model_runs_in_shadow_or_decides_its_share() {
     let features = reader.finish().unwrap();
     let challenged = (0..1_000).filter(|subject: &i32| {
         let subject = subject.to_string();
-        let request = DecisionRequest { subject: Some(&subject), ..DecisionRequest::new(&features) };
+        let request = DecisionRequest { applicant_id: Some(&subject), ..DecisionRequest::new(&features) };
         half.decide(&request, &mut ScorerScratch::default()).outcome == PolicyOutcome::Refer
     });
     let count = challenged.count();
@@ -172,7 +175,7 @@ fn category_unknown_to_a_model_counts_as_missing() {
     let both = decider(&format!("{POLICY}{lines}")).unwrap();
     let hotel = decide(&both, "30", "hotel", None);
     assert_eq!(
-        (hotel.score.to_string().as_str(), hotel.shadow.unwrap().score.to_string().as_str()),
+        (hotel.score.to_string().as_str(), hotel.shadow_result.unwrap().score.to_string().as_str()),
         ("335", "-1")
     );
 }
@@ -180,7 +183,7 @@ fn category_unknown_to_a_model_counts_as_missing() {
 #[test]
 fn hash_depends_only_on_names_and_values() {
     let decider = decider(POLICY).unwrap();
-    let hash = |months: &str, home: &str| decide(&decider, months, home, None).features;
+    let hash = |months: &str, home: &str| decide(&decider, months, home, None).features_hash;
     assert_eq!(hash("24", "own"), hash("24.0", "own"));
     assert_eq!(hash("0", "own"), hash("-0.0", "own"));
     assert_ne!(hash("24", "own"), hash("24", "rent"));

@@ -57,7 +57,7 @@ fn read(
 ) -> Result<(FeatureValues, ConsentedRecord), SharedRecordError> {
     let mut reader = FeatureReader::new(decider.schema());
     reader.add_feature("home", FeatureInput::Text("own"));
-    let shared = verify_record(record, (&decider.policy().sources, "77", now), &mut reader)?;
+    let shared = verify_record(record, (&decider.policy().trusted_data_sources, "77", now), &mut reader)?;
     Ok((reader.finish().unwrap(), shared))
 }
 
@@ -65,14 +65,14 @@ fn read(
 fn signed_fact_is_scored_and_covered_by_decision_hash() {
     let decider = decider();
     let (features, shared) = read(&decider, &signed_token(CLAIMS, &key(7)), NOW).unwrap();
-    assert_eq!(shared.consent, 0x0192_f0a1_0000_7000_8000_0000_0000_0001);
+    assert_eq!(shared.consent_id, 0x0192_f0a1_0000_7000_8000_0000_0000_0001);
     let list = [shared];
-    let with = DecisionRequest { shared: &list, ..DecisionRequest::new(&features) };
+    let with = DecisionRequest { consented_records: &list, ..DecisionRequest::new(&features) };
     let mut scratch = ScorerScratch::default();
     let decision = decider.decide(&with, &mut scratch);
     assert_eq!((decision.score.to_string().as_str(), decision.outcome), ("32", PolicyOutcome::Approve));
     let without = decider.decide(&DecisionRequest::new(&features), &mut scratch);
-    assert_eq!(decision.features, without.features);
+    assert_eq!(decision.features_hash, without.features_hash);
     assert_ne!(decision.hash(), without.hash());
 }
 
@@ -114,11 +114,11 @@ fn invalid_records_are_rejected() {
 #[test]
 fn approvals_are_referred_once_the_trial_limit_is_reached() {
     let decider = decider();
-    let sandbox = decider.policy().sandbox.unwrap();
-    assert_eq!((sandbox.approvals, sandbox.amount.get()), (5, 3_000_000));
+    let sandbox = decider.policy().trial_limits.unwrap();
+    assert_eq!((sandbox.approval_count_max, sandbox.total_amount_max.get()), (5, 3_000_000));
     assert_eq!(sandbox.last_day.unwrap().to_string(), "2026-12-31");
     let (features, _) = read(&decider, &signed_token(CLAIMS, &key(7)), NOW).unwrap();
-    let request = DecisionRequest { is_sandbox_full: true, ..DecisionRequest::new(&features) };
+    let request = DecisionRequest { is_trial_limit_reached: true, ..DecisionRequest::new(&features) };
     let decision = decider.decide(&request, &mut ScorerScratch::default());
-    assert_eq!((decision.outcome, decision.cause), (PolicyOutcome::Refer, OutcomeCause::Sandbox));
+    assert_eq!((decision.outcome, decision.cause), (PolicyOutcome::Refer, OutcomeCause::TrialLimitReached));
 }

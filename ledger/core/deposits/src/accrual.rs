@@ -1,6 +1,6 @@
 //! Calculates one period's interest exactly and rounds it once.
 //!
-//! Every value is an integer numerator over [`InterestTotals::one`], which represents one minor unit and grows by a
+//! Every value is an integer numerator over [`InterestTotals::scaled_minor_unit`], which represents one minor unit and grows by a
 //! constant factor each time interest is compounded. No fraction ever needs reducing, however often that
 //! happens.
 
@@ -17,44 +17,44 @@ use num_bigint::{BigInt, Sign};
 /// A range of days at the end of which interest is rounded.
 pub(crate) struct RoundingPeriod<'a> {
     pub(crate) terms: &'a DepositTerms,
-    pub(crate) scale: &'a InterestDenominator,
-    pub(crate) flow: &'a BalanceTimeline,
+    pub(crate) interest_denominator: &'a InterestDenominator,
+    pub(crate) balance_timeline: &'a BalanceTimeline,
     /// The deposit's opening date, from which averages start.
     pub(crate) opened_on: Day,
     pub(crate) from: Day,
     /// The first day of the next period.
     pub(crate) to: Day,
     /// The compounding dates within the period, followed by `to`.
-    pub(crate) compounded_on: Vec<Day>,
+    pub(crate) compounding_dates: Vec<Day>,
     /// The date whose rate applies to the whole period, if a single rate does.
     pub(crate) rate_date: Day,
     /// Posted interest that earns interest, in minor units.
-    pub(crate) earning: i128,
+    pub(crate) capitalised_interest: i128,
 }
 
 /// The interest of a period, in minor units.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct EarnedPeriodInterest {
     /// Interest on the credit balance. It is negative at a negative rate.
-    pub(crate) on_credit: i128,
+    pub(crate) credit_interest: i128,
     /// Interest on the overdrawn balance. It is never positive.
-    pub(crate) on_overdraft: i128,
+    pub(crate) overdraft_interest: i128,
 }
 
 /// The running interest totals of a period.
 struct InterestTotals {
     /// One minor unit.
-    one: BigInt,
+    scaled_minor_unit: BigInt,
     /// One minor unit divided by the number of days in the average.
-    one_per_day: BigInt,
-    /// This period's interest that has been compounded so far, by the tier that earned it, over `one`.
-    compounded: Vec<BigInt>,
-    /// The compounded overdraft interest, over `one`.
+    scaled_minor_unit_per_day: BigInt,
+    /// This period's interest that has been compounded so far, by the tier that earned it, over `scaled_minor_unit`.
+    compounded_by_tier: Vec<BigInt>,
+    /// The compounded overdraft interest, over `scaled_minor_unit`.
     compounded_overdraft: BigInt,
-    /// The interest by tier, over `one` times the scale's denominator.
-    tiers: Vec<BigInt>,
+    /// The interest by tier, over `scaled_minor_unit` times the scale's denominator.
+    interest_by_tier: Vec<BigInt>,
     /// The overdraft interest, over the same denominator.
-    overdraft: BigInt,
+    overdraft_interest: BigInt,
     /// The calculation breakdown, if requested.
     breakdown: Option<BreakdownWriter>,
 }
@@ -62,19 +62,20 @@ struct InterestTotals {
 /// Collects the lines of a [`InterestBreakdown`](crate::InterestBreakdown).
 struct BreakdownWriter {
     /// The exclusive end date of the current line.
-    until: Day,
+    line_end_date: Day,
     /// The number of days in the current line, by the day count of the terms.
-    days: i64,
+    line_day_count: i64,
     lines: Vec<BreakdownLine>,
 }
 
 impl InterestTotals {
     /// Compounds all interest accrued so far.
     fn compound(&mut self, scale: &InterestDenominator) {
-        self.compounded.clone_from(&self.tiers);
-        self.compounded_overdraft.clone_from(&self.overdraft);
-        let numerators = [&mut self.one, &mut self.one_per_day, &mut self.overdraft];
-        for numerator in numerators.into_iter().chain(&mut self.tiers) {
+        self.compounded_by_tier.clone_from(&self.interest_by_tier);
+        self.compounded_overdraft.clone_from(&self.overdraft_interest);
+        let numerators =
+            [&mut self.scaled_minor_unit, &mut self.scaled_minor_unit_per_day, &mut self.overdraft_interest];
+        for numerator in numerators.into_iter().chain(&mut self.interest_by_tier) {
             *numerator *= &scale.denominator;
         }
     }
@@ -91,11 +92,11 @@ impl InterestTotals {
         let Some(breakdown) = &mut self.breakdown else { return };
         breakdown.lines.push(BreakdownLine {
             from,
-            to: breakdown.until,
-            days: breakdown.days,
-            amount: fraction_to_millionths(amount, &self.one),
+            to: breakdown.line_end_date,
+            days: breakdown.line_day_count,
+            amount: fraction_to_millionths(amount, &self.scaled_minor_unit),
             annual_rate,
-            interest: fraction_to_millionths(interest, &(&self.one * &scale.denominator)),
+            interest: fraction_to_millionths(interest, &(&self.scaled_minor_unit * &scale.denominator)),
         });
     }
 }
@@ -103,7 +104,7 @@ impl InterestTotals {
 impl InterestTotals {
     /// Adds a day's rounding difference to its last line.
     fn add_rounding_to_last_line(&mut self, rounding_difference: &BigInt, scale: &InterestDenominator) {
-        let one = &self.one * &scale.denominator;
+        let one = &self.scaled_minor_unit * &scale.denominator;
         if let Some(line) = self.breakdown.as_mut().and_then(|breakdown| breakdown.lines.last_mut()) {
             line.interest = line.interest.saturating_add(fraction_to_millionths(rounding_difference, &one));
         }
@@ -139,12 +140,16 @@ impl RoundingPeriod<'_> {
         };
         let earns_until = incomplete_month_window_start(self.terms.balance, self.to);
         let mut sums = self.zeroed_totals(days_in_average);
-        sums.breakdown = breakdown.map(|_| BreakdownWriter { until: self.to, days: 0, lines: Vec::new() });
+        sums.breakdown = breakdown.map(|_| BreakdownWriter {
+            line_end_date: self.to,
+            line_day_count: 0,
+            lines: Vec::new(),
+        });
         let each_day = breakdown == Some(true) || self.terms.rounding.each == RoundedEach::Day;
         let interest_bearing_balances = self.interest_bearing_balances(days_in_average);
         let meets_minimum_balance = self.meets_minimum_balance();
         let mut from = self.from;
-        for to in &self.compounded_on {
+        for to in &self.compounding_dates {
             for (start, end) in
                 self.constant_interest_intervals(&interest_bearing_balances, from, *to, each_day)
             {
@@ -156,7 +161,7 @@ impl RoundingPeriod<'_> {
                     self.opened_on,
                 );
                 let lines = sums.breakdown.as_mut().map_or(0, |breakdown| {
-                    (breakdown.until, breakdown.days) =
+                    (breakdown.line_end_date, breakdown.line_day_count) =
                         (end, self.terms.effective_day_count().ticks_to_days(start, end, ticks));
                     breakdown.lines.len()
                 });
@@ -170,14 +175,20 @@ impl RoundingPeriod<'_> {
                 }
                 self.add_overdraft_interest(&mut sums, start, ticks)?;
                 if sums.breakdown.as_ref().is_some_and(|breakdown| breakdown.lines.len() == lines) {
-                    let amount = balance_on(&interest_bearing_balances, start) * &sums.one_per_day
-                        + self.earning * &sums.one;
-                    sums.add_line(start, AnnualRate::ZERO, (&amount, &BigInt::ZERO), self.scale);
+                    let amount = balance_on(&interest_bearing_balances, start)
+                        * &sums.scaled_minor_unit_per_day
+                        + self.capitalised_interest * &sums.scaled_minor_unit;
+                    sums.add_line(
+                        start,
+                        AnnualRate::ZERO,
+                        (&amount, &BigInt::ZERO),
+                        self.interest_denominator,
+                    );
                 }
             }
             from = *to;
             if from < self.to {
-                sums.compound(self.scale);
+                sums.compound(self.interest_denominator);
             }
         }
         Some(sums)
@@ -189,12 +200,12 @@ impl RoundingPeriod<'_> {
         let changed = self.terms.changes.iter().map(|change| change.tiers.len());
         let tiers = changed.chain([self.terms.tiers.len()]).max().unwrap_or(1);
         InterestTotals {
-            one: &unit_denominator * days_in_average,
-            one_per_day: unit_denominator,
-            compounded: vec![BigInt::ZERO; tiers],
+            scaled_minor_unit: &unit_denominator * days_in_average,
+            scaled_minor_unit_per_day: unit_denominator,
+            compounded_by_tier: vec![BigInt::ZERO; tiers],
             compounded_overdraft: BigInt::ZERO,
-            tiers: vec![BigInt::ZERO; tiers],
-            overdraft: BigInt::ZERO,
+            interest_by_tier: vec![BigInt::ZERO; tiers],
+            overdraft_interest: BigInt::ZERO,
             breakdown: None,
         }
     }
@@ -208,11 +219,12 @@ impl RoundingPeriod<'_> {
     fn interest_bearing_balances(&self, days_in_average: i128) -> Vec<(Day, BigInt)> {
         match self.terms.balance {
             BalanceRule::Average => {
-                let sum = self.flow.balance_days(self.from, self.to, self.earning);
-                vec![(self.from, sum - BigInt::from(self.earning) * days_in_average)]
+                let sum = self.balance_timeline.balance_days(self.from, self.to, self.capitalised_interest);
+                vec![(self.from, sum - BigInt::from(self.capitalised_interest) * days_in_average)]
             }
             rule @ (BalanceRule::EndOfDay | BalanceRule::LowestFrom10th | BalanceRule::HalfMonths) => {
-                let interest_bearing_balances = self.flow.qualifying_balances(rule, self.from, self.to);
+                let interest_bearing_balances =
+                    self.balance_timeline.qualifying_balances(rule, self.from, self.to);
                 interest_bearing_balances
                     .into_iter()
                     .map(|(day, amount)| (day, BigInt::from(amount)))
@@ -225,7 +237,7 @@ impl RoundingPeriod<'_> {
     fn meets_minimum_balance(&self) -> bool {
         match self.terms.minimum {
             Some(minimum) if minimum.by == MinimumBy::Average => {
-                let sum = self.flow.balance_days(self.from, self.to, self.earning);
+                let sum = self.balance_timeline.balance_days(self.from, self.to, self.capitalised_interest);
                 sum >= BigInt::from(minimum.amount.get()) * self.days_in_average()
             }
             Some(_) | None => true,
@@ -246,7 +258,7 @@ impl RoundingPeriod<'_> {
                 .iter()
                 .map(|(day, _)| *day),
         );
-        starts.extend(self.flow.changes_within(from, to).map(|(day, _)| day));
+        starts.extend(self.balance_timeline.changes_within(from, to).map(|(day, _)| day));
         if self.terms.change_rule == ChangeRule::ByDays {
             starts.extend(
                 entries_strictly_between(&self.terms.changes, |change| change.on, from, to)
@@ -282,8 +294,9 @@ impl RoundingPeriod<'_> {
         day: Day,
         ticks: i64,
     ) -> Option<()> {
-        let units = |money: Money| BigInt::from(money.get()) * &sums.one;
-        let mut balance = amount * &sums.one_per_day + self.earning * &sums.one;
+        let units = |money: Money| BigInt::from(money.get()) * &sums.scaled_minor_unit;
+        let mut balance =
+            amount * &sums.scaled_minor_unit_per_day + self.capitalised_interest * &sums.scaled_minor_unit;
         let is_below_minimum = self
             .terms
             .minimum
@@ -300,7 +313,9 @@ impl RoundingPeriod<'_> {
             return Some(());
         };
         let parts = match self.terms.tier_rule {
-            TierRule::WholeBalance => vec![(reached, balance + sums.compounded.iter().sum::<BigInt>())],
+            TierRule::WholeBalance => {
+                vec![(reached, balance + sums.compounded_by_tier.iter().sum::<BigInt>())]
+            }
             TierRule::ByParts => {
                 let part = |(index, compounded): (usize, &BigInt)| {
                     let above = rates.get(index).map_or_else(|| balance.clone(), |tier| units(tier.above));
@@ -308,16 +323,16 @@ impl RoundingPeriod<'_> {
                     let within = (next.min(balance.clone()) - above).max(BigInt::ZERO);
                     (index, within + compounded)
                 };
-                sums.compounded.iter().enumerate().map(part).collect()
+                sums.compounded_by_tier.iter().enumerate().map(part).collect()
             }
         };
         let tier_interest = parts.into_iter().map(|(index, part)| {
             // If the current rates have fewer tiers, interest from the higher tiers earns the rate of the
             // last one.
             let rate = rates.get(index).or(rates.last()).map_or(AnnualRate::ZERO, |tier| tier.annual_rate);
-            let interest = &part * self.scale.interest_numerator(rate, ticks);
+            let interest = &part * self.interest_denominator.interest_numerator(rate, ticks);
             if part.sign() != Sign::NoSign {
-                sums.add_line(day, rate, (&part, &interest), self.scale);
+                sums.add_line(day, rate, (&part, &interest), self.interest_denominator);
             }
             (index, interest)
         });
@@ -325,11 +340,11 @@ impl RoundingPeriod<'_> {
         if self.terms.rounding.each == RoundedEach::Day {
             let exact = tier_interest.iter().map(|(_, interest)| interest).sum();
             let rounding_difference = self.round_daily_interest(sums, &exact)? - exact;
-            sums.add_rounding_to_last_line(&rounding_difference, self.scale);
-            *sums.tiers.get_mut(reached)? += rounding_difference;
+            sums.add_rounding_to_last_line(&rounding_difference, self.interest_denominator);
+            *sums.interest_by_tier.get_mut(reached)? += rounding_difference;
         }
         for (index, interest) in tier_interest {
-            *sums.tiers.get_mut(index)? += interest;
+            *sums.interest_by_tier.get_mut(index)? += interest;
         }
         Some(())
     }
@@ -337,18 +352,20 @@ impl RoundingPeriod<'_> {
     fn add_overdraft_interest(&self, sums: &mut InterestTotals, day: Day, ticks: i64) -> Option<()> {
         let Some(overdraft) = self.terms.overdraft else { return Some(()) };
         let free = BigInt::from(overdraft.free.get());
-        let charged =
-            (&free + self.flow.balance_on(day) + self.earning) * &sums.one + &sums.compounded_overdraft;
+        let charged = (&free + self.balance_timeline.balance_on(day) + self.capitalised_interest)
+            * &sums.scaled_minor_unit
+            + &sums.compounded_overdraft;
         if charged.sign() == Sign::Minus {
             let charged = match self.terms.charged_overdraft {
                 ChargedOverdraft::BeyondFree => charged,
-                ChargedOverdraft::AllBeyondFree => charged - free * &sums.one,
+                ChargedOverdraft::AllBeyondFree => charged - free * &sums.scaled_minor_unit,
             };
-            let interest = &charged * self.scale.interest_numerator(overdraft.annual_rate, ticks);
+            let interest =
+                &charged * self.interest_denominator.interest_numerator(overdraft.annual_rate, ticks);
             let is_rounded = self.terms.rounding.each == RoundedEach::Day;
             let interest = if is_rounded { self.round_daily_interest(sums, &interest)? } else { interest };
-            sums.add_line(day, overdraft.annual_rate, (&charged, &interest), self.scale);
-            sums.overdraft += interest;
+            sums.add_line(day, overdraft.annual_rate, (&charged, &interest), self.interest_denominator);
+            sums.overdraft_interest += interest;
         }
         Some(())
     }
@@ -356,26 +373,27 @@ impl RoundingPeriod<'_> {
     /// Rounds one day's interest, keeping the same denominator.
     fn round_daily_interest(&self, sums: &InterestTotals, interest: &BigInt) -> Option<BigInt> {
         let rounding = self.terms.rounding;
-        let denominator = &sums.one * &self.scale.denominator;
+        let denominator = &sums.scaled_minor_unit * &self.interest_denominator.denominator;
         let parts = rounding.to.round(rounding.mode, interest, denominator.magnitude())?;
         Some(denominator / rounding.to.divisor() * parts)
     }
 
     fn round_interest(&self, sums: &InterestTotals) -> Option<EarnedPeriodInterest> {
         let rounding = self.terms.rounding;
-        let denominator = &sums.one * &self.scale.denominator;
+        let denominator = &sums.scaled_minor_unit * &self.interest_denominator.denominator;
         let denominator = denominator.magnitude();
-        let on_credit = match rounding.each {
+        let credit_interest = match rounding.each {
             RoundedEach::Posting | RoundedEach::Day => {
-                let all = sums.tiers.iter().sum::<BigInt>();
+                let all = sums.interest_by_tier.iter().sum::<BigInt>();
                 rounding.to.round_to_minor(rounding.mode, &all, denominator)?
             }
-            RoundedEach::Tier => sums.tiers.iter().try_fold(0_i128, |sum, tier| {
+            RoundedEach::Tier => sums.interest_by_tier.iter().try_fold(0_i128, |sum, tier| {
                 sum.checked_add(rounding.to.round_to_minor(rounding.mode, tier, denominator)?)
             })?,
         };
-        let on_overdraft = rounding.to.round_to_minor(rounding.mode, &sums.overdraft, denominator)?;
-        Some(EarnedPeriodInterest { on_credit, on_overdraft })
+        let overdraft_interest =
+            rounding.to.round_to_minor(rounding.mode, &sums.overdraft_interest, denominator)?;
+        Some(EarnedPeriodInterest { credit_interest, overdraft_interest })
     }
 }
 
@@ -384,21 +402,21 @@ impl RoundingPeriod<'_> {
 pub(crate) fn simple_interest(terms: &DepositTerms, amount: i128, on: Day, ticks: i64) -> Option<i128> {
     let period = RoundingPeriod {
         terms,
-        scale: &InterestDenominator::from_rates(
+        interest_denominator: &InterestDenominator::from_rates(
             all_annual_rates(terms),
             terms.effective_day_count().ticks_per_year(),
         ),
-        flow: &BalanceTimeline::from_movements([]),
+        balance_timeline: &BalanceTimeline::from_movements([]),
         opened_on: on,
         from: on,
         to: on,
-        compounded_on: Vec::new(),
+        compounding_dates: Vec::new(),
         rate_date: on,
-        earning: 0,
+        capitalised_interest: 0,
     };
     let mut sums = period.zeroed_totals(1);
     period.add_credit_interest(&mut sums, &BigInt::from(amount), on, ticks)?;
-    Some(period.round_interest(&sums)?.on_credit)
+    Some(period.round_interest(&sums)?.credit_interest)
 }
 
 /// Returns the interest-bearing balance on a day.

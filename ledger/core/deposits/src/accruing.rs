@@ -51,15 +51,15 @@ impl BalancesByTier {
 /// Exact interest that has accrued but is not posted.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Accrued {
-    on_credit: ExactInterest,
-    on_overdraft: ExactInterest,
+    credit_interest: ExactInterest,
+    overdraft_interest: ExactInterest,
 }
 
 impl Accrued {
     /// Adds or subtracts other accrued interest.
     pub fn add(&mut self, other: &Self, is_addition: bool) {
-        self.on_credit.add_or_subtract_sum(&other.on_credit, is_addition);
-        self.on_overdraft.add_or_subtract_sum(&other.on_overdraft, is_addition);
+        self.credit_interest.add_or_subtract_sum(&other.credit_interest, is_addition);
+        self.overdraft_interest.add_or_subtract_sum(&other.overdraft_interest, is_addition);
     }
 }
 
@@ -131,10 +131,10 @@ impl Accruing<'_> {
                 None => to.add_bigint(BigInt::from(sum) * rate * ticks),
             };
             for (sum, tier) in shares.tiers.iter().zip(self.tiers_on(start)) {
-                add(&mut accrued.on_credit, *sum, tier.annual_rate.parts());
+                add(&mut accrued.credit_interest, *sum, tier.annual_rate.parts());
             }
             if let Some(overdraft) = self.terms.overdraft {
-                add(&mut accrued.on_overdraft, shares.overdrawn, overdraft.annual_rate.parts());
+                add(&mut accrued.overdraft_interest, shares.overdrawn, overdraft.annual_rate.parts());
             }
         }
         accrued
@@ -168,7 +168,7 @@ impl Accruing<'_> {
             let magnitude = i128::try_from(exact.magnitude() / &one).unwrap_or(i128::MAX);
             if exact.sign() == Sign::Minus { -magnitude } else { magnitude }
         };
-        (truncate(&accrued.on_credit), truncate(&accrued.on_overdraft))
+        (truncate(&accrued.credit_interest), truncate(&accrued.overdraft_interest))
     }
 
     /// Returns whether two days have the same tier thresholds.

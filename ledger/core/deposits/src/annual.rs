@@ -10,7 +10,7 @@ pub(crate) const DAYS_PER_YEAR: u32 = 365;
 /// An average balance, as the sum of the daily balances and the number of days.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AverageBalance {
-    pub(crate) sum: i128,
+    pub(crate) daily_balance_sum: i128,
     pub(crate) days: u32,
 }
 
@@ -27,9 +27,9 @@ impl AnnualYield {
     /// Computes `(1 + interest / balance) ^ (365 / days) - 1`. Returns `None` if the balance was zero, was
     /// entirely lost, or grows more than a millionfold a year.
     pub(crate) fn compound(interest: i128, balance: AverageBalance, days: u32) -> Option<AnnualYield> {
-        let after = balance.sum.checked_add(interest.checked_mul(i128::from(balance.days))?)?;
+        let after = balance.daily_balance_sum.checked_add(interest.checked_mul(i128::from(balance.days))?)?;
         let common = gcd(DAYS_PER_YEAR, days);
-        Self::from_balance_growth(balance.sum, after, (DAYS_PER_YEAR / common, days / common))
+        Self::from_balance_growth(balance.daily_balance_sum, after, (DAYS_PER_YEAR / common, days / common))
     }
 
     /// Computes `(1 + interest / balance / days x days of a period) ^ periods - 1`. This applies to a span
@@ -40,7 +40,7 @@ impl AnnualYield {
         balance: AverageBalance,
         periods: u32,
     ) -> Option<AnnualYield> {
-        let before = balance.sum.checked_mul(i128::from(periods))?;
+        let before = balance.daily_balance_sum.checked_mul(i128::from(periods))?;
         let after = before.checked_add(interest.checked_mul(i128::from(DAYS_PER_YEAR))?)?;
         Self::from_balance_growth(before, after, (periods, 1))
     }
@@ -72,14 +72,14 @@ impl AnnualYield {
 
     /// Computes `interest / balance x 365 / days`, the simple rate, for deposits that pay out their interest.
     pub(crate) fn simple(interest: i128, balance: AverageBalance, days: u32) -> Option<AnnualYield> {
-        if balance.sum <= 0 {
+        if balance.daily_balance_sum <= 0 {
             return None;
         }
         let numerator = interest.checked_mul(
             i128::from(ONE_IN_HALF_BASIS_POINTS) * i128::from(DAYS_PER_YEAR) * i128::from(balance.days),
         )?;
         // Compute twice the hundredths, rounded down, then halve and round up.
-        let halves = numerator.div_euclid(balance.sum.checked_mul(i128::from(days))?);
+        let halves = numerator.div_euclid(balance.daily_balance_sum.checked_mul(i128::from(days))?);
         i64::try_from((halves + 1).div_euclid(2)).ok().map(AnnualYield)
     }
 }
@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     fn constant_average_balance(balance: i128, days: u32) -> AverageBalance {
-        AverageBalance { sum: balance * i128::from(days), days }
+        AverageBalance { daily_balance_sum: balance * i128::from(days), days }
     }
 
     fn compound_yield_text(interest: i128, balance: i128, days: u32) -> String {

@@ -58,24 +58,27 @@ pub fn breakdown_with_reversals(
     let mut result: Vec<InterestBreakdown> = Vec::new();
     let mut part_on = None;
     visit_interest_periods(deposit, reversals, &mut |part, period, posted| {
-        let interest = posted.earned.on_credit + posted.earned.on_overdraft;
+        let interest = posted.interest.credit_interest + posted.interest.overdraft_interest;
         let lines = period.breakdown_lines(each_day).ok_or(DepositStatus::AmountTooLarge)?;
         let previous_part_on = part_on;
-        part_on = part.map(|part| part.on);
+        part_on = part.map(|part| part.withdrawn_on);
         let Some(part) = part else {
-            let (on, tax) = (posted.on, posted.tax);
+            let (on, tax) = (posted.posted_on, posted.tax);
             result.push(InterestBreakdown { from: period.from, to: period.to, on, interest, tax, lines });
             return Ok(());
         };
         if previous_part_on != part_on {
             let opened_on = deposit.opened_on;
-            let lines =
-                if part.posted == 0 { Vec::new() } else { vec![already_paid_interest_line(opened_on, part)] };
-            let interest = part.posted.saturating_neg();
+            let lines = if part.interest_posted == 0 {
+                Vec::new()
+            } else {
+                vec![already_paid_interest_line(opened_on, part)]
+            };
+            let interest = part.interest_posted.saturating_neg();
             result.push(InterestBreakdown {
                 from: opened_on,
-                to: part.on,
-                on: part.on,
+                to: part.withdrawn_on,
+                on: part.withdrawn_on,
                 interest,
                 tax: 0,
                 lines,
@@ -96,11 +99,11 @@ pub fn breakdown_with_reversals(
 fn already_paid_interest_line(opened_on: Day, part: &EarlyWithdrawnAmount) -> BreakdownLine {
     BreakdownLine {
         from: opened_on,
-        to: part.on,
+        to: part.withdrawn_on,
         days: 0,
         amount: part.amount.saturating_mul(BREAKDOWN_SCALE),
         annual_rate: AnnualRate::ZERO,
-        interest: part.posted.saturating_mul(-BREAKDOWN_SCALE),
+        interest: part.interest_posted.saturating_mul(-BREAKDOWN_SCALE),
     }
 }
 

@@ -4,15 +4,15 @@ use num_bigint::BigInt;
 
 #[derive(Clone, Default, Debug)]
 pub(crate) struct ExactInterest {
-    inline: i128,
+    machine_integer_part: i128,
     /// The part that overflowed the machine integer.
     overflow: BigInt,
 }
 
 impl ExactInterest {
     pub(crate) fn add(&mut self, amount: i128) {
-        self.inline = self.inline.checked_add(amount).unwrap_or_else(|| {
-            self.overflow += self.inline;
+        self.machine_integer_part = self.machine_integer_part.checked_add(amount).unwrap_or_else(|| {
+            self.overflow += self.machine_integer_part;
             amount
         });
     }
@@ -23,10 +23,10 @@ impl ExactInterest {
 
     /// Adds or subtracts another sum.
     pub(crate) fn add_or_subtract_sum(&mut self, other: &Self, is_addition: bool) {
-        match other.inline.checked_neg() {
-            _ if is_addition => self.add(other.inline),
+        match other.machine_integer_part.checked_neg() {
+            _ if is_addition => self.add(other.machine_integer_part),
             Some(negated) => self.add(negated),
-            None => self.overflow -= other.inline,
+            None => self.overflow -= other.machine_integer_part,
         }
         if other.overflow == BigInt::ZERO {
             return;
@@ -35,7 +35,7 @@ impl ExactInterest {
     }
 
     pub(crate) fn total(&self) -> BigInt {
-        &self.overflow + self.inline
+        &self.overflow + self.machine_integer_part
     }
 }
 

@@ -15,7 +15,7 @@ pub(crate) struct BalanceTimeline {
     /// Reversed payments.
     reversals: Vec<ReversedPayment>,
     /// The balance rule for half months.
-    half_month: HalfMonthBalance,
+    half_month_rule: HalfMonthBalance,
 }
 
 /// Paid interest that does not itself earn interest. A day's net withdrawal is taken from it first.
@@ -24,42 +24,43 @@ pub(crate) struct NonEarningInterest {
     /// Paid interest still in the account. Negative for charged interest.
     remaining: i128,
     /// The most recent interest payment and its date. It can be withdrawn from the following day.
-    last: Option<(Day, i128)>,
+    last_interest_payment: Option<(Day, i128)>,
     /// Number of steps of the flow processed so far.
-    steps: usize,
+    processed_step_count: usize,
     /// Withdrawals of paid interest, in date order.
     pub(crate) withdrawn_interest: Vec<(Day, i128)>,
     /// The total of those withdrawals.
-    sum: i128,
+    withdrawn_total: i128,
     /// All interest payments, by booking date.
-    booked: Vec<(Day, i128)>,
+    interest_payments: Vec<(Day, i128)>,
 }
 
 impl NonEarningInterest {
     /// Books interest, net of tax, on a day.
     pub(crate) fn book_net_interest(&mut self, on: Day, net: i128) {
-        self.booked.push((on, net));
-        let same_day = self.last.take_if(|(booked_on, _)| *booked_on == on).map_or(0, |(_, sum)| sum);
-        if let Some((_, before)) = self.last.replace((on, net + same_day)) {
+        self.interest_payments.push((on, net));
+        let same_day =
+            self.last_interest_payment.take_if(|(booked_on, _)| *booked_on == on).map_or(0, |(_, sum)| sum);
+        if let Some((_, before)) = self.last_interest_payment.replace((on, net + same_day)) {
             self.remaining += before;
         }
     }
 
     /// Returns all paid interest still in the account.
     pub(crate) fn remaining(&self) -> i128 {
-        self.remaining + self.last.map_or(0, |(_, net)| net)
+        self.remaining + self.last_interest_payment.map_or(0, |(_, net)| net)
     }
 
     /// Caps the remaining interest at the balance and excludes overdraft charges. Returns the capped amount.
     pub(crate) fn cap_at_balance(&mut self, balance: i128) -> i128 {
-        let last = self.last.map_or(0, |(_, net)| net);
+        let last = self.last_interest_payment.map_or(0, |(_, net)| net);
         let before = self.remaining();
         let remaining = before.clamp(0, balance.max(0));
-        if let Some((on, _)) = self.booked.last().copied().filter(|_| remaining != before) {
-            self.booked.push((on, remaining - before));
+        if let Some((on, _)) = self.interest_payments.last().copied().filter(|_| remaining != before) {
+            self.interest_payments.push((on, remaining - before));
         }
         let from_last = last.clamp(0, remaining);
-        if let Some((_, net)) = &mut self.last {
+        if let Some((_, net)) = &mut self.last_interest_payment {
             *net = from_last;
         }
         self.remaining = remaining - from_last;
@@ -69,28 +70,32 @@ impl NonEarningInterest {
     /// Returns the total interest withdrawn since the flow started, which the flow treats as still on
     /// deposit.
     pub(crate) fn withdrawn_interest_total(&self) -> i128 {
-        self.sum
+        self.withdrawn_total
     }
 
     /// Returns the state after all remaining interest has been capitalised.
     pub(crate) fn capitalised(self) -> Self {
-        Self { remaining: 0, last: None, ..self }
+        Self { remaining: 0, last_interest_payment: None, ..self }
     }
 
     /// Rebases the state to start at `from` in a flow that never included the amounts withdrawn so far.
     pub(crate) fn rebased(self, flow: &BalanceTimeline, from: Day) -> Self {
-        Self { steps: flow.steps.partition_point(|(on, _)| *on < from), sum: 0, ..self }
+        Self {
+            processed_step_count: flow.steps.partition_point(|(on, _)| *on < from),
+            withdrawn_total: 0,
+            ..self
+        }
     }
 
     /// Takes a withdrawal from paid interest first, and returns the part that this covers.
     pub(crate) fn withdraw_from_interest(&mut self, on: Day, withdrawn: i128) -> i128 {
-        if let Some((_, net)) = self.last.take_if(|(booked_on, _)| *booked_on < on) {
+        if let Some((_, net)) = self.last_interest_payment.take_if(|(booked_on, _)| *booked_on < on) {
             self.remaining += net;
         }
         let withdrawn_interest = self.remaining.clamp(0, withdrawn);
         if withdrawn_interest > 0 {
             self.remaining -= withdrawn_interest;
-            self.sum += withdrawn_interest;
+            self.withdrawn_total += withdrawn_interest;
             self.withdrawn_interest.push((on, withdrawn_interest));
         }
         withdrawn_interest
@@ -126,7 +131,7 @@ impl BalanceTimeline {
             steps,
             net_movements: Vec::new(),
             reversals: Vec::new(),
-            half_month: HalfMonthBalance::default(),
+            half_month_rule: HalfMonthBalance::default(),
         }
     }
 
@@ -162,24 +167,29 @@ impl BalanceTimeline {
     /// Adds withdrawn interest back to the balances before `until`, so that withdrawing it does not reduce
     /// the principal.
     pub(crate) fn restore_withdrawn_interest(&mut self, paid: &mut NonEarningInterest, until: Day) {
-        while let Some((on, _)) = self.steps.get(paid.steps).copied().filter(|(on, _)| *on < until) {
+        while let Some((on, _)) =
+            self.steps.get(paid.processed_step_count).copied().filter(|(on, _)| *on < until)
+        {
             if self.reversals.iter().any(|reversal| reversal.since() == on) {
                 *paid = self.recalculate_paid_interest(paid, on);
             }
-            paid.withdraw_from_interest(on, self.net_withdrawal_at(paid.steps, on));
-            if let Some((_, balance)) = self.steps.get_mut(paid.steps) {
-                *balance += paid.sum;
+            paid.withdraw_from_interest(on, self.net_withdrawal_at(paid.processed_step_count, on));
+            if let Some((_, balance)) = self.steps.get_mut(paid.processed_step_count) {
+                *balance += paid.withdrawn_total;
             }
-            paid.steps += 1;
+            paid.processed_step_count += 1;
         }
     }
 
     /// Recalculates the paid interest at the start of a day, as if the payments reversed by then had never
     /// been made.
     fn recalculate_paid_interest(&self, before: &NonEarningInterest, today: Day) -> NonEarningInterest {
-        let mut paid = NonEarningInterest { steps: before.steps, ..NonEarningInterest::default() };
-        let mut booked = before.booked.iter().copied().peekable();
-        for (index, (on, _)) in self.steps.iter().enumerate().take(before.steps) {
+        let mut paid = NonEarningInterest {
+            processed_step_count: before.processed_step_count,
+            ..NonEarningInterest::default()
+        };
+        let mut booked = before.interest_payments.iter().copied().peekable();
+        for (index, (on, _)) in self.steps.iter().enumerate().take(before.processed_step_count) {
             while let Some((booked_on, net)) = booked.next_if(|(booked_on, _)| booked_on < on) {
                 paid.book_net_interest(booked_on, net);
             }
@@ -193,7 +203,7 @@ impl BalanceTimeline {
     /// applies.
     pub(crate) fn from_balances(
         balances: impl IntoIterator<Item = (Day, i128)>,
-        half_month: HalfMonthBalance,
+        half_month_rule: HalfMonthBalance,
     ) -> BalanceTimeline {
         let mut steps: Vec<(Day, i128)> = Vec::new();
         for (day, balance) in balances {
@@ -202,7 +212,7 @@ impl BalanceTimeline {
                 Some(_) | None => steps.push((day, balance)),
             }
         }
-        BalanceTimeline { steps, net_movements: Vec::new(), reversals: Vec::new(), half_month }
+        BalanceTimeline { steps, net_movements: Vec::new(), reversals: Vec::new(), half_month_rule }
     }
 
     /// Returns the balance at the end of a day.
@@ -252,7 +262,7 @@ impl BalanceTimeline {
             steps: self.steps.iter().map(|(day, balance)| (*day, cut(*balance))).collect(),
             net_movements: Vec::new(),
             reversals: Vec::new(),
-            half_month: self.half_month,
+            half_month_rule: self.half_month_rule,
         };
         (part(&|balance| balance.clamp(0, amount)), part(&|balance| balance - balance.clamp(0, amount)))
     }
@@ -267,7 +277,7 @@ impl BalanceTimeline {
                 self.lowest_balance_between(start.plus_days(9).unwrap_or(start), end)
             }),
             BalanceRule::HalfMonths => {
-                qualifying_balances_by_window(from, to, &[1, 16], |start, end| match self.half_month {
+                qualifying_balances_by_window(from, to, &[1, 16], |start, end| match self.half_month_rule {
                     HalfMonthBalance::ByValueDate => self.opening_balance_less_withdrawals(start, end),
                     HalfMonthBalance::Lowest => {
                         self.lowest_balance_between(start.plus_days(-1).unwrap_or(start), end)

@@ -46,10 +46,11 @@ pub fn interest_with_reversals(
         return interest_with_reversals(&Deposit { terms, ..deposit.clone() }, reversals);
     }
     let withdrawals = WithdrawalSource::InterestFirst(reversals);
-    let DepositPostings { lines, withdrawn_interest: drawn, on_overdraft } = match deposit.terms.backdated {
-        Backdated::Rebook => calculate_postings(deposit, &deposit.movements, withdrawals)?,
-        Backdated::CorrectNow => postings_with_corrections(deposit, withdrawals)?,
-    };
+    let DepositPostings { postings: lines, withdrawn_interest: drawn, overdraft_interest } =
+        match deposit.terms.backdated {
+            Backdated::Rebook => calculate_postings(deposit, &deposit.movements, withdrawals)?,
+            Backdated::CorrectNow => postings_with_corrections(deposit, withdrawals)?,
+        };
     let total_interest =
         total_of_kind(&lines, PostingKind::Interest) - total_of_kind(&lines, PostingKind::TakenBack);
     let part = early_withdrawal_movement(deposit);
@@ -59,7 +60,7 @@ pub fn interest_with_reversals(
     // Withdrawn interest was never part of the principal.
     let drawn = drawn.into_iter().map(|(on, amount)| Movement { on, amount, booked_on: None });
     let flow = BalanceTimeline::from_movements(all_movements.into_iter().chain(drawn));
-    let annual_yield = annual_yield(deposit, &flow, total_interest - on_overdraft);
+    let annual_yield = annual_yield(deposit, &flow, total_interest - overdraft_interest);
     Ok(Interest { postings: lines, total_interest, balance, annual_yield })
 }
 
@@ -93,7 +94,7 @@ fn ledger_postings(
     if let Cow::Owned(terms) = terms {
         return ledger_postings(&Deposit { terms, ..deposit.clone() }, withdrawals);
     }
-    Ok(calculate_postings(deposit, &deposit.movements, withdrawals)?.lines)
+    Ok(calculate_postings(deposit, &deposit.movements, withdrawals)?.postings)
 }
 
 fn total_of_kind(lines: &[Posting], kind: PostingKind) -> i128 {
@@ -107,7 +108,7 @@ fn total_of_kind(lines: &[Posting], kind: PostingKind) -> i128 {
 /// Same as [`interest()`].
 pub fn interest_on_principal_before_version_5(deposit: &Deposit) -> Result<Vec<Posting>, DepositStatus> {
     deposit.check()?;
-    Ok(calculate_postings(deposit, &deposit.movements, WithdrawalSource::PrincipalOnly)?.lines)
+    Ok(calculate_postings(deposit, &deposit.movements, WithdrawalSource::PrincipalOnly)?.postings)
 }
 
 /// Returns the postings as they were made when due, plus a correction for the effect of each backdated entry.
@@ -132,9 +133,9 @@ fn postings_with_corrections(
     let mut planned = postings(&known(None))?;
     let mut since = deposit.opened_on;
     for day in days {
-        lines.extend(planned.lines.iter().filter(|line| line.on >= since && line.on < day));
+        lines.extend(planned.postings.iter().filter(|line| line.on >= since && line.on < day));
         planned = postings(&known(Some(day)))?;
-        let due: Vec<Posting> = planned.lines.iter().filter(|line| line.on < day).copied().collect();
+        let due: Vec<Posting> = planned.postings.iter().filter(|line| line.on < day).copied().collect();
         let missing = |kind| total_of_kind(&due, kind) - total_of_kind(&lines, kind);
         let interest = missing(PostingKind::Interest) - missing(PostingKind::TakenBack);
         let corrections = [
@@ -147,8 +148,8 @@ fn postings_with_corrections(
         lines.extend(corrections.into_iter().filter(|line| line.amount != 0));
         since = day;
     }
-    lines.extend(planned.lines.iter().filter(|line| line.on >= since));
-    Ok(DepositPostings { lines, ..planned })
+    lines.extend(planned.postings.iter().filter(|line| line.on >= since));
+    Ok(DepositPostings { postings: lines, ..planned })
 }
 
 /// Calculates the yield under Regulation DD, on the average balance excluding interest. Overdraft charges are
@@ -157,7 +158,7 @@ fn postings_with_corrections(
 fn annual_yield(deposit: &Deposit, flow: &BalanceTimeline, interest: i128) -> Option<AnnualYield> {
     let (from, to) = (deposit.opened_on, deposit.ends_on());
     let days = u32::try_from(from.days_until(to)).ok()?;
-    let balance = AverageBalance { sum: flow.balance_days(from, to, 0).try_into().ok()?, days };
+    let balance = AverageBalance { daily_balance_sum: flow.balance_days(from, to, 0).try_into().ok()?, days };
     let (months, odd_days, _) = whole_months(from, to);
     let years = u32::try_from(months / 12).ok()?;
     // Whole years count as years regardless of 29 February, unless the day count uses their actual days.

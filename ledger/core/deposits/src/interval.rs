@@ -13,23 +13,23 @@ use std::borrow::Cow;
 /// An interval of a deposit's lifetime during which the terms do not change.
 pub(crate) struct DepositInterval<'a> {
     pub(crate) terms: &'a DepositTerms,
-    pub(crate) flow: &'a BalanceTimeline,
+    pub(crate) balance_timeline: &'a BalanceTimeline,
     pub(crate) from: Day,
     /// The first day that earns no interest.
     pub(crate) until: Day,
     /// Earlier interest that itself earns interest, in minor units.
-    pub(crate) earning: i128,
+    pub(crate) capitalised_interest: i128,
     /// Whether interest that is accrued but not posted by `until` is posted on that day.
-    pub(crate) settles: bool,
+    pub(crate) posts_interest_at_end: bool,
     /// Earlier interest that does not earn interest.
-    pub(crate) paid: NonEarningInterest,
+    pub(crate) non_earning_interest: NonEarningInterest,
 }
 
 /// An interest posting and the tax on it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct PostedInterestAndTax {
-    pub(crate) on: Day,
-    pub(crate) earned: EarnedPeriodInterest,
+    pub(crate) posted_on: Day,
+    pub(crate) interest: EarnedPeriodInterest,
     /// Never negative.
     pub(crate) tax: i128,
 }
@@ -42,14 +42,14 @@ pub(crate) type PeriodCallback<'a> =
 #[derive(Debug)]
 pub(crate) struct IntervalResult {
     pub(crate) postings: Vec<PostedInterestAndTax>,
-    pub(crate) paid: NonEarningInterest,
-    pub(crate) flow: BalanceTimeline,
+    pub(crate) non_earning_interest: NonEarningInterest,
+    pub(crate) balance_timeline: BalanceTimeline,
 }
 
 impl PostedInterestAndTax {
     /// Returns the net change to the balance.
     pub(crate) fn net_amount(&self) -> i128 {
-        self.earned.on_credit + self.earned.on_overdraft - self.tax
+        self.interest.credit_interest + self.interest.overdraft_interest - self.tax
     }
 }
 
@@ -70,21 +70,23 @@ impl DepositInterval<'_> {
         );
         let mut posted = Vec::new();
         // Non-earning interest is withdrawn before interest-bearing funds.
-        let has_idle_interest = self.terms.compounding == Compounding::None && self.flow.has_withdrawals();
-        let (mut flow, mut paid) = (Cow::Borrowed(self.flow), self.paid.clone());
+        let has_idle_interest =
+            self.terms.compounding == Compounding::None && self.balance_timeline.has_withdrawals();
+        let (mut flow, mut non_earning_interest) =
+            (Cow::Borrowed(self.balance_timeline), self.non_earning_interest.clone());
         // A month's lowest balance applies to the whole month.
         let depends_on_day_of_month = self.terms.balance.depends_on_day_of_month();
         let mut from = if depends_on_day_of_month { first_of_month(self.from) } else { self.from };
-        let (mut earning, mut sum) = (self.earning, 0_i128);
+        let (mut earning, mut sum) = (self.capitalised_interest, 0_i128);
         while from < self.until {
             let regular = self.posting_end_after(from);
             let is_regular = regular.is_some_and(|end| end <= self.until);
-            if !is_regular && !self.settles {
+            if !is_regular && !self.posts_interest_at_end {
                 break;
             }
             let to = regular.map_or(self.until, |end| end.min(self.until));
             if has_idle_interest {
-                flow.to_mut().restore_withdrawn_interest(&mut paid, to);
+                flow.to_mut().restore_withdrawn_interest(&mut non_earning_interest, to);
             }
             let period = self.prepare_rounding_period(&scale, &flow, (from, to), is_regular, earning)?;
             let posting = self.calculate_posting(&period, is_regular)?;
@@ -94,25 +96,29 @@ impl DepositInterval<'_> {
                 .filter(is_safe_from_overflow)
                 .ok_or(DepositStatus::AmountTooLarge)?;
             if self.compounds_within(from, to) {
-                earning = self.earning + sum;
+                earning = self.capitalised_interest + sum;
             }
             // For savings, interest booked on the first day of the next period comes after that day's
             // movements.
-            let is_later = posting.on == to && to < self.until && self.terms.term.is_none();
+            let is_later = posting.posted_on == to && to < self.until && self.terms.term.is_none();
             let last = if is_later { to } else { to.plus_days(-1).unwrap_or(to) };
             if has_idle_interest {
-                paid.book_net_interest(posting.on, posting.net_amount());
-                flow.to_mut().restore_withdrawn_interest(&mut paid, last.plus_days(1).unwrap_or(last));
+                non_earning_interest.book_net_interest(posting.posted_on, posting.net_amount());
+                flow.to_mut()
+                    .restore_withdrawn_interest(&mut non_earning_interest, last.plus_days(1).unwrap_or(last));
             }
             let closing = flow.balance_on(last);
             if has_idle_interest {
-                let net_interest = self.earning + sum - paid.withdrawn_interest_total();
-                if self.must_cap_non_earning_interest(paid.remaining(), closing + net_interest) {
-                    earning = net_interest - paid.cap_at_balance(closing + net_interest);
+                let net_interest =
+                    self.capitalised_interest + sum - non_earning_interest.withdrawn_interest_total();
+                if self
+                    .must_cap_non_earning_interest(non_earning_interest.remaining(), closing + net_interest)
+                {
+                    earning = net_interest - non_earning_interest.cap_at_balance(closing + net_interest);
                 }
             } else if self.terms.term.is_none() && !self.compounds_within(from, to) {
                 // Apply the same cap to interest that will compound later.
-                let net_interest = self.earning + sum;
+                let net_interest = self.capitalised_interest + sum;
                 let (idle, balance) = (net_interest - earning, closing + net_interest);
                 if self.must_cap_non_earning_interest(idle, balance) {
                     earning = net_interest - idle.clamp(0, balance.max(0));
@@ -121,40 +127,40 @@ impl DepositInterval<'_> {
             posted.push(posting);
             from = to;
         }
-        Ok(IntervalResult { postings: posted, paid, flow: flow.into_owned() })
+        Ok(IntervalResult { postings: posted, non_earning_interest, balance_timeline: flow.into_owned() })
     }
 
     /// Returns whether non-earning interest must be capped at the balance. Interest that covered an overdraft
     /// is no longer in the account, and charges for an agreed overdraft do not compound. An account without
     /// an agreed overdraft may still have a limit.
     fn must_cap_non_earning_interest(&self, idle: i128, balance: i128) -> bool {
-        let may_be_overdrawn = self.terms.term.is_none() && self.flow.has_withdrawals();
+        let may_be_overdrawn = self.terms.term.is_none() && self.balance_timeline.has_withdrawals();
         self.terms.overdraft.is_some() || may_be_overdrawn && idle > balance.max(0)
     }
 
     /// Prepares a period for calculation.
     pub(crate) fn prepare_rounding_period<'p>(
         &'p self,
-        scale: &'p InterestDenominator,
-        flow: &'p BalanceTimeline,
+        interest_denominator: &'p InterestDenominator,
+        balance_timeline: &'p BalanceTimeline,
         (from, to): (Day, Day),
         is_regular: bool,
-        earning: i128,
+        capitalised_interest: i128,
     ) -> Result<RoundingPeriod<'p>, DepositStatus> {
-        let compounded_on = self.compounding_dates(from, to);
-        if compounded_on.len() > COMPOUNDINGS_MAX {
+        let compounding_dates = self.compounding_dates(from, to);
+        if compounding_dates.len() > COMPOUNDINGS_MAX {
             return Err(DepositStatus::CompoundedTooOften);
         }
         Ok(RoundingPeriod {
             terms: self.terms,
-            scale,
-            flow,
+            interest_denominator,
+            balance_timeline,
             opened_on: self.from,
             from,
             to,
-            compounded_on,
+            compounding_dates,
             rate_date: if is_regular { to.plus_days(-1).unwrap_or(to) } else { to },
-            earning,
+            capitalised_interest,
         })
     }
 
@@ -164,10 +170,10 @@ impl DepositInterval<'_> {
         period: &RoundingPeriod<'_>,
         is_regular: bool,
     ) -> Result<PostedInterestAndTax, DepositStatus> {
-        let earned = period.earned_interest().ok_or(DepositStatus::AmountTooLarge)?;
-        let tax = total_withholding_tax(self.terms, earned.on_credit.max(0))
+        let interest = period.earned_interest().ok_or(DepositStatus::AmountTooLarge)?;
+        let tax = total_withholding_tax(self.terms, interest.credit_interest.max(0))
             .ok_or(DepositStatus::AmountTooLarge)?;
-        Ok(PostedInterestAndTax { on: self.booking_date(period.to, is_regular), earned, tax })
+        Ok(PostedInterestAndTax { posted_on: self.booking_date(period.to, is_regular), interest, tax })
     }
 
     /// Returns the anchor for periods. Savings follow the calendar. Term deposits, and deposits that post

@@ -55,7 +55,7 @@ impl AnnualRate {
 #[derive(Clone, Debug)]
 pub(crate) struct InterestDenominator {
     /// The greatest common divisor of all rates' parts.
-    common: i128,
+    rate_gcd: i128,
     /// Interest on one unit is `rate / common x ticks / denominator`.
     pub(crate) denominator: BigInt,
 }
@@ -65,14 +65,15 @@ impl InterestDenominator {
         rates: impl Iterator<Item = AnnualRate>,
         ticks_per_year: u32,
     ) -> InterestDenominator {
-        let common = rates.fold(i128::from(RATE_UNITS_PER_PERCENT), |common, rate| gcd(common, rate.0.abs()));
-        let denominator = BigInt::from(i128::from(RATE_UNITS_PER_PERCENT) / common) * 100 * ticks_per_year;
-        InterestDenominator { common, denominator }
+        let rate_gcd =
+            rates.fold(i128::from(RATE_UNITS_PER_PERCENT), |rate_gcd, rate| gcd(rate_gcd, rate.0.abs()));
+        let denominator = BigInt::from(i128::from(RATE_UNITS_PER_PERCENT) / rate_gcd) * 100 * ticks_per_year;
+        InterestDenominator { rate_gcd, denominator }
     }
 
     /// Returns the numerator of the interest on one unit over `ticks` ticks.
     pub(crate) fn interest_numerator(&self, rate: AnnualRate, ticks: i64) -> BigInt {
-        BigInt::from(rate.0 / self.common) * ticks
+        BigInt::from(rate.0 / self.rate_gcd) * ticks
     }
 }
 
@@ -87,7 +88,7 @@ fn gcd(mut a: i128, mut b: i128) -> i128 {
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct RoundingUnit {
     /// The numerator, in minor units.
-    minor: u128,
+    minor_units: u128,
     /// The denominator.
     divisor: u128,
 }
@@ -97,7 +98,7 @@ const ROUNDING_DECIMALS_MAX: u8 = 9;
 
 impl RoundingUnit {
     /// The currency's minor unit.
-    pub const MINOR: RoundingUnit = RoundingUnit { minor: 1, divisor: 1 };
+    pub const MINOR: RoundingUnit = RoundingUnit { minor_units: 1, divisor: 1 };
 
     /// Parses major units such as `"0.01"` or `"0.00001"` for a currency with `decimals` decimals. Returns
     /// `None` if the text is not an amount, is zero, is finer than a billionth, or exceeds the maximum
@@ -110,21 +111,21 @@ impl RoundingUnit {
             return None;
         }
         let common = gcd(i128::try_from(billionths).ok()?, i128::try_from(divisor).ok()?).unsigned_abs();
-        Some(RoundingUnit { minor: billionths / common, divisor: divisor / common })
+        Some(RoundingUnit { minor_units: billionths / common, divisor: divisor / common })
     }
 
     /// Returns the stored representation: the numerator in minor units, and the denominator.
     pub const fn fraction(self) -> (u128, u128) {
-        (self.minor, self.divisor)
+        (self.minor_units, self.divisor)
     }
 
     /// Creates a unit from a fraction. Returns `None` if it is out of range.
-    pub fn from_fraction(minor: u128, divisor: u128) -> Option<RoundingUnit> {
-        let is_in_range = minor > 0
+    pub fn from_fraction(minor_units: u128, divisor: u128) -> Option<RoundingUnit> {
+        let is_in_range = minor_units > 0
             && divisor > 0
             && divisor <= 1_000_000_000
-            && minor / divisor <= Money::PRINCIPAL_MAX.get();
-        is_in_range.then_some(RoundingUnit { minor, divisor })
+            && minor_units / divisor <= Money::PRINCIPAL_MAX.get();
+        is_in_range.then_some(RoundingUnit { minor_units, divisor })
     }
 
     /// Returns the number of subdivisions of a minor unit.
@@ -136,9 +137,10 @@ impl RoundingUnit {
     /// divided by [`Self::divisor`]. Returns `None` on 128-bit overflow.
     pub(crate) fn round(self, mode: RoundingMode, numerator: &BigInt, denominator: &BigUint) -> Option<i128> {
         let parts = numerator.magnitude() * self.divisor;
-        let rounded =
-            i128::try_from(mode.divide_big_integers(&parts, denominator, Money::new(self.minor))?.get())
-                .ok()?;
+        let rounded = i128::try_from(
+            mode.divide_big_integers(&parts, denominator, Money::new(self.minor_units))?.get(),
+        )
+        .ok()?;
         Some(if numerator.sign() == Sign::Minus { -rounded } else { rounded })
     }
 

@@ -142,14 +142,23 @@ impl RunningDeposit<'_> {
             &interval.prepare_rounding_period(&scale, &flow, (from, to), is_full_period, 0)?,
             is_full_period,
         )?;
-        let EarnedPeriodInterest { on_credit, on_overdraft } = posted.earned;
+        let EarnedPeriodInterest { credit_interest: on_credit, overdraft_interest: on_overdraft } =
+            posted.interest;
         Ok(EarnedInPeriod { on_credit, on_overdraft, tax: posted.tax })
     }
 
-    fn open_ended_interval<'f>(&'f self, flow: &'f BalanceTimeline) -> DepositInterval<'f> {
+    fn open_ended_interval<'f>(&'f self, balance_timeline: &'f BalanceTimeline) -> DepositInterval<'f> {
         let Self { terms, opened_on, .. } = *self;
-        let paid = NonEarningInterest::default();
-        DepositInterval { terms, flow, from: opened_on, until: Day::MAX, earning: 0, settles: false, paid }
+        let non_earning_interest = NonEarningInterest::default();
+        DepositInterval {
+            terms,
+            balance_timeline,
+            from: opened_on,
+            until: Day::MAX,
+            capitalised_interest: 0,
+            posts_interest_at_end: false,
+            non_earning_interest,
+        }
     }
 }
 

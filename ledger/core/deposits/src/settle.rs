@@ -43,15 +43,15 @@ impl WithdrawalSource<'_> {
 #[derive(Default, Debug)]
 pub(crate) struct DepositPostings {
     /// All postings in date order.
-    pub(crate) lines: Vec<Posting>,
+    pub(crate) postings: Vec<Posting>,
     /// The parts of withdrawals that came from paid interest, in date order.
     pub(crate) withdrawn_interest: Vec<(Day, i128)>,
     /// The overdraft interest included in the total. Never positive.
-    pub(crate) on_overdraft: i128,
+    pub(crate) overdraft_interest: i128,
 }
 
 fn total_overdraft_interest(postings: &[PostedInterestAndTax]) -> i128 {
-    postings.iter().map(|posted| posted.earned.on_overdraft).sum()
+    postings.iter().map(|posted| posted.interest.overdraft_interest).sum()
 }
 
 /// Returns the postings that result from these movements.
@@ -67,22 +67,22 @@ pub(crate) fn calculate_postings(
         let flow = withdrawals.balance_timeline(movements);
         let result = calculate_interval(&deposit.terms, &flow, deposit.opened_on, ends_on, true)?;
         return Ok(DepositPostings {
-            lines: posting_lines(&result.postings),
-            on_overdraft: total_overdraft_interest(&result.postings),
-            withdrawn_interest: result.paid.withdrawn_interest,
+            postings: posting_lines(&result.postings),
+            overdraft_interest: total_overdraft_interest(&result.postings),
+            withdrawn_interest: result.non_earning_interest.withdrawn_interest,
         });
     };
     let mut term = TermDepositCalculation::calculate(deposit, movements, matures_on, withdrawals)?;
     if let Some(after) = deposit.terms.after_maturity.filter(|_| ends_on > matures_on) {
         let terms = terms_after_maturity(&deposit.terms, after);
         let result = term.after_maturity(after, &terms, (matures_on, ends_on)).calculate_postings()?;
-        term.lines.extend(posting_lines(&result.postings));
-        term.withdrawn_interest.extend(result.paid.withdrawn_interest);
+        term.postings.extend(posting_lines(&result.postings));
+        term.withdrawn_interest.extend(result.non_earning_interest.withdrawn_interest);
     }
     Ok(DepositPostings {
-        lines: term.lines,
+        postings: term.postings,
         withdrawn_interest: term.withdrawn_interest,
-        on_overdraft: term.on_overdraft,
+        overdraft_interest: term.overdraft_interest,
     })
 }
 
@@ -97,7 +97,7 @@ fn net_movements_by_day(movements: &[Movement]) -> Vec<Movement> {
 
 /// An early withdrawal from a term deposit. No amount means the full balance.
 struct EarlyWithdrawal {
-    on: Day,
+    withdrawn_on: Day,
     amount: Option<i128>,
 }
 
@@ -130,7 +130,7 @@ fn split_early_withdrawals(
             }
             Some(_) | None => withdrawn,
         };
-        early_withdrawals.push(EarlyWithdrawal { on: movement.on, amount: Some(early_amount) });
+        early_withdrawals.push(EarlyWithdrawal { withdrawn_on: movement.on, amount: Some(early_amount) });
         if early_amount < withdrawn {
             ordinary.push(Movement { amount: early_amount - withdrawn, ..*movement });
         }
@@ -138,7 +138,7 @@ fn split_early_withdrawals(
     if let Some(separate_part) = early_withdrawal_movement(deposit) {
         if separate_part.on < matures_on {
             early_withdrawals.push(EarlyWithdrawal {
-                on: separate_part.on,
+                withdrawn_on: separate_part.on,
                 amount: Some(separate_part.amount.saturating_neg()),
             });
         }
@@ -148,13 +148,13 @@ fn split_early_withdrawals(
         let is_closed =
             deposit.closed_on.is_some() || (deposit.terms.term.is_some() && early_withdrawals.is_empty());
         if until < matures_on && is_closed {
-            early_withdrawals.push(EarlyWithdrawal { on: until, amount: None });
+            early_withdrawals.push(EarlyWithdrawal { withdrawn_on: until, amount: None });
         }
     }
-    early_withdrawals.sort_by_key(|early_withdrawals| early_withdrawals.on);
+    early_withdrawals.sort_by_key(|early_withdrawals| early_withdrawals.withdrawn_on);
     // Merge withdrawals on the same day.
     early_withdrawals.dedup_by(|later, earlier| {
-        let both = earlier.amount.zip(later.amount).filter(|_| earlier.on == later.on);
+        let both = earlier.amount.zip(later.amount).filter(|_| earlier.withdrawn_on == later.withdrawn_on);
         earlier.amount = both.map(|(one, other)| one + other).or(earlier.amount);
         both.is_some()
     });
@@ -191,54 +191,62 @@ fn calculate_interval(
 
 fn build_interval<'a>(
     terms: &'a DepositTerms,
-    flow: &'a BalanceTimeline,
+    balance_timeline: &'a BalanceTimeline,
     (from, until): (Day, Day),
-    settles: bool,
+    posts_interest_at_end: bool,
 ) -> DepositInterval<'a> {
-    DepositInterval { terms, flow, from, until, earning: 0, settles, paid: NonEarningInterest::default() }
+    DepositInterval {
+        terms,
+        balance_timeline,
+        from,
+        until,
+        capitalised_interest: 0,
+        posts_interest_at_end,
+        non_earning_interest: NonEarningInterest::default(),
+    }
 }
 
 /// Returns the total interest of the postings before a day.
 fn interest_posted_before(postings: &[PostedInterestAndTax], day: Option<Day>) -> i128 {
-    let before = postings.iter().filter(|posted| day.is_none_or(|day| posted.on < day));
-    before.map(|posted| posted.earned.on_credit + posted.earned.on_overdraft).sum()
+    let before = postings.iter().filter(|posted| day.is_none_or(|day| posted.posted_on < day));
+    before.map(|posted| posted.interest.credit_interest + posted.interest.overdraft_interest).sum()
 }
 
 /// An interval of a term deposit with no early withdrawal.
 pub(crate) struct TermDepositInterval {
     /// The balances, as if the amounts withdrawn earlier had never been deposited.
-    flow: BalanceTimeline,
+    balance_timeline: BalanceTimeline,
     /// The date range of the stage's postings. The last stage is open-ended.
-    days: (Day, Option<Day>),
+    date_range: (Day, Option<Day>),
     /// The early withdrawal that ends the stage.
-    part: Option<EarlyWithdrawnAmount>,
+    ending_withdrawal: Option<EarlyWithdrawnAmount>,
 }
 
 /// An amount that was withdrawn early.
 pub(crate) struct EarlyWithdrawnAmount {
-    flow: BalanceTimeline,
+    balance_timeline: BalanceTimeline,
     /// The withdrawal date.
-    pub(crate) on: Day,
+    pub(crate) withdrawn_on: Day,
     /// The amount withdrawn.
     pub(crate) amount: i128,
     /// The interest already posted on that amount.
-    pub(crate) posted: i128,
+    pub(crate) interest_posted: i128,
 }
 
 /// The calculation state of a term deposit up to maturity.
 pub(crate) struct TermDepositCalculation<'a> {
     deposit: &'a Deposit,
     /// The maturity date, or the deposit's end date if that is earlier.
-    until: Day,
-    settles: bool,
+    end_date: Day,
+    posts_interest_at_end: bool,
     /// The balances still on deposit, as if the rest had never been deposited.
-    flow: BalanceTimeline,
-    lines: Vec<Posting>,
+    balance_timeline: BalanceTimeline,
+    postings: Vec<Posting>,
     withdrawn_interest: Vec<(Day, i128)>,
     /// Paid interest that does not earn interest.
-    paid: NonEarningInterest,
-    on_overdraft: i128,
-    stages: Vec<TermDepositInterval>,
+    non_earning_interest: NonEarningInterest,
+    overdraft_interest: i128,
+    intervals: Vec<TermDepositInterval>,
 }
 
 impl<'a> TermDepositCalculation<'a> {
@@ -254,7 +262,7 @@ impl<'a> TermDepositCalculation<'a> {
             WithdrawalSource::Principal | WithdrawalSource::PrincipalOnly => withdrawals,
         };
         let ends_on = deposit.ends_on();
-        let until = ends_on.min(matures_on);
+        let end_date = ends_on.min(matures_on);
         // A specified early part belongs to a single withdrawal. Older behaviour versions keep their original
         // treatment.
         let keeps_movements_separate = deposit.terms.early.is_some_and(|early| early.part.is_some())
@@ -264,21 +272,22 @@ impl<'a> TermDepositCalculation<'a> {
         } else {
             Cow::Owned(net_movements_by_day(movements))
         };
-        let (ordinary, early_withdrawals) = split_early_withdrawals(deposit, &movements, until, matures_on);
+        let (ordinary, early_withdrawals) =
+            split_early_withdrawals(deposit, &movements, end_date, matures_on);
         // After a partial withdrawal from a term deposit, the rest continues to earn until maturity.
         let keeps_earning = deposit.terms.term.is_some() && deposit.terms.early.is_some();
         let is_fully_withdrawn =
             early_withdrawals.last().is_some_and(|withdrawal| withdrawal.amount.is_none());
         let mut term = TermDepositCalculation {
             deposit,
-            until,
-            settles: until == matures_on || is_fully_withdrawn || !keeps_earning,
-            flow: withdrawals.balance_timeline(&ordinary),
-            lines: Vec::new(),
+            end_date,
+            posts_interest_at_end: end_date == matures_on || is_fully_withdrawn || !keeps_earning,
+            balance_timeline: withdrawals.balance_timeline(&ordinary),
+            postings: Vec::new(),
             withdrawn_interest: Vec::new(),
-            paid: NonEarningInterest::default(),
-            on_overdraft: 0,
-            stages: Vec::new(),
+            non_earning_interest: NonEarningInterest::default(),
+            overdraft_interest: 0,
+            intervals: Vec::new(),
         };
         term.calculate_to_maturity(&early_withdrawals, withdrawals)?;
         Ok(term)
@@ -296,28 +305,34 @@ impl<'a> TermDepositCalculation<'a> {
         let withdraws_interest_first = matches!(withdrawals, WithdrawalSource::InterestFirst(_))
             && terms.compounding == Compounding::None
             && terms.early.is_none_or(|early| early.part.is_none());
-        let run_on =
-            |flow: &BalanceTimeline, settles| calculate_interval(terms, flow, opened_on, self.until, settles);
-        let mut planned = run_on(&self.flow, self.settles)?;
+        let run_on = |balance_timeline: &BalanceTimeline, settles| {
+            calculate_interval(terms, balance_timeline, opened_on, self.end_date, settles)
+        };
+        let mut planned = run_on(&self.balance_timeline, self.posts_interest_at_end)?;
         let (mut since, mut paid) = (opened_on, NonEarningInterest::default());
         for withdrawal in early_withdrawals {
-            let posted =
-                planned.postings.iter().filter(|posted| posted.on >= since && posted.on < withdrawal.on);
+            let posted = planned
+                .postings
+                .iter()
+                .filter(|posted| posted.posted_on >= since && posted.posted_on < withdrawal.withdrawn_on);
             if withdraws_interest_first {
-                posted.clone().for_each(|posted| paid.book_net_interest(posted.on, posted.net_amount()));
+                posted
+                    .clone()
+                    .for_each(|posted| paid.book_net_interest(posted.posted_on, posted.net_amount()));
             }
-            self.lines.extend(iter_posting_lines(posted));
+            self.postings.extend(iter_posting_lines(posted));
             let withdrawn_interest = withdrawal
                 .amount
                 .filter(|_| withdraws_interest_first)
-                .map_or(0, |amount| paid.withdraw_from_interest(withdrawal.on, amount));
-            let balance =
-                self.flow.balance_on(withdrawal.on.plus_days(-1).unwrap_or(withdrawal.on).max(opened_on));
+                .map_or(0, |amount| paid.withdraw_from_interest(withdrawal.withdrawn_on, amount));
+            let balance = self.balance_timeline.balance_on(
+                withdrawal.withdrawn_on.plus_days(-1).unwrap_or(withdrawal.withdrawn_on).max(opened_on),
+            );
             let mut amount = withdrawal.amount.map_or(balance, |amount| amount - withdrawn_interest);
             if amount > balance {
                 // Any amount beyond the principal is paid interest that has compounded.
                 let paid = match withdrawals {
-                    WithdrawalSource::InterestFirst(_) => self.lines.iter().map(Posting::signed).sum(),
+                    WithdrawalSource::InterestFirst(_) => self.postings.iter().map(Posting::signed).sum(),
                     WithdrawalSource::Principal => i128::MAX,
                     WithdrawalSource::PrincipalOnly => 0,
                 };
@@ -326,46 +341,64 @@ impl<'a> TermDepositCalculation<'a> {
                 }
                 amount = balance;
             }
-            let days = (since, Some(withdrawal.on));
-            since = withdrawal.on;
+            let date_range = (since, Some(withdrawal.withdrawn_on));
+            since = withdrawal.withdrawn_on;
             if amount == 0 && withdrawal.amount.is_some() {
-                self.stages.push(TermDepositInterval { flow: self.flow.clone(), days, part: None });
+                self.intervals.push(TermDepositInterval {
+                    balance_timeline: self.balance_timeline.clone(),
+                    date_range,
+                    ending_withdrawal: None,
+                });
                 continue;
             }
             // A full withdrawal covers everything that was ever on deposit.
             let cut = if withdrawal.amount.is_some() { amount } else { i128::MAX };
-            let (part, rest) = self.flow.split_at_amount(cut);
-            let planned_rest = run_on(&rest, self.settles)?;
-            let before = interest_posted_before(&planned.postings, Some(withdrawal.on))
-                - interest_posted_before(&planned_rest.postings, Some(withdrawal.on));
-            let settled = settle_early_withdrawal(self.deposit, &part, withdrawal.on, amount, before)?;
+            let (ending_withdrawal, rest) = self.balance_timeline.split_at_amount(cut);
+            let planned_rest = run_on(&rest, self.posts_interest_at_end)?;
+            let before = interest_posted_before(&planned.postings, Some(withdrawal.withdrawn_on))
+                - interest_posted_before(&planned_rest.postings, Some(withdrawal.withdrawn_on));
+            let settled = settle_early_withdrawal(
+                self.deposit,
+                &ending_withdrawal,
+                withdrawal.withdrawn_on,
+                amount,
+                before,
+            )?;
             if withdraws_interest_first {
-                paid.book_net_interest(withdrawal.on, settled.iter().map(Posting::signed).sum());
+                paid.book_net_interest(withdrawal.withdrawn_on, settled.iter().map(Posting::signed).sum());
             }
-            self.lines.extend(settled);
+            self.postings.extend(settled);
             planned = planned_rest;
-            let flow = core::mem::replace(&mut self.flow, rest);
-            let part = Some(EarlyWithdrawnAmount { flow: part, on: withdrawal.on, amount, posted: before });
-            self.stages.push(TermDepositInterval { flow, days, part });
+            let balance_timeline = core::mem::replace(&mut self.balance_timeline, rest);
+            let ending_withdrawal = Some(EarlyWithdrawnAmount {
+                balance_timeline: ending_withdrawal,
+                withdrawn_on: withdrawal.withdrawn_on,
+                amount,
+                interest_posted: before,
+            });
+            self.intervals.push(TermDepositInterval { balance_timeline, date_range, ending_withdrawal });
         }
-        let rest = planned.postings.iter().filter(|posted| posted.on >= since);
+        let rest = planned.postings.iter().filter(|posted| posted.posted_on >= since);
         if withdraws_interest_first && !early_withdrawals.is_empty() {
-            rest.clone().for_each(|posted| paid.book_net_interest(posted.on, posted.net_amount()));
+            rest.clone().for_each(|posted| paid.book_net_interest(posted.posted_on, posted.net_amount()));
         }
-        self.lines.extend(iter_posting_lines(rest));
-        self.lines.sort_by_key(|line| line.on);
-        self.on_overdraft = total_overdraft_interest(&planned.postings);
+        self.postings.extend(iter_posting_lines(rest));
+        self.postings.sort_by_key(|line| line.on);
+        self.overdraft_interest = total_overdraft_interest(&planned.postings);
         if early_withdrawals.last().is_none_or(|withdrawal| withdrawal.amount.is_some()) {
-            self.stages.push(TermDepositInterval {
-                flow: self.flow.clone(),
-                days: (since, None),
-                part: None,
+            self.intervals.push(TermDepositInterval {
+                balance_timeline: self.balance_timeline.clone(),
+                date_range: (since, None),
+                ending_withdrawal: None,
             });
         }
-        let mut paid =
-            if early_withdrawals.is_empty() { planned.paid } else { paid.rebased(&planned.flow, self.until) };
+        let mut paid = if early_withdrawals.is_empty() {
+            planned.non_earning_interest
+        } else {
+            paid.rebased(&planned.balance_timeline, self.end_date)
+        };
         self.withdrawn_interest = core::mem::take(&mut paid.withdrawn_interest);
-        (self.flow, self.paid) = (planned.flow, paid);
+        (self.balance_timeline, self.non_earning_interest) = (planned.balance_timeline, paid);
         Ok(())
     }
 
@@ -377,16 +410,20 @@ impl<'a> TermDepositCalculation<'a> {
         days: (Day, Day),
     ) -> DepositInterval<'l> {
         let withdrawn_interest: i128 = self.withdrawn_interest.iter().map(|(_, amount)| *amount).sum();
-        let paid = self.paid.clone();
-        let (earning, paid) = match after_maturity.on {
-            MaturedOn::Deposit => (0, paid),
+        let non_earning_interest = self.non_earning_interest.clone();
+        let (capitalised_interest, non_earning_interest) = match after_maturity.on {
+            MaturedOn::Deposit => (0, non_earning_interest),
             // Interest that earns interest is part of the principal.
             MaturedOn::DepositAndInterest => (
-                self.lines.iter().map(Posting::signed).sum::<i128>() - withdrawn_interest,
-                paid.capitalised(),
+                self.postings.iter().map(Posting::signed).sum::<i128>() - withdrawn_interest,
+                non_earning_interest.capitalised(),
             ),
         };
-        DepositInterval { earning, paid, ..build_interval(terms, &self.flow, days, true) }
+        DepositInterval {
+            capitalised_interest,
+            non_earning_interest,
+            ..build_interval(terms, &self.balance_timeline, days, true)
+        }
     }
 }
 
@@ -425,8 +462,8 @@ pub(crate) fn visit_interest_periods(
 ) -> Result<(), DepositStatus> {
     let (opened_on, ends_on) = (deposit.opened_on, deposit.ends_on());
     let Some(matures_on) = deposit.matures_on().or(deposit.terms.early.map(|_| Day::MAX)) else {
-        let flow = BalanceTimeline::with_withdrawals(&deposit.movements, reversals);
-        build_interval(&deposit.terms, &flow, (opened_on, ends_on), true)
+        let balance_timeline = BalanceTimeline::with_withdrawals(&deposit.movements, reversals);
+        build_interval(&deposit.terms, &balance_timeline, (opened_on, ends_on), true)
             .calculate_postings_with(&mut |period, posted| visit(None, period, posted))?;
         return Ok(());
     };
@@ -436,17 +473,29 @@ pub(crate) fn visit_interest_periods(
         matures_on,
         WithdrawalSource::InterestFirst(&[]),
     )?;
-    for TermDepositInterval { flow, days: (since, end), part } in &term.stages {
-        build_interval(&deposit.terms, flow, (opened_on, term.until), term.settles).calculate_postings_with(
-            &mut |period, posted| {
-                let is_in_stage = posted.on >= *since && end.is_none_or(|end| posted.on < end);
-                if is_in_stage { visit(None, period, posted) } else { Ok(()) }
-            },
-        )?;
-        if let (Some(part), Some(early)) = (part, deposit.terms.early) {
-            let terms = early_withdrawal_terms(&deposit.terms, early, (opened_on, part.on));
-            build_interval(&terms, &part.flow, (opened_on, part.on), true)
-                .calculate_postings_with(&mut |period, posted| visit(Some(part), period, posted))?;
+    for TermDepositInterval { balance_timeline, date_range: (since, end), ending_withdrawal } in
+        &term.intervals
+    {
+        build_interval(
+            &deposit.terms,
+            balance_timeline,
+            (opened_on, term.end_date),
+            term.posts_interest_at_end,
+        )
+        .calculate_postings_with(&mut |period, posted| {
+            let is_in_stage = posted.posted_on >= *since && end.is_none_or(|end| posted.posted_on < end);
+            if is_in_stage { visit(None, period, posted) } else { Ok(()) }
+        })?;
+        if let (Some(ending_withdrawal), Some(early)) = (ending_withdrawal, deposit.terms.early) {
+            let terms =
+                early_withdrawal_terms(&deposit.terms, early, (opened_on, ending_withdrawal.withdrawn_on));
+            build_interval(
+                &terms,
+                &ending_withdrawal.balance_timeline,
+                (opened_on, ending_withdrawal.withdrawn_on),
+                true,
+            )
+            .calculate_postings_with(&mut |period, posted| visit(Some(ending_withdrawal), period, posted))?;
         }
     }
     if let Some(after) = deposit.terms.after_maturity.filter(|_| ends_on > matures_on) {
@@ -536,11 +585,14 @@ fn iter_posting_lines<'p>(
     postings: impl Iterator<Item = &'p PostedInterestAndTax>,
 ) -> impl Iterator<Item = Posting> {
     let lines = postings.flat_map(|posted| {
-        let PostedInterestAndTax { on, earned: EarnedPeriodInterest { on_credit, on_overdraft }, tax } =
-            *posted;
+        let PostedInterestAndTax {
+            posted_on: on,
+            interest: EarnedPeriodInterest { credit_interest, overdraft_interest },
+            tax,
+        } = *posted;
         [
-            Posting { on, what: PostingKind::Interest, amount: on_credit },
-            Posting { on, what: PostingKind::Interest, amount: on_overdraft },
+            Posting { on, what: PostingKind::Interest, amount: credit_interest },
+            Posting { on, what: PostingKind::Interest, amount: overdraft_interest },
             Posting { on, what: PostingKind::Tax, amount: tax },
         ]
     });

@@ -191,18 +191,18 @@ pub struct DueDays {
     anchor: Day,
     period: Period,
     /// Number of periods yielded so far.
-    count: u32,
+    yielded_count: u32,
     /// The month of the next due date, in months since the year 0, and the anchor's day of the month.
-    month: i32,
-    day: u32,
+    next_due_month: i32,
+    anchor_day_of_month: u32,
 }
 
 impl DueDays {
     /// Returns the due dates after `anchor`.
     pub fn after(anchor: Day, period: Period) -> DueDays {
-        let (year, month, day) = anchor.ymd();
-        let month = year * 12 + narrow_to_i32(i64::from(month)) - 1;
-        DueDays { anchor, period, count: 0, month, day }
+        let (year, next_due_month, anchor_day_of_month) = anchor.ymd();
+        let next_due_month = year * 12 + narrow_to_i32(i64::from(next_due_month)) - 1;
+        DueDays { anchor, period, yielded_count: 0, next_due_month, anchor_day_of_month }
     }
 }
 
@@ -210,17 +210,17 @@ impl Iterator for DueDays {
     type Item = Day;
 
     fn next(&mut self) -> Option<Day> {
-        self.count = self.count.checked_add(1)?;
+        self.yielded_count = self.yielded_count.checked_add(1)?;
         match self.period.unit {
-            PeriodUnit::Day | PeriodUnit::Week => self.anchor.plus_periods(self.period, self.count),
+            PeriodUnit::Day | PeriodUnit::Week => self.anchor.plus_periods(self.period, self.yielded_count),
             PeriodUnit::Month => {
-                self.month = self.month.checked_add(i32::from(self.period.every))?;
-                let year = self.month.div_euclid(12);
-                let month = self.month.rem_euclid(12).unsigned_abs() + 1;
+                self.next_due_month = self.next_due_month.checked_add(i32::from(self.period.every))?;
+                let year = self.next_due_month.div_euclid(12);
+                let month = self.next_due_month.rem_euclid(12).unsigned_abs() + 1;
                 if year > 2200 {
                     return None;
                 }
-                Day::from_civil(year, month, self.day.min(days_in_month(year, month)))
+                Day::from_civil(year, month, self.anchor_day_of_month.min(days_in_month(year, month)))
             }
         }
     }

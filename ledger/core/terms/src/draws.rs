@@ -11,9 +11,9 @@ use crate::terms::{Terms, TermsStatus};
 pub(crate) struct ScheduledDraw {
     /// The period that contains the draw's date. A draw on a due date belongs to the period that starts on
     /// that date.
-    pub(crate) period: usize,
+    pub(crate) period_index: usize,
     /// The date of the draw.
-    pub(crate) on: Day,
+    pub(crate) drawn_on: Day,
     /// The total amount disbursed.
     pub(crate) drawn: Money,
     /// The down payment, repaid on the same day.
@@ -31,9 +31,9 @@ impl ScheduledDraw {
 pub(crate) fn schedule_draws(terms: &Terms, spans: &[Span]) -> Result<Vec<ScheduledDraw>, TermsStatus> {
     (terms.draws().iter())
         .map(|draw| {
-            let period = spans.partition_point(|span| span.due <= draw.on);
+            let period_index = spans.partition_point(|span| span.due <= draw.on);
             let down_payment = terms.down_payment_of(draw.amount).ok_or(TermsStatus::AmountTooLarge)?;
-            Ok(ScheduledDraw { period, on: draw.on, drawn: draw.amount, down_payment })
+            Ok(ScheduledDraw { period_index, drawn_on: draw.on, drawn: draw.amount, down_payment })
         })
         .collect()
 }

@@ -24,24 +24,24 @@ pub(crate) enum PeriodInterest {
 pub(crate) struct DecliningBalanceInterest {
     denominator: BigUint,
     /// The interest on one unit owed for the whole of each period; zero in an interest-free period.
-    periods: Vec<BigUint>,
+    unit_interest_by_period: Vec<BigUint>,
     /// The interest on one unit of each draw in the period that contains its date.
-    draws: Vec<BigUint>,
+    unit_interest_by_draw: Vec<BigUint>,
     /// Present only if a level instalment must be solved.
-    levels: Option<LevelInstalmentWeights>,
+    level_instalment_weights: Option<LevelInstalmentWeights>,
 }
 
 /// Interest on the amount lent.
 pub(crate) struct FlatInterest {
     denominator: BigUint,
     /// The interest on one unit lent for the whole of each period; zero in an interest-free period.
-    periods: Vec<BigUint>,
+    unit_interest_by_period: Vec<BigUint>,
     /// Each draw's interest base, and its interest in the period that contains its date.
-    draws: Vec<(Money, BigUint)>,
+    base_and_interest_by_draw: Vec<(Money, BigUint)>,
     /// The interest base so far.
-    lent: BigUint,
+    interest_base: BigUint,
     /// The total interest, if it is charged as a single total.
-    total: Option<BigUint>,
+    total_interest: Option<BigUint>,
     rounding: Rounding,
 }
 
@@ -49,11 +49,11 @@ pub(crate) struct FlatInterest {
 #[derive(Clone, Copy)]
 pub(crate) struct PrincipalBalances {
     /// The balance before this period's draws.
-    pub(crate) before: Money,
+    pub(crate) before_draws: Money,
     /// The balance including this period's draws.
-    pub(crate) current: Money,
+    pub(crate) after_draws: Money,
     /// The total of all draws, less down payments.
-    pub(crate) lent: Money,
+    pub(crate) total_financed: Money,
 }
 
 impl PeriodInterest {
@@ -92,7 +92,7 @@ impl PeriodInterest {
     pub(crate) fn total_flat_interest(&self) -> Option<&BigUint> {
         match self {
             PeriodInterest::Declining(_) => None,
-            PeriodInterest::Flat(flat) => flat.total.as_ref(),
+            PeriodInterest::Flat(flat) => flat.total_interest.as_ref(),
         }
     }
 
@@ -106,10 +106,12 @@ impl PeriodInterest {
     ) -> Option<ExactFraction> {
         match self {
             PeriodInterest::Declining(declining) => {
-                let owed = &declining.denominator * owed.current.get() + period_interest;
-                declining.levels.as_ref()?.instalment_to_repay(index, &owed)
+                let owed = &declining.denominator * owed.after_draws.get() + period_interest;
+                declining.level_instalment_weights.as_ref()?.instalment_to_repay(index, &owed)
             }
-            PeriodInterest::Flat(flat) => flat.level(index, owed.current, period_interest, &flat.lent),
+            PeriodInterest::Flat(flat) => {
+                flat.level(index, owed.after_draws, period_interest, &flat.interest_base)
+            }
         }
     }
 
@@ -122,12 +124,18 @@ impl PeriodInterest {
     ) -> Option<ExactFraction> {
         match self {
             PeriodInterest::Declining(declining) => {
-                let owed = (&declining.denominator + declining.periods.get(first)?) * owed.lent.get();
-                declining.levels.as_ref()?.instalment_to_repay(first, &owed)
+                let owed = (&declining.denominator + declining.unit_interest_by_period.get(first)?)
+                    * owed.total_financed.get();
+                declining.level_instalment_weights.as_ref()?.instalment_to_repay(first, &owed)
             }
             PeriodInterest::Flat(flat) => {
-                let lent: BigUint = flat.draws.iter().map(|(base, _)| base.get()).sum();
-                flat.level(first, owed.lent, &(flat.periods.get(first)? * &lent), &lent)
+                let lent: BigUint = flat.base_and_interest_by_draw.iter().map(|(base, _)| base.get()).sum();
+                flat.level(
+                    first,
+                    owed.total_financed,
+                    &(flat.unit_interest_by_period.get(first)? * &lent),
+                    &lent,
+                )
             }
         }
     }
@@ -143,22 +151,36 @@ fn interest_factors(terms: &Terms, spans: &[Span], draws: &[ScheduledDraw]) -> (
     };
     let periods = spans.iter().enumerate().map(|(index, span)| factor(index, span, span.from)).collect();
     let draw_factor = |draw: &ScheduledDraw| {
-        spans.get(draw.period).map_or(Factor::ZERO, |span| factor(draw.period, span, draw.on))
+        spans
+            .get(draw.period_index)
+            .map_or(Factor::ZERO, |span| factor(draw.period_index, span, draw.drawn_on))
     };
     (periods, draws.iter().map(draw_factor).collect())
 }
 
 impl DecliningBalanceInterest {
-    fn new(terms: &Terms, spans: &[Span], draws: &[ScheduledDraw]) -> DecliningBalanceInterest {
-        let (periods, first) = interest_factors(terms, spans, draws);
-        let common = CommonDenominator::from_factors(periods.iter().chain(&first).copied());
-        let periods: Vec<BigUint> = periods.into_iter().map(|factor| common.numerator(factor)).collect();
-        let draws = first.into_iter().map(|factor| common.numerator(factor)).collect();
-        let levels = match terms.amortisation {
-            Amortisation::EqualInstalment => Some(LevelInstalmentWeights::new(&periods, &common.denominator)),
+    fn new(
+        terms: &Terms,
+        spans: &[Span],
+        unit_interest_by_draw: &[ScheduledDraw],
+    ) -> DecliningBalanceInterest {
+        let (unit_interest_by_period, first) = interest_factors(terms, spans, unit_interest_by_draw);
+        let common = CommonDenominator::from_factors(unit_interest_by_period.iter().chain(&first).copied());
+        let unit_interest_by_period: Vec<BigUint> =
+            unit_interest_by_period.into_iter().map(|factor| common.numerator(factor)).collect();
+        let unit_interest_by_draw = first.into_iter().map(|factor| common.numerator(factor)).collect();
+        let level_instalment_weights = match terms.amortisation {
+            Amortisation::EqualInstalment => {
+                Some(LevelInstalmentWeights::new(&unit_interest_by_period, &common.denominator))
+            }
             Amortisation::EqualPrincipal | Amortisation::InterestOnly | Amortisation::Bullet => None,
         };
-        DecliningBalanceInterest { denominator: common.denominator, periods, draws, levels }
+        DecliningBalanceInterest {
+            denominator: common.denominator,
+            unit_interest_by_period,
+            unit_interest_by_draw,
+            level_instalment_weights,
+        }
     }
 
     fn period(
@@ -168,44 +190,56 @@ impl DecliningBalanceInterest {
         draws: &[ScheduledDraw],
         new_draws: core::ops::Range<usize>,
     ) -> BigUint {
-        let on_balance = self.periods.get(index).map_or(BigUint::ZERO, |numerator| numerator * before.get());
-        let first = self.draws.iter().zip(draws).take(new_draws.end).skip(new_draws.start);
+        let on_balance = self
+            .unit_interest_by_period
+            .get(index)
+            .map_or(BigUint::ZERO, |numerator| numerator * before.get());
+        let first = self.unit_interest_by_draw.iter().zip(draws).take(new_draws.end).skip(new_draws.start);
         first.fold(on_balance, |sum, (numerator, draw)| sum + numerator * draw.financed_amount().get())
     }
 }
 
 impl FlatInterest {
     fn new(terms: &Terms, spans: &[Span], draws: &[ScheduledDraw]) -> FlatInterest {
-        let (periods, first) = interest_factors(terms, spans, draws);
-        let common = CommonDenominator::from_factors(periods.iter().chain(&first).copied());
-        let periods: Vec<BigUint> = periods.into_iter().map(|factor| common.numerator(factor)).collect();
+        let (unit_interest_by_period, first) = interest_factors(terms, spans, draws);
+        let common = CommonDenominator::from_factors(unit_interest_by_period.iter().chain(&first).copied());
+        let unit_interest_by_period: Vec<BigUint> =
+            unit_interest_by_period.into_iter().map(|factor| common.numerator(factor)).collect();
         let base = |draw: &ScheduledDraw| match terms.flat_base {
             FlatBase::Financed => draw.financed_amount(),
             FlatBase::Drawn => draw.drawn,
         };
         let draw_interest = |(draw, factor)| (base(draw), common.numerator(factor) * base(draw).get());
         let draw_interest: Vec<(Money, BigUint)> = draws.iter().zip(first).map(draw_interest).collect();
-        let total = (terms.accrual == Accrual::PerPeriod).then(|| {
+        let total_interest = (terms.accrual == Accrual::PerPeriod).then(|| {
             let later = draws.iter().zip(&draw_interest).map(|(draw, (base, first))| {
-                first + periods.iter().skip(draw.period.saturating_add(1)).sum::<BigUint>() * base.get()
+                first
+                    + unit_interest_by_period
+                        .iter()
+                        .skip(draw.period_index.saturating_add(1))
+                        .sum::<BigUint>()
+                        * base.get()
             });
             later.sum()
         });
         FlatInterest {
             denominator: common.denominator,
-            periods,
-            draws: draw_interest,
-            lent: BigUint::ZERO,
-            total,
+            unit_interest_by_period,
+            base_and_interest_by_draw: draw_interest,
+            interest_base: BigUint::ZERO,
+            total_interest,
             rounding: terms.rounding,
         }
     }
 
     fn period(&mut self, index: usize, new_draws: core::ops::Range<usize>) -> BigUint {
-        let on_earlier = self.periods.get(index).map_or(BigUint::ZERO, |factor| factor * &self.lent);
-        let new_draws = self.draws.iter().take(new_draws.end).skip(new_draws.start);
+        let on_earlier = self
+            .unit_interest_by_period
+            .get(index)
+            .map_or(BigUint::ZERO, |factor| factor * &self.interest_base);
+        let new_draws = self.base_and_interest_by_draw.iter().take(new_draws.end).skip(new_draws.start);
         new_draws.fold(on_earlier, |sum, (base, period_interest)| {
-            self.lent += base.get();
+            self.interest_base += base.get();
             sum + period_interest
         })
     }
@@ -219,15 +253,16 @@ impl FlatInterest {
         period_interest: &BigUint,
         lent: &BigUint,
     ) -> Option<ExactFraction> {
-        let later = self.periods.iter().skip(index.saturating_add(1)).map(|factor| factor * lent);
+        let later =
+            self.unit_interest_by_period.iter().skip(index.saturating_add(1)).map(|factor| factor * lent);
         let all = core::iter::once(period_interest.clone()).chain(later);
-        let interest: BigUint = match self.total {
+        let interest: BigUint = match self.total_interest {
             Some(_) => all.sum(),
             None => {
                 all.map(|period_interest| self.round_as_billed(&period_interest)).sum::<Option<BigUint>>()?
             }
         };
-        let instalments = self.periods.len().checked_sub(index).filter(|count| *count > 0)?;
+        let instalments = self.unit_interest_by_period.len().checked_sub(index).filter(|count| *count > 0)?;
         Some(ExactFraction {
             numerator: &self.denominator * balance.get() + interest,
             denominator: &self.denominator * instalments,

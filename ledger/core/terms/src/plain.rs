@@ -39,7 +39,7 @@ enum AccrualUnit {
     /// Actual days.
     Days,
     /// Actual days of common and leap years, over 365 x 366.
-    DaysOfYears,
+    ActualActualDays,
 }
 
 /// Plain terms, precomputed for use with any principal and disbursement date.
@@ -138,7 +138,7 @@ impl Plain {
         let (ticks, clock) = match self.accrual_unit {
             AccrualUnit::PerPeriod => (u128::from(days), Clock::Days),
             AccrualUnit::Days => (1, Clock::Days),
-            AccrualUnit::DaysOfYears => (1, Clock::DaysOfYears),
+            AccrualUnit::ActualActualDays => (1, Clock::DaysOfYears),
         };
         (TickRate::per_tick(self.numerator, self.denominator, ticks, clock), owed)
     }
@@ -148,7 +148,7 @@ impl Plain {
         let count = match self.accrual_unit {
             AccrualUnit::PerPeriod => 1,
             AccrualUnit::Days => u128::try_from(from.days_until(due)).ok()?,
-            AccrualUnit::DaysOfYears => {
+            AccrualUnit::ActualActualDays => {
                 // On the common denominator, each day of a fraction over 365 counts 366, and vice versa.
                 let share = by_calendar_year(from, due);
                 let scale = ACT_ACT_TICKS_PER_YEAR / u128::from(share.denominator);
@@ -231,7 +231,7 @@ fn accrual_units(terms: &Terms, period: Period) -> (AccrualUnit, u128, u128) {
         }
         (Accrual::Daily, PeriodUnit::Day | PeriodUnit::Week | PeriodUnit::Month) => {
             if terms.day_count == DayCount::ActualActual && terms.rate.basis == RateBasis::Annual {
-                (AccrualUnit::DaysOfYears, 1, ACT_ACT_TICKS_PER_YEAR)
+                (AccrualUnit::ActualActualDays, 1, ACT_ACT_TICKS_PER_YEAR)
             } else {
                 (AccrualUnit::Days, 1, year_divisor)
             }

@@ -72,67 +72,76 @@ struct PrincipalAndInterest {
 /// The state of the period-by-period calculation.
 struct ScheduleCalculator<'a> {
     terms: &'a Terms,
-    periods: usize,
+    period_count: usize,
     draws: &'a [ScheduledDraw],
     period_interest: PeriodInterest,
-    owed: PrincipalBalances,
+    principal_balances: PrincipalBalances,
     /// The number of draws made so far.
     draws_made: usize,
     /// Accrued interest that has not been billed yet, as a numerator over the common denominator.
-    unbilled: BigUint,
-    billed: Money,
+    unbilled_interest: BigUint,
+    billed_interest: Money,
     /// The level instalment or the equal principal part, once it has been calculated.
-    regular: Option<Money>,
+    level_amount: Option<Money>,
 }
 
 impl<'a> ScheduleCalculator<'a> {
     fn new(terms: &'a Terms, spans: &[Span], draws: &'a [ScheduledDraw]) -> ScheduleCalculator<'a> {
         // The draws add up to the principal, which is bounded, so the sum cannot overflow.
-        let lent = Money::new(draws.iter().map(|draw| draw.financed_amount().get()).sum());
+        let total_financed = Money::new(draws.iter().map(|draw| draw.financed_amount().get()).sum());
         ScheduleCalculator {
             terms,
-            periods: spans.len(),
+            period_count: spans.len(),
             draws,
             period_interest: PeriodInterest::new(terms, spans, draws),
-            owed: PrincipalBalances { before: Money::ZERO, current: Money::ZERO, lent },
+            principal_balances: PrincipalBalances {
+                before_draws: Money::ZERO,
+                after_draws: Money::ZERO,
+                total_financed,
+            },
             draws_made: 0,
-            unbilled: BigUint::ZERO,
-            billed: Money::ZERO,
-            regular: None,
+            unbilled_interest: BigUint::ZERO,
+            billed_interest: Money::ZERO,
+            level_amount: None,
         }
     }
 
     /// Returns the principal and interest of every instalment, or `None` if an amount overflows 128 bits.
     fn calculate_instalments(mut self) -> Option<Vec<PrincipalAndInterest>> {
-        (0..self.periods).map(|index| self.calculate_instalment(index)).collect()
+        (0..self.period_count).map(|index| self.calculate_instalment(index)).collect()
     }
 
     fn calculate_instalment(&mut self, index: usize) -> Option<PrincipalAndInterest> {
-        let new_draws = self.draws_made..self.draws.partition_point(|draw| draw.period <= index);
+        let new_draws = self.draws_made..self.draws.partition_point(|draw| draw.period_index <= index);
         self.draws_made = new_draws.end;
-        self.owed.before = self.owed.current;
+        self.principal_balances.before_draws = self.principal_balances.after_draws;
         for draw in self.draws.iter().take(new_draws.end).skip(new_draws.start) {
-            self.owed.current = self.owed.current.checked_add(draw.financed_amount())?;
+            self.principal_balances.after_draws =
+                self.principal_balances.after_draws.checked_add(draw.financed_amount())?;
         }
         if !new_draws.is_empty() {
-            self.regular = None;
+            self.level_amount = None;
         }
-        let own_interest =
-            self.period_interest.interest_for_period(index, self.owed.before, self.draws, new_draws);
-        let principal = self.principal_part(index, &own_interest)?.min(self.owed.current);
-        self.owed.current = self.owed.current.checked_sub(principal)?;
+        let own_interest = self.period_interest.interest_for_period(
+            index,
+            self.principal_balances.before_draws,
+            self.draws,
+            new_draws,
+        );
+        let principal = self.principal_part(index, &own_interest)?.min(self.principal_balances.after_draws);
+        self.principal_balances.after_draws = self.principal_balances.after_draws.checked_sub(principal)?;
         let interest = self.bill_interest(index, own_interest)?;
         Some(PrincipalAndInterest { principal, interest })
     }
 
     fn is_last(&self, index: usize) -> bool {
-        index.saturating_add(1) == self.periods
+        index.saturating_add(1) == self.period_count
     }
 
     /// Returns the interest billed with an instalment: its own plus any deferred by grace, rounded once. The
     /// last instalment of a flat-rate loan takes the remainder of the total.
     fn bill_interest(&mut self, index: usize, own_interest: BigUint) -> Option<Money> {
-        self.unbilled += own_interest;
+        self.unbilled_interest += own_interest;
         let is_deferred = match self.terms.amortisation {
             Amortisation::Bullet => true,
             Amortisation::EqualInstalment | Amortisation::EqualPrincipal | Amortisation::InterestOnly => {
@@ -143,11 +152,13 @@ impl<'a> ScheduleCalculator<'a> {
             return Some(Money::ZERO);
         }
         let interest = match self.period_interest.total_flat_interest() {
-            Some(total) if self.is_last(index) => self.round_to_money(total)?.saturating_sub(self.billed),
-            Some(_) | None => self.round_to_money(&self.unbilled)?,
+            Some(total) if self.is_last(index) => {
+                self.round_to_money(total)?.saturating_sub(self.billed_interest)
+            }
+            Some(_) | None => self.round_to_money(&self.unbilled_interest)?,
         };
-        self.unbilled = BigUint::ZERO;
-        self.billed = self.billed.checked_add(interest)?;
+        self.unbilled_interest = BigUint::ZERO;
+        self.billed_interest = self.billed_interest.checked_add(interest)?;
         Some(interest)
     }
 
@@ -160,7 +171,7 @@ impl<'a> ScheduleCalculator<'a> {
     /// taken is capped at the outstanding principal.
     fn principal_part(&mut self, index: usize, own_interest: &BigUint) -> Option<Money> {
         if self.is_last(index) {
-            return Some(self.owed.current);
+            return Some(self.principal_balances.after_draws);
         }
         if index < usize::from(self.terms.grace.principal) {
             return Some(Money::ZERO);
@@ -168,22 +179,22 @@ impl<'a> ScheduleCalculator<'a> {
         match self.terms.amortisation {
             Amortisation::InterestOnly | Amortisation::Bullet => Some(Money::ZERO),
             Amortisation::EqualPrincipal => {
-                let part = match self.regular {
+                let part = match self.level_amount {
                     Some(part) => part,
                     None => self.equal_principal_part(index)?,
                 };
-                self.regular = Some(part);
+                self.level_amount = Some(part);
                 Some(part)
             }
             Amortisation::EqualInstalment => {
-                let level = match self.regular {
+                let level = match self.level_amount {
                     Some(level) => level,
                     None => self.level_instalment(index, own_interest)?,
                 };
                 // If a period's interest exceeds the level instalment (a very long first period), it pays
                 // only its interest, and the level is solved again over the remaining periods.
                 let principal = level.checked_sub(self.round_to_money(own_interest)?);
-                self.regular = principal.map(|_| level);
+                self.level_amount = principal.map(|_| level);
                 Some(principal.unwrap_or(Money::ZERO))
             }
         }
@@ -191,21 +202,24 @@ impl<'a> ScheduleCalculator<'a> {
 
     fn equal_principal_part(&self, index: usize) -> Option<Money> {
         let (amount, first) = match self.terms.later_draws {
-            LaterDraws::RemainingTerm => (self.owed.current, index),
-            LaterDraws::WholeTerm => (self.owed.lent, usize::from(self.terms.grace.principal)),
+            LaterDraws::RemainingTerm => (self.principal_balances.after_draws, index),
+            LaterDraws::WholeTerm => {
+                (self.principal_balances.total_financed, usize::from(self.terms.grace.principal))
+            }
         };
-        let instalments = u128::try_from(self.periods.checked_sub(first)?).ok()?;
+        let instalments = u128::try_from(self.period_count.checked_sub(first)?).ok()?;
         self.terms.rounding.mode.divide(amount.get(), instalments, self.terms.rounding.to)
     }
 
     fn level_instalment(&self, index: usize, own_interest: &BigUint) -> Option<Money> {
         let ExactFraction { numerator, denominator } = match self.terms.later_draws {
             LaterDraws::RemainingTerm => {
-                self.period_interest.level_instalment(index, self.owed, own_interest)?
+                self.period_interest.level_instalment(index, self.principal_balances, own_interest)?
             }
-            LaterDraws::WholeTerm => self
-                .period_interest
-                .whole_term_level_instalment(usize::from(self.terms.grace.principal), self.owed)?,
+            LaterDraws::WholeTerm => self.period_interest.whole_term_level_instalment(
+                usize::from(self.terms.grace.principal),
+                self.principal_balances,
+            )?,
         };
         let rounding = &self.terms.rounding;
         rounding.mode.divide_big_integers(&numerator, &denominator, rounding.instalment_unit())
@@ -221,8 +235,13 @@ fn build_rows(
 ) -> Option<Schedule> {
     let mut builder = RowBuilder::new(draws);
     for (index, (span, part)) in spans.iter().zip(parts).enumerate() {
-        for draw in draws.iter().filter(|draw| draw.period == index && !draw.down_payment.is_zero()) {
-            builder.push(RowKind::DownPayment, (draw.on, draw.on), draw.down_payment, Money::ZERO)?;
+        for draw in draws.iter().filter(|draw| draw.period_index == index && !draw.down_payment.is_zero()) {
+            builder.push(
+                RowKind::DownPayment,
+                (draw.drawn_on, draw.drawn_on),
+                draw.down_payment,
+                Money::ZERO,
+            )?;
         }
         let is_row = match terms.amortisation {
             Amortisation::Bullet => index.saturating_add(1) == spans.len(),
@@ -260,7 +279,7 @@ impl<'a> RowBuilder<'a> {
         interest: Money,
     ) -> Option<()> {
         self.repaid = self.repaid.checked_add(principal)?;
-        let before = self.draws.iter().take_while(|draw| draw.on <= due);
+        let before = self.draws.iter().take_while(|draw| draw.drawn_on <= due);
         let drawn = before.map(|draw| draw.drawn).try_fold(Money::ZERO, Money::checked_add)?;
         self.rows.push(Instalment {
             kind,

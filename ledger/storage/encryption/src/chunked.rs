@@ -36,8 +36,8 @@ pub struct EncryptedWriter<W: Write> {
     inner: W,
     keys: Arc<Keys>,
     file_id: FileId,
-    number: u64,
-    chunk: Vec<u8>,
+    chunk_index: u64,
+    chunk_buffer: Vec<u8>,
 }
 
 impl<W: Write> EncryptedWriter<W> {
@@ -52,15 +52,15 @@ impl<W: Write> EncryptedWriter<W> {
             .map_err(|_| io::Error::other("the system's random number generator failed"))?;
         inner.write_all(MAGIC)?;
         inner.write_all(&file_id)?;
-        Ok(Self { inner, keys, file_id, number: 0, chunk: Vec::with_capacity(CHUNK_BYTES) })
+        Ok(Self { inner, keys, file_id, chunk_index: 0, chunk_buffer: Vec::with_capacity(CHUNK_BYTES) })
     }
 
     fn seal(&mut self, is_last: bool) -> io::Result<()> {
-        let name = chunk_associated_data(&self.file_id, self.number, is_last);
-        let sealed = self.keys.seal(&name, &self.chunk).map_err(io::Error::other)?;
+        let name = chunk_associated_data(&self.file_id, self.chunk_index, is_last);
+        let sealed = self.keys.seal(&name, &self.chunk_buffer).map_err(io::Error::other)?;
         self.inner.write_all(&sealed)?;
-        self.number += 1;
-        self.chunk.clear();
+        self.chunk_index += 1;
+        self.chunk_buffer.clear();
         Ok(())
     }
 
@@ -78,11 +78,11 @@ impl<W: Write> EncryptedWriter<W> {
 impl<W: Write> Write for EncryptedWriter<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         // A full chunk is buffered until more data arrives, because it may be the last one.
-        if self.chunk.len() == CHUNK_BYTES {
+        if self.chunk_buffer.len() == CHUNK_BYTES {
             self.seal(false)?;
         }
-        let size = bytes.len().min(CHUNK_BYTES - self.chunk.len());
-        self.chunk.extend_from_slice(&bytes[..size]);
+        let size = bytes.len().min(CHUNK_BYTES - self.chunk_buffer.len());
+        self.chunk_buffer.extend_from_slice(&bytes[..size]);
         Ok(size)
     }
 
@@ -96,7 +96,7 @@ impl<W: Write> Write for EncryptedWriter<W> {
 pub struct FileContentReader {
     file: File,
     size: u64,
-    sealed: Option<EncryptedChunks>,
+    encrypted_chunks: Option<EncryptedChunks>,
 }
 
 #[derive(Debug)]
@@ -106,7 +106,7 @@ struct EncryptedChunks {
     /// Number of chunks.
     chunk_count: u64,
     /// The most recently read chunk.
-    cached: Mutex<Option<(u64, Vec<u8>)>>,
+    cached_chunk: Mutex<Option<(u64, Vec<u8>)>>,
 }
 
 /// Returns whether a file uses chunked encryption.
@@ -127,7 +127,7 @@ impl FileContentReader {
         let file = File::open(path)?;
         let length = file.metadata()?.len();
         if !is_encrypted(&file)? {
-            return Ok(Self { file, size: length, sealed: None });
+            return Ok(Self { file, size: length, encrypted_chunks: None });
         }
         let keys = keys()?.ok_or_else(|| io::Error::other("it is encrypted, and no key is specified"))?;
         let mut file_id = [0; FILE_ID_BYTES];
@@ -136,11 +136,11 @@ impl FileContentReader {
         let chunk_count = content.div_ceil(ENCRYPTED_CHUNK_BYTES);
         let size = content.checked_sub(chunk_count * ENCRYPTION_OVERHEAD_BYTES).filter(|_| chunk_count > 0);
         let size = size.ok_or_else(|| io::Error::other("the encrypted file is truncated"))?;
-        let mut sealed = EncryptedChunks { keys, file_id, chunk_count, cached: Mutex::default() };
+        let mut sealed = EncryptedChunks { keys, file_id, chunk_count, cached_chunk: Mutex::default() };
         // Decrypt the last chunk now, to report truncation before any content is used.
         let last = chunk_count.saturating_sub(1);
-        sealed.cached = Mutex::new(Some((last, read_chunk(&file, &sealed, last)?)));
-        Ok(Self { file, size, sealed: Some(sealed) })
+        sealed.cached_chunk = Mutex::new(Some((last, read_chunk(&file, &sealed, last)?)));
+        Ok(Self { file, size, encrypted_chunks: Some(sealed) })
     }
 
     /// Returns the plaintext size in bytes.
@@ -154,7 +154,7 @@ impl FileContentReader {
     /// # Errors
     /// Returns an error if the file cannot be read.
     pub fn is_under_newest_key(&self) -> io::Result<bool> {
-        let Some(sealed) = &self.sealed else { return Ok(false) };
+        let Some(sealed) = &self.encrypted_chunks else { return Ok(false) };
         let mut header = [0; crate::keys::HEADER_BYTES];
         self.file.read_exact_at(&mut header, HEADER_BYTES)?;
         Ok(sealed.keys.uses_newest_key(&header))
@@ -165,12 +165,12 @@ impl FileContentReader {
     /// # Errors
     /// Returns an error if the file cannot be read or was modified.
     pub fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
-        let Some(sealed) = &self.sealed else { return self.file.read_at(buffer, offset) };
+        let Some(sealed) = &self.encrypted_chunks else { return self.file.read_at(buffer, offset) };
         let number = offset / CHUNK_BYTES as u64;
         if number >= sealed.chunk_count {
             return Ok(0);
         }
-        let mut last = sealed.cached.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = sealed.cached_chunk.lock().unwrap_or_else(PoisonError::into_inner);
         if last.as_ref().is_none_or(|(cached_number, _)| *cached_number != number) {
             *last = Some((number, read_chunk(&self.file, sealed, number)?));
         }
@@ -184,7 +184,7 @@ impl FileContentReader {
 
     /// Returns a reader that starts at an offset.
     pub fn reader_at(&self, offset: u64) -> DecryptingReader<'_> {
-        DecryptingReader { content: self, offset }
+        DecryptingReader { content_reader: self, offset }
     }
 }
 
@@ -216,13 +216,13 @@ impl Read for FileRangeReader<'_> {
 /// A sequential reader that borrows the file. See [`FileContentReader::reader_at`].
 #[derive(Debug)]
 pub struct DecryptingReader<'a> {
-    content: &'a FileContentReader,
+    content_reader: &'a FileContentReader,
     offset: u64,
 }
 
 impl Read for DecryptingReader<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let size = self.content.read_at(buffer, self.offset)?;
+        let size = self.content_reader.read_at(buffer, self.offset)?;
         self.offset += u64::try_from(size).unwrap_or_default();
         Ok(size)
     }
@@ -231,19 +231,19 @@ impl Read for DecryptingReader<'_> {
 /// A sequential reader that owns the file.
 #[derive(Debug)]
 pub struct OwnedDecryptingReader {
-    content: FileContentReader,
+    content_reader: FileContentReader,
     offset: u64,
 }
 
 impl From<FileContentReader> for OwnedDecryptingReader {
-    fn from(content: FileContentReader) -> Self {
-        Self { content, offset: 0 }
+    fn from(content_reader: FileContentReader) -> Self {
+        Self { content_reader, offset: 0 }
     }
 }
 
 impl Read for OwnedDecryptingReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let size = self.content.read_at(buffer, self.offset)?;
+        let size = self.content_reader.read_at(buffer, self.offset)?;
         self.offset += u64::try_from(size).unwrap_or_default();
         Ok(size)
     }

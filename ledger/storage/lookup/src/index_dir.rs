@@ -28,9 +28,9 @@ const INDEX_DIRECTORY_PREFIX: &str = "index-";
 /// The tree and runs of one index kind.
 #[derive(Clone)]
 struct SingleKindIndex {
-    tree: sled::Tree,
+    sled_tree: sled::Tree,
     /// The directory of the runs' files.
-    files: Arc<Path>,
+    run_directory: Arc<Path>,
     runs: Arc<Vec<IndexRun>>,
     /// Whether the runs have been verified against the source since the directory was opened.
     is_verified: bool,
@@ -40,7 +40,7 @@ struct SingleKindIndex {
 #[derive(Clone)]
 struct OpenIndex {
     db: sled::Db,
-    kinds: [SingleKindIndex; 2],
+    indexes_by_kind: [SingleKindIndex; 2],
 }
 
 enum IndexState {
@@ -77,7 +77,7 @@ fn catch_sled_panic<T>(call: impl FnOnce() -> sled::Result<T>) -> Result<T, Brok
 
 fn position_of_kind(kind: IndexKind) -> usize {
     match kind {
-        IndexKind::Reference => 0,
+        IndexKind::ExternalReference => 0,
         IndexKind::Customer => 1,
     }
 }
@@ -89,22 +89,27 @@ impl OpenIndex {
             let db = config.flush_every_ms(None).open()?;
             let tree = |kind: IndexKind| -> sled::Result<SingleKindIndex> {
                 let tree = db.open_tree(kind.sled_tree_name())?;
-                let files = Arc::from(directory.join(kind.sled_tree_name()));
-                Ok(SingleKindIndex { tree, files, runs: Arc::default(), is_verified: false })
+                let run_directory = Arc::from(directory.join(kind.sled_tree_name()));
+                Ok(SingleKindIndex {
+                    sled_tree: tree,
+                    run_directory,
+                    runs: Arc::default(),
+                    is_verified: false,
+                })
             };
-            let kinds = [tree(IndexKind::Reference)?, tree(IndexKind::Customer)?];
-            Ok(Self { db, kinds })
+            let indexes_by_kind = [tree(IndexKind::ExternalReference)?, tree(IndexKind::Customer)?];
+            Ok(Self { db, indexes_by_kind })
         })
         .and_then(Self::load_run_lists)
     }
 
     fn load_run_lists(mut self) -> Result<Self, BrokenIndex> {
-        for indexed in &mut self.kinds {
-            if let Some(list) = catch_sled_panic(|| indexed.tree.get(RUN_LIST_KEY))? {
+        for indexed in &mut self.indexes_by_kind {
+            if let Some(list) = catch_sled_panic(|| indexed.sled_tree.get(RUN_LIST_KEY))? {
                 let runs = decode_run_list(&list).ok_or_else(|| broken_index(&"its run list is corrupt"))?;
                 indexed.runs = Arc::new(runs);
             }
-            indexed.prepare_directory().map_err(|error| file_error(&indexed.files, &error))?;
+            indexed.prepare_directory().map_err(|error| file_error(&indexed.run_directory, &error))?;
         }
         Ok(self)
     }
@@ -117,14 +122,14 @@ impl SingleKindIndex {
     }
 
     fn path(&self, run: &IndexRun) -> PathBuf {
-        self.files.join(format!("{}-{}.run", run.first, run.last))
+        self.run_directory.join(format!("{}-{}.run", run.first_unit, run.last_unit))
     }
 
     /// Creates the directory of the runs, or removes the unlisted files that a crash left in it.
     fn prepare_directory(&self) -> io::Result<()> {
-        fs::create_dir_all(&self.files)?;
+        fs::create_dir_all(&self.run_directory)?;
         let listed: Vec<PathBuf> = self.runs.iter().map(|run| self.path(run)).collect();
-        for entry in fs::read_dir(&self.files)? {
+        for entry in fs::read_dir(&self.run_directory)? {
             let path = entry?.path();
             if !listed.contains(&path) {
                 fs::remove_file(path)?;
@@ -166,10 +171,12 @@ fn source_fingerprint<S: IndexSource>(
 fn verify_runs<S: IndexSource>(runs: &[IndexRun], source: &S) -> Result<(), IndexUpdateError> {
     let unit_count = source.unit_count().map_err(|error| source_error(&error))?;
     for run in runs {
-        if run.last >= unit_count {
+        if run.last_unit >= unit_count {
             return Err(broken_index(&"it covers more records than the ledger contains").into());
         }
-        if source_fingerprint(source, run.first..run.last + 1)?.is_some_and(|name| name != run.source) {
+        if source_fingerprint(source, run.first_unit..run.last_unit + 1)?
+            .is_some_and(|name| name != run.source_hash)
+        {
             return Err(broken_index(&"it was built from a different ledger").into());
         }
     }
@@ -177,7 +184,7 @@ fn verify_runs<S: IndexSource>(runs: &[IndexRun], source: &S) -> Result<(), Inde
 }
 
 fn source_error(error: &dyn Display) -> IndexUpdateError {
-    IndexUpdateError::Source(Arc::from(error.to_string()))
+    IndexUpdateError::SourceReadFailed(Arc::from(error.to_string()))
 }
 
 fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -229,7 +236,7 @@ impl Lookup {
     pub fn indexed_position_count(&self, kind: IndexKind) -> u64 {
         match &*lock_ignoring_poison(&self.state) {
             IndexState::Open(open) => {
-                covered_position_count(open.kinds[position_of_kind(kind)].queryable_runs())
+                covered_position_count(open.indexes_by_kind[position_of_kind(kind)].queryable_runs())
             }
             IndexState::Closed | IndexState::Broken(_) => 0,
         }
@@ -246,11 +253,18 @@ impl Lookup {
         key: u128,
         is_reversed: bool,
     ) -> Result<KeyPositions<'_>, BrokenIndex> {
-        let indexed = self.open()?.map(|open| open.kinds[position_of_kind(kind)].clone());
+        let indexed = self.open()?.map(|open| open.indexes_by_kind[position_of_kind(kind)].clone());
         let indexed = indexed.filter(|indexed| indexed.is_verified);
         let runs = indexed.as_ref().map(|indexed| Arc::clone(&indexed.runs)).unwrap_or_default();
-        let pending_runs = 0..runs.len();
-        Ok(KeyPositions { lookup: self, indexed, runs, pending_runs, hash: hash_key(key), is_reversed })
+        let unvisited_runs = 0..runs.len();
+        Ok(KeyPositions {
+            lookup: self,
+            kind_index: indexed,
+            runs,
+            unvisited_runs,
+            key_hash: hash_key(key),
+            is_reversed,
+        })
     }
 
     /// Indexes the units that the source has and the index lacks. The callback is called after each unit to
@@ -279,14 +293,14 @@ impl Lookup {
         should_continue: &dyn Fn() -> bool,
     ) -> Result<(), IndexUpdateError> {
         let open = self.open_for_update()?;
-        let mut indexed = open.kinds[position_of_kind(kind)].clone();
+        let mut indexed = open.indexes_by_kind[position_of_kind(kind)].clone();
         if !indexed.is_verified {
             verify_runs(&indexed.runs, source)?;
             indexed.is_verified = true;
             self.publish_index(kind, &indexed);
         }
         while should_continue() {
-            let unit = indexed.runs.last().map_or(0, |run| run.last + 1);
+            let unit = indexed.runs.last().map_or(0, |run| run.last_unit + 1);
             if unit >= source.unit_count().map_err(|error| source_error(&error))? {
                 break;
             }
@@ -297,8 +311,12 @@ impl Lookup {
             };
             let entries = source.entries(unit).map_err(|error| source_error(&error))?;
             let entries = sorted_by_hash(&entries);
-            let run =
-                IndexRun { first: unit, last: unit, bits: bucket_bits_for(entries.len()), source: name };
+            let run = IndexRun {
+                first_unit: unit,
+                last_unit: unit,
+                bucket_count_log2: bucket_bits_for(entries.len()),
+                source_hash: name,
+            };
             indexed.write(&run, &entries)?;
             let mut runs = Vec::clone(&indexed.runs);
             runs.push(run);
@@ -324,8 +342,15 @@ impl Lookup {
     ) -> Result<bool, IndexUpdateError> {
         let old: Vec<IndexRun> = indexed.runs[range.clone()].to_vec();
         let (Some(first), Some(last)) = (old.first(), old.last()) else { return Ok(false) };
-        let Some(name) = source_fingerprint(source, first.first..last.last + 1)? else { return Ok(false) };
-        let run = IndexRun { first: first.first, last: last.last, bits: None, source: name };
+        let Some(name) = source_fingerprint(source, first.first_unit..last.last_unit + 1)? else {
+            return Ok(false);
+        };
+        let run = IndexRun {
+            first_unit: first.first_unit,
+            last_unit: last.last_unit,
+            bucket_count_log2: None,
+            source_hash: name,
+        };
         let run = merge_runs(&old, run, |run| indexed.path(run))
             .map_err(|(path, error)| file_error(&path, &error))?;
         let mut runs = Vec::clone(&indexed.runs);
@@ -343,7 +368,7 @@ impl Lookup {
         runs: Vec<IndexRun>,
         obsolete: &[IndexRun],
     ) -> Result<(), BrokenIndex> {
-        catch_sled_panic(|| indexed.tree.insert(RUN_LIST_KEY, encode_run_list(&runs)))?;
+        catch_sled_panic(|| indexed.sled_tree.insert(RUN_LIST_KEY, encode_run_list(&runs)))?;
         catch_sled_panic(|| db.flush())?;
         indexed.runs = Arc::new(runs);
         self.publish_index(kind, indexed);
@@ -352,7 +377,7 @@ impl Lookup {
 
     fn publish_index(&self, kind: IndexKind, indexed: &SingleKindIndex) {
         if let IndexState::Open(open) = &mut *lock_ignoring_poison(&self.state) {
-            open.kinds[position_of_kind(kind)] = indexed.clone();
+            open.indexes_by_kind[position_of_kind(kind)] = indexed.clone();
         }
     }
 
@@ -393,10 +418,10 @@ fn covered_position_count(runs: &[IndexRun]) -> u64 {
 /// [`Lookup::find`].
 pub struct KeyPositions<'a> {
     lookup: &'a Lookup,
-    indexed: Option<SingleKindIndex>,
+    kind_index: Option<SingleKindIndex>,
     runs: Arc<Vec<IndexRun>>,
-    pending_runs: Range<usize>,
-    hash: u32,
+    unvisited_runs: Range<usize>,
+    key_hash: u32,
     is_reversed: bool,
 }
 
@@ -408,7 +433,7 @@ impl KeyPositions<'_> {
 
     /// Returns the covered positions that have not been yielded yet.
     pub fn remaining(&self) -> Range<u64> {
-        let runs = &self.runs[self.pending_runs.clone()];
+        let runs = &self.runs[self.unvisited_runs.clone()];
         match (runs.first(), runs.last()) {
             (Some(first), Some(last)) => first.covered_range().start..last.covered_range().end,
             _ => 0..0,
@@ -417,10 +442,10 @@ impl KeyPositions<'_> {
 
     fn read_positions_in_run(&self, run: &IndexRun) -> Result<Vec<u64>, BrokenIndex> {
         let mut positions = Vec::new();
-        if let (Some(indexed), Some(bucket)) = (&self.indexed, run.bucket_of(self.hash)) {
+        if let (Some(indexed), Some(bucket)) = (&self.kind_index, run.bucket_of(self.key_hash)) {
             let path = indexed.path(run);
             run_file::read_bucket(&path, run, bucket, |(hash, offset)| {
-                if hash == self.hash {
+                if hash == self.key_hash {
                     positions.push(run.global_position(offset));
                 }
             })
@@ -438,7 +463,7 @@ impl Iterator for KeyPositions<'_> {
 
     fn next(&mut self) -> Option<Self::Item> {
         let next =
-            if self.is_reversed { self.pending_runs.next_back()? } else { self.pending_runs.next()? };
+            if self.is_reversed { self.unvisited_runs.next_back()? } else { self.unvisited_runs.next()? };
         let run = *self.runs.get(next)?;
         match self.read_positions_in_run(&run) {
             Ok(positions) => Some(Ok(positions)),
@@ -452,12 +477,11 @@ impl Iterator for KeyPositions<'_> {
 impl KeyPositions<'_> {
     /// Returns whether the run has been replaced.
     fn is_replaced(&self, run: &IndexRun) -> bool {
-        let Some(indexed) = &self.indexed else { return false };
+        let Some(indexed) = &self.kind_index else { return false };
         match &*lock_ignoring_poison(&self.lookup.state) {
-            IndexState::Open(open) => open
-                .kinds
-                .iter()
-                .any(|current| current.tree.name() == indexed.tree.name() && !current.runs.contains(run)),
+            IndexState::Open(open) => open.indexes_by_kind.iter().any(|current| {
+                current.sled_tree.name() == indexed.sled_tree.name() && !current.runs.contains(run)
+            }),
             IndexState::Closed | IndexState::Broken(_) => true,
         }
     }

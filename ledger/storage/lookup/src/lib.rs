@@ -52,7 +52,7 @@ pub const UNITS_PER_RUN_MAX: u32 = 64;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum IndexKind {
     /// From an external reference to journal records.
-    Reference,
+    ExternalReference,
     /// From a customer to accounts.
     Customer,
 }
@@ -61,7 +61,7 @@ pub enum IndexKind {
 impl IndexKind {
     const fn sled_tree_name(self) -> &'static str {
         match self {
-            Self::Reference => "references",
+            Self::ExternalReference => "references",
             Self::Customer => "customers",
         }
     }
@@ -110,5 +110,5 @@ pub enum IndexUpdateError {
     Broken(#[from] BrokenIndex),
     /// The source could not supply a unit. The earlier units are indexed.
     #[error("{0}")]
-    Source(Arc<str>),
+    SourceReadFailed(Arc<str>),
 }

@@ -28,7 +28,7 @@ pub(crate) fn merge_runs(
         sources.push((reader, first_offset, path));
     }
     let count = sources.iter().map(|(reader, ..)| reader.entry_count()).sum();
-    let merged = IndexRun { bits: bucket_bits_for(count), ..merged };
+    let merged = IndexRun { bucket_count_log2: bucket_bits_for(count), ..merged };
     if sources.is_empty() {
         return Ok(merged);
     }

@@ -26,40 +26,40 @@ pub(crate) fn hash_key(key: u128) -> u32 {
     u32::try_from(mixed >> 32).unwrap_or(0)
 }
 
-/// A run: the units from `first` to `last`.
+/// A run: the units from `first_unit` to `last_unit`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Encode, Decode)]
 pub(crate) struct IndexRun {
-    pub(crate) first: u32,
-    pub(crate) last: u32,
+    pub(crate) first_unit: u32,
+    pub(crate) last_unit: u32,
     /// The base-2 logarithm of the number of buckets; `None` if the run has no entries.
-    pub(crate) bits: Option<u8>,
+    pub(crate) bucket_count_log2: Option<u8>,
     /// SHA-256 over the fingerprints of its units.
-    pub(crate) source: [u8; 32],
+    pub(crate) source_hash: [u8; 32],
 }
 
 impl IndexRun {
     pub(crate) fn unit_count(&self) -> u32 {
-        self.last - self.first + 1
+        self.last_unit - self.first_unit + 1
     }
 
     /// Converts an offset within the run to a global position.
     pub(crate) fn global_position(&self, offset: u32) -> u64 {
-        u64::from(self.first) * u64::from(POSITIONS_PER_UNIT) + u64::from(offset)
+        u64::from(self.first_unit) * u64::from(POSITIONS_PER_UNIT) + u64::from(offset)
     }
 
     /// Returns the range of positions that the run covers.
     pub(crate) fn covered_range(&self) -> Range<u64> {
-        self.global_position(0)..u64::from(self.last + 1) * u64::from(POSITIONS_PER_UNIT)
+        self.global_position(0)..u64::from(self.last_unit + 1) * u64::from(POSITIONS_PER_UNIT)
     }
 
     /// Returns the bucket of a hash.
     pub(crate) fn bucket_of(&self, hash: u32) -> Option<u32> {
-        self.bits.map(|bits| hash.checked_shr(32 - u32::from(bits)).unwrap_or(0))
+        self.bucket_count_log2.map(|bits| hash.checked_shr(32 - u32::from(bits)).unwrap_or(0))
     }
 
     /// Returns the number of buckets.
     pub(crate) fn bucket_count(&self) -> u32 {
-        self.bits.map_or(0, |bits| 1 << bits)
+        self.bucket_count_log2.map_or(0, |bits| 1 << bits)
     }
 }
 
@@ -98,15 +98,15 @@ pub(crate) fn decode_run_list(value: &[u8]) -> Option<Vec<IndexRun>> {
         cold::decode_table(RUN_LIST_VERSION, value, |bytes| checksum(&RUN_LIST_KEY, bytes))?;
     let mut next = 0;
     for run in &runs {
-        let is_valid = run.first == next
-            && run.last >= run.first
-            && run.last < u32::MAX
+        let is_valid = run.first_unit == next
+            && run.last_unit >= run.first_unit
+            && run.last_unit < u32::MAX
             && run.unit_count() <= UNITS_PER_RUN_MAX
-            && run.bits.is_none_or(|bits| bits <= 16);
+            && run.bucket_count_log2.is_none_or(|bits| bits <= 16);
         if !is_valid {
             return None;
         }
-        next = run.last + 1;
+        next = run.last_unit + 1;
     }
     Some(runs)
 }

@@ -22,7 +22,7 @@ const WORD_BYTES: usize = 4;
 const READ_BUFFER_BYTES: usize = 64 << 10;
 
 fn checksum(run: &IndexRun, bucket: u32, entries: &[u8]) -> [u8; WORD_BYTES] {
-    let identity = crc32c::crc32c_append(bucket, &run.source);
+    let identity = crc32c::crc32c_append(bucket, &run.source_hash);
     crc32c::crc32c_append(identity, entries).to_le_bytes()
 }
 
@@ -36,9 +36,9 @@ pub(crate) struct RunWriter<'a> {
     run: &'a IndexRun,
     file: File,
     /// The bytes that are not written yet. The table is zero until the end.
-    pending: Vec<u8>,
+    unwritten_bytes: Vec<u8>,
     /// The number of entries before each bucket so far, and before the next.
-    table: Vec<u32>,
+    bucket_start_table: Vec<u32>,
 }
 
 impl<'a> RunWriter<'a> {
@@ -48,38 +48,41 @@ impl<'a> RunWriter<'a> {
             path,
             run,
             file: File::create(path)?,
-            pending: vec![0; bucket_table_bytes(run)],
-            table: vec![0],
+            unwritten_bytes: vec![0; bucket_table_bytes(run)],
+            bucket_start_table: vec![0],
         })
     }
 
     /// Appends the next bucket.
     pub(crate) fn push_bucket(&mut self, entries: &[HashedEntry]) -> io::Result<()> {
-        let (bucket, start) = (self.table.len() - 1, self.pending.len());
-        self.pending.extend_from_slice(&[0; WORD_BYTES]);
+        let (bucket, start) = (self.bucket_start_table.len() - 1, self.unwritten_bytes.len());
+        self.unwritten_bytes.extend_from_slice(&[0; WORD_BYTES]);
         for (hash, offset) in entries {
             let entry = u64::from(*offset) << 32 | u64::from(*hash);
-            self.pending.extend_from_slice(&entry.to_le_bytes()[..ENTRY_BYTES]);
+            self.unwritten_bytes.extend_from_slice(&entry.to_le_bytes()[..ENTRY_BYTES]);
         }
         let to_u32 = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
-        let crc = checksum(self.run, to_u32(bucket), &self.pending[start + WORD_BYTES..]);
-        self.pending[start..start + WORD_BYTES].copy_from_slice(&crc);
-        self.table.push(self.table[bucket] + to_u32(entries.len()));
-        if self.pending.len() >= WRITE_CHUNK_BYTES {
-            for chunk in self.pending.chunks(2 * WRITE_CHUNK_BYTES) {
+        let crc = checksum(self.run, to_u32(bucket), &self.unwritten_bytes[start + WORD_BYTES..]);
+        self.unwritten_bytes[start..start + WORD_BYTES].copy_from_slice(&crc);
+        self.bucket_start_table.push(self.bucket_start_table[bucket] + to_u32(entries.len()));
+        if self.unwritten_bytes.len() >= WRITE_CHUNK_BYTES {
+            for chunk in self.unwritten_bytes.chunks(2 * WRITE_CHUNK_BYTES) {
                 write_throttled(|| self.file.write_all(chunk).and_then(|()| self.file.sync_data()))?;
             }
-            self.pending.clear();
+            self.unwritten_bytes.clear();
         }
         Ok(())
     }
 
     /// Writes the table and makes the file durable.
     pub(crate) fn finish(mut self) -> io::Result<()> {
-        assert!(self.table.len() * WORD_BYTES == bucket_table_bytes(self.run), "every bucket is written");
-        let table: Vec<u8> = self.table.iter().flat_map(|count| count.to_le_bytes()).collect();
+        assert!(
+            self.bucket_start_table.len() * WORD_BYTES == bucket_table_bytes(self.run),
+            "every bucket is written"
+        );
+        let table: Vec<u8> = self.bucket_start_table.iter().flat_map(|count| count.to_le_bytes()).collect();
         write_throttled(|| {
-            self.file.write_all(&self.pending)?;
+            self.file.write_all(&self.unwritten_bytes)?;
             self.file.rewind()?;
             self.file.write_all(&table)?;
             self.file.sync_data()
@@ -157,29 +160,40 @@ pub(crate) fn read_bucket(
 pub(crate) struct RunReader<'a> {
     run: &'a IndexRun,
     file: BufReader<File>,
-    table: Vec<u8>,
+    bucket_start_table: Vec<u8>,
     entry_count: usize,
     next_bucket: u32,
     bucket_bytes: Vec<u8>,
     /// The entries that have been read but not visited.
-    entries: VecDeque<HashedEntry>,
+    buffered_entries: VecDeque<HashedEntry>,
 }
 
 impl<'a> RunReader<'a> {
     /// Opens the file of a run that has entries, and checks that its table agrees with its length.
     pub(crate) fn open(path: &Path, run: &'a IndexRun) -> io::Result<Self> {
         let mut file = File::open(path)?;
-        let table = read_range(&mut file, 0, bucket_table_bytes(run) as u64)?;
-        let counts =
-            table.as_chunks::<WORD_BYTES>().0.iter().map(|count| u32::from_le_bytes(*count) as usize);
+        let bucket_start_table = read_range(&mut file, 0, bucket_table_bytes(run) as u64)?;
+        let counts = bucket_start_table
+            .as_chunks::<WORD_BYTES>()
+            .0
+            .iter()
+            .map(|count| u32::from_le_bytes(*count) as usize);
         let entry_count = counts.clone().next_back().unwrap_or(0);
         let length = 2 * bucket_table_bytes(run) - WORD_BYTES + entry_count * ENTRY_BYTES;
         if entry_count == 0 || !counts.is_sorted() || file.metadata()?.len() != length as u64 {
             return Err(corrupt_file_error());
         }
-        let (file, bucket_bytes, entries) =
+        let (file, bucket_bytes, buffered_entries) =
             (BufReader::with_capacity(READ_BUFFER_BYTES, file), Vec::new(), VecDeque::new());
-        Ok(Self { run, file, table, entry_count, next_bucket: 0, bucket_bytes, entries })
+        Ok(Self {
+            run,
+            file,
+            bucket_start_table,
+            entry_count,
+            next_bucket: 0,
+            bucket_bytes,
+            buffered_entries,
+        })
     }
 
     pub(crate) fn entry_count(&self) -> usize {
@@ -193,18 +207,18 @@ impl<'a> RunReader<'a> {
         mut visit: impl FnMut(HashedEntry),
     ) -> io::Result<()> {
         loop {
-            while let Some(entry) = self.entries.pop_front_if(|(hash, _)| is_wanted(*hash)) {
+            while let Some(entry) = self.buffered_entries.pop_front_if(|(hash, _)| is_wanted(*hash)) {
                 visit(entry);
             }
-            if !self.entries.is_empty() || self.next_bucket == self.run.bucket_count() {
+            if !self.buffered_entries.is_empty() || self.next_bucket == self.run.bucket_count() {
                 return Ok(());
             }
-            let table = &self.table[self.next_bucket as usize * WORD_BYTES..];
+            let table = &self.bucket_start_table[self.next_bucket as usize * WORD_BYTES..];
             let (_, length) = locate_bucket(self.run, self.next_bucket, table)?;
             self.bucket_bytes.resize(usize::try_from(length).map_err(|_| corrupt_file_error())?, 0);
             self.file.read_exact(&mut self.bucket_bytes)?;
             decode(self.run, self.next_bucket, &self.bucket_bytes, &mut |entry| {
-                self.entries.push_back(entry);
+                self.buffered_entries.push_back(entry);
             })?;
             self.next_bucket += 1;
         }

@@ -11,26 +11,26 @@ use std::sync::Mutex;
 /// An in-memory source of units.
 #[derive(Default, Clone)]
 struct TestIndexSource {
-    units: Vec<Vec<IndexEntry>>,
+    entries_by_unit: Vec<Vec<IndexEntry>>,
     /// Part of every fingerprint, to simulate different ledgers.
-    ledger_tag: u8,
+    fingerprint_salt: u8,
 }
 
 impl IndexSource for TestIndexSource {
     type Error = String;
 
     fn unit_count(&self) -> Result<u32, String> {
-        Ok(u32::try_from(self.units.len()).unwrap())
+        Ok(u32::try_from(self.entries_by_unit.len()).unwrap())
     }
 
     fn unit_fingerprint(&self, unit: u32) -> Result<Option<UnitFingerprint>, String> {
-        let mut name = [self.ledger_tag; 32];
+        let mut name = [self.fingerprint_salt; 32];
         name[..4].copy_from_slice(&unit.to_le_bytes());
         Ok(Some(name))
     }
 
     fn entries(&self, unit: u32) -> Result<Vec<IndexEntry>, String> {
-        self.units.get(unit as usize).cloned().ok_or_else(|| format!("unit {unit} does not exist"))
+        self.entries_by_unit.get(unit as usize).cloned().ok_or_else(|| format!("unit {unit} does not exist"))
     }
 }
 
@@ -48,12 +48,12 @@ impl TestIndexSource {
                 .map(|_| (u128::from(next_random(keys)) << 60, next_random(POSITIONS_PER_UNIT)))
                 .collect()
         };
-        Self { units: (0..count).map(&mut unit).collect(), ledger_tag: 0 }
+        Self { entries_by_unit: (0..count).map(&mut unit).collect(), fingerprint_salt: 0 }
     }
 
     fn expected_positions(&self, key: u128) -> BTreeSet<u64> {
         let mut positions = BTreeSet::new();
-        for (unit, entries) in (0u64..).zip(&self.units) {
+        for (unit, entries) in (0u64..).zip(&self.entries_by_unit) {
             let of_key = entries.iter().filter(|(other, _)| *other == key);
             positions.extend(
                 of_key.map(|(_, position)| unit * u64::from(POSITIONS_PER_UNIT) + u64::from(*position)),
@@ -63,7 +63,7 @@ impl TestIndexSource {
     }
 }
 
-const TEST_INDEX_KIND: IndexKind = IndexKind::Reference;
+const TEST_INDEX_KIND: IndexKind = IndexKind::ExternalReference;
 
 fn update_index(lookup: &Lookup, units: &TestIndexSource) {
     lookup.catch_up(TEST_INDEX_KIND, units, &|| true).unwrap();
@@ -97,7 +97,8 @@ fn assert_index_complete(lookup: &Lookup, units: &TestIndexSource, keys: u32) {
 }
 
 fn is_complete(lookup: &Lookup, units: &TestIndexSource) -> bool {
-    lookup.indexed_position_count(TEST_INDEX_KIND) == units.units.len() as u64 * u64::from(POSITIONS_PER_UNIT)
+    lookup.indexed_position_count(TEST_INDEX_KIND)
+        == units.entries_by_unit.len() as u64 * u64::from(POSITIONS_PER_UNIT)
 }
 
 proptest! {
@@ -112,7 +113,7 @@ proptest! {
         let mut lookup = Lookup::new(directory.path());
         let mut units = TestIndexSource::default();
         for (count, entries, reopens) in steps {
-            units.units.extend(TestIndexSource::random(count, entries, keys).units);
+            units.entries_by_unit.extend(TestIndexSource::random(count, entries, keys).entries_by_unit);
             update_index(&lookup, &units);
             if reopens {
                 drop(lookup);
@@ -130,7 +131,7 @@ fn runs_merge_and_a_very_frequent_key_is_found() {
     let directory = tempfile::tempdir().unwrap();
     let lookup = Lookup::new(directory.path());
     let mut units = TestIndexSource::random(70, 40, 7);
-    units.units[3] = (0..POSITIONS_PER_UNIT).map(|position| (1 << 60, position)).collect();
+    units.entries_by_unit[3] = (0..POSITIONS_PER_UNIT).map(|position| (1 << 60, position)).collect();
     update_index(&lookup, &units);
     assert!(is_complete(&lookup, &units));
     let found: Vec<u64> =
@@ -153,8 +154,8 @@ fn index_of_a_different_ledger_is_rebuilt() {
     let units = TestIndexSource::random(9, 50, 9);
     update_index(&Lookup::new(directory.path()), &units);
     for other in [
-        TestIndexSource { ledger_tag: 1, ..units.clone() },
-        TestIndexSource { units: units.units[..4].to_vec(), ledger_tag: 0 },
+        TestIndexSource { fingerprint_salt: 1, ..units.clone() },
+        TestIndexSource { entries_by_unit: units.entries_by_unit[..4].to_vec(), fingerprint_salt: 0 },
     ] {
         wait_until_closed(directory.path());
         let lookup = Lookup::new(directory.path());

@@ -53,9 +53,9 @@ pub(crate) enum ArchiveBackend {
 pub(crate) struct ArchiveDisk {
     backend: ArchiveBackend,
     keys: Option<Arc<Keys>>,
-    drafts: TemporaryFiles,
+    temporary_files: TemporaryFiles,
     /// The directories that were created in a bucket, which stores no empty ones.
-    directories: Mutex<BTreeSet<PathBuf>>,
+    created_directories: Mutex<BTreeSet<PathBuf>>,
 }
 
 /// Returns the writer's number if the path is that of a temporary file.
@@ -84,8 +84,8 @@ impl ArchiveDisk {
         Self {
             backend,
             keys: keys.map(Arc::new),
-            drafts: TemporaryFiles::default(),
-            directories: Mutex::default(),
+            temporary_files: TemporaryFiles::default(),
+            created_directories: Mutex::default(),
         }
     }
 
@@ -122,7 +122,7 @@ impl Disk for ArchiveDisk {
             return disk.create(path);
         }
         if parse_writer_number(path).is_some() {
-            return Ok(self.drafts.create(path));
+            return Ok(self.temporary_files.create(path));
         }
         let (backend, keys, path) = (self.backend.clone(), self.keys.clone(), path.to_owned());
         Ok(Arc::new(BufferedFile::with_commit(Box::new(move |bytes| {
@@ -138,7 +138,10 @@ impl Disk for ArchiveDisk {
         match &self.backend {
             ArchiveBackend::Directory(disk) => disk.create_dir(path),
             ArchiveBackend::Bucket(_) => {
-                self.directories.lock().unwrap_or_else(PoisonError::into_inner).insert(path.to_owned());
+                self.created_directories
+                    .lock()
+                    .unwrap_or_else(PoisonError::into_inner)
+                    .insert(path.to_owned());
                 Ok(())
             }
         }
@@ -150,7 +153,7 @@ impl Disk for ArchiveDisk {
             ArchiveBackend::Bucket(bucket) => bucket.list(directory)?,
         };
         if names.is_empty()
-            && !self.directories.lock().unwrap_or_else(PoisonError::into_inner).contains(directory)
+            && !self.created_directories.lock().unwrap_or_else(PoisonError::into_inner).contains(directory)
         {
             return Err(io::Error::new(
                 io::ErrorKind::NotFound,
@@ -164,7 +167,7 @@ impl Disk for ArchiveDisk {
         if let (ArchiveBackend::Directory(disk), None) = (&self.backend, &self.keys) {
             return disk.rename(from, to);
         }
-        let draft = self.drafts.take(from).ok_or(io::ErrorKind::NotFound)?;
+        let draft = self.temporary_files.take(from).ok_or(io::ErrorKind::NotFound)?;
         let sealed = seal(self.keys.as_deref(), to, &draft.lock_bytes())?;
         match &self.backend {
             ArchiveBackend::Directory(disk) => {
@@ -184,7 +187,7 @@ impl Disk for ArchiveDisk {
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
-        if self.drafts.take(path).is_some() {
+        if self.temporary_files.take(path).is_some() {
             return Ok(());
         }
         match &self.backend {

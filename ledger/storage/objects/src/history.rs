@@ -78,7 +78,7 @@ impl HistoryBucket {
     }
 
     fn open_object(self: &Arc<Self>, name: &Path) -> io::Result<RemoteFile> {
-        Ok(RemoteFile { remote: self.clone(), name: name.to_owned(), stored_size: self.bucket.size(name)? })
+        Ok(RemoteFile { bucket: self.clone(), name: name.to_owned(), stored_size: self.bucket.size(name)? })
     }
 
     /// Uploads a file, unless another replica has. Encryption is randomised, so the plain bytes are compared.
@@ -103,7 +103,7 @@ impl HistoryBucket {
 }
 
 struct RemoteFile {
-    remote: Arc<HistoryBucket>,
+    bucket: Arc<HistoryBucket>,
     name: PathBuf,
     /// The length of the object.
     stored_size: u64,
@@ -121,12 +121,12 @@ impl File for RemoteFile {
         let first = offset / BLOCK_BYTES;
         let range = first * ENCRYPTED_BLOCK_BYTES
             ..(end.div_ceil(BLOCK_BYTES) * ENCRYPTED_BLOCK_BYTES).min(self.stored_size);
-        let sealed = self.remote.bucket.get_range(&self.name, range)?;
+        let sealed = self.bucket.bucket.get_range(&self.name, range)?;
         let to_index = |offset: u64| usize::try_from(offset).map_err(io::Error::other);
         let mut plain = Vec::new();
         for (number, block) in (first..).zip(sealed.chunks(to_index(ENCRYPTED_BLOCK_BYTES)?)) {
             let opened =
-                self.remote.keys.open(&block_associated_data(&self.name, number, size), block.to_vec());
+                self.bucket.keys.open(&block_associated_data(&self.name, number, size), block.to_vec());
             plain.extend(opened.map_err(|reason| io::Error::new(io::ErrorKind::InvalidData, reason))?);
         }
         let start = to_index(offset % BLOCK_BYTES)?;
@@ -157,11 +157,11 @@ impl File for RemoteFile {
 type BucketConnector = Box<dyn Fn(&Path) -> io::Result<HistoryBucket> + Send + Sync>;
 
 pub(crate) struct HistoryDisk {
-    local: Arc<dyn Disk>,
-    connect: BucketConnector,
+    local_disk: Arc<dyn Disk>,
+    bucket_connector: BucketConnector,
     /// By archive directory.
-    remotes: Mutex<BTreeMap<PathBuf, Arc<HistoryBucket>>>,
-    drafts: TemporaryFiles,
+    buckets_by_directory: Mutex<BTreeMap<PathBuf, Arc<HistoryBucket>>>,
+    temporary_files: TemporaryFiles,
 }
 
 fn is_missing<T>(result: &io::Result<T>) -> bool {
@@ -179,8 +179,13 @@ fn remote_marker_path(path: &Path) -> PathBuf {
 }
 
 impl HistoryDisk {
-    pub(crate) fn new(local: Arc<dyn Disk>, connect: BucketConnector) -> Self {
-        Self { local, connect, remotes: Mutex::default(), drafts: TemporaryFiles::default() }
+    pub(crate) fn new(local_disk: Arc<dyn Disk>, bucket_connector: BucketConnector) -> Self {
+        Self {
+            local_disk,
+            bucket_connector,
+            buckets_by_directory: Mutex::default(),
+            temporary_files: TemporaryFiles::default(),
+        }
     }
 
     /// Returns the bucket in which a directory continues, if any.
@@ -188,16 +193,16 @@ impl HistoryDisk {
         if !directory.ends_with(ARCHIVE_DIRECTORY) {
             return Ok(None);
         }
-        let mut remotes = self.remotes.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut remotes = self.buckets_by_directory.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(remote) = remotes.get(directory) {
             return Ok(Some(remote.clone()));
         }
-        let file = self.local.open(&directory.with_extension(URL_EXTENSION));
+        let file = self.local_disk.open(&directory.with_extension(URL_EXTENSION));
         if is_missing(&file) {
             return Ok(None);
         }
         let url = String::from_utf8(read_all(&*file?)?).map_err(io::Error::other)?;
-        let remote = Arc::new((self.connect)(Path::new(&url))?);
+        let remote = Arc::new((self.bucket_connector)(Path::new(&url))?);
         remotes.insert(directory.to_owned(), remote.clone());
         Ok(Some(remote))
     }
@@ -209,29 +214,29 @@ impl HistoryDisk {
 
 impl Disk for HistoryDisk {
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
-        let local = self.local.open(path);
+        let local = self.local_disk.open(path);
         if !is_missing(&local) {
             return local;
         }
         let Some(remote) = self.remote_bucket_for_file(path)? else { return local };
-        self.local.open(&remote_marker_path(path))?;
+        self.local_disk.open(&remote_marker_path(path))?;
         let file = remote.open_object(file_name_of(path));
         Ok(Arc::new(file.map_err(|error| io::Error::new(io::ErrorKind::NotFound, error))?))
     }
 
     fn create(&self, path: &Path) -> io::Result<Arc<dyn File>> {
         if self.remote_bucket_for_file(path)?.is_some() {
-            return Ok(self.drafts.create(path));
+            return Ok(self.temporary_files.create(path));
         }
-        self.local.create(path)
+        self.local_disk.create(path)
     }
 
     fn create_dir(&self, path: &Path) -> io::Result<()> {
-        self.local.create_dir(path)
+        self.local_disk.create_dir(path)
     }
 
     fn list(&self, directory: &Path) -> io::Result<Vec<String>> {
-        let mut names = self.local.list(directory)?;
+        let mut names = self.local_disk.list(directory)?;
         if self.remote_bucket_for(directory)?.is_none() {
             return Ok(names);
         }
@@ -244,28 +249,28 @@ impl Disk for HistoryDisk {
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        match (self.drafts.take(from), self.remote_bucket_for_file(to)?) {
+        match (self.temporary_files.take(from), self.remote_bucket_for_file(to)?) {
             (Some(draft), Some(remote)) => {
                 remote.upload(file_name_of(to), &draft.lock_bytes())?;
                 let marker = remote_marker_path(to);
-                self.local.open(&marker).or_else(|_| self.local.create(&marker))?.sync()
+                self.local_disk.open(&marker).or_else(|_| self.local_disk.create(&marker))?.sync()
             }
-            (None, _) | (_, None) => self.local.rename(from, to),
+            (None, _) | (_, None) => self.local_disk.rename(from, to),
         }
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
-        if self.drafts.take(path).is_some() {
+        if self.temporary_files.take(path).is_some() {
             return Ok(());
         }
-        let local = self.local.remove(path);
+        let local = self.local_disk.remove(path);
         match self.remote_bucket_for_file(path)? {
-            Some(_) if is_missing(&local) => self.local.remove(&remote_marker_path(path)),
+            Some(_) if is_missing(&local) => self.local_disk.remove(&remote_marker_path(path)),
             Some(_) | None => local,
         }
     }
 
     fn sync_dir(&self, directory: &Path) -> io::Result<()> {
-        self.local.sync_dir(directory)
+        self.local_disk.sync_dir(directory)
     }
 }

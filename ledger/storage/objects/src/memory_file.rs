@@ -12,16 +12,16 @@ pub(crate) type CommitCallback = Box<dyn Fn(&[u8]) -> io::Result<()> + Send + Sy
 #[derive(Default)]
 pub(crate) struct BufferedFile {
     bytes: Mutex<Vec<u8>>,
-    commit: Option<CommitCallback>,
+    commit_callback: Option<CommitCallback>,
 }
 
 impl BufferedFile {
     pub(crate) fn from_bytes(bytes: Vec<u8>) -> Self {
-        Self { bytes: Mutex::new(bytes), commit: None }
+        Self { bytes: Mutex::new(bytes), commit_callback: None }
     }
 
     pub(crate) fn with_commit(commit: CommitCallback) -> Self {
-        Self { bytes: Mutex::default(), commit: Some(commit) }
+        Self { bytes: Mutex::default(), commit_callback: Some(commit) }
     }
 
     pub(crate) fn lock_bytes(&self) -> MutexGuard<'_, Vec<u8>> {
@@ -46,7 +46,7 @@ impl File for BufferedFile {
     }
 
     fn sync(&self) -> io::Result<()> {
-        self.commit.as_ref().map_or(Ok(()), |commit| commit(&self.lock_bytes()))
+        self.commit_callback.as_ref().map_or(Ok(()), |commit| commit(&self.lock_bytes()))
     }
 
     fn size(&self) -> io::Result<u64> {

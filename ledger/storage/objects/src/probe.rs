@@ -25,7 +25,7 @@ const BUCKET_FILESYSTEM_TYPES: [(&str, &str); 7] = [
 pub enum ProbeError {
     /// The location is on a mounted bucket.
     #[error(
-        "{} is a bucket mounted with {product}, which does not guarantee that a synced file is durable and visible \
+        "{} is a bucket mounted with {mount_software}, which does not guarantee that a synced file is durable and visible \
          to other machines: use an s3:// URL or a network file system",
         location.display()
     )]
@@ -33,7 +33,7 @@ pub enum ProbeError {
         /// The location that was checked.
         location: PathBuf,
         /// The product that provides the mount.
-        product: &'static str,
+        mount_software: &'static str,
     },
     /// The storage violated a guarantee.
     #[error("the storage does not support {guarantee}")]
@@ -61,8 +61,9 @@ pub fn reject_mounted_bucket(location: &Path) -> Result<(), ProbeError> {
         return Ok(());
     };
     let mounts = std::fs::read_to_string("/proc/self/mounts").unwrap_or_default();
-    mounted_bucket_product(&mounts, &directory)
-        .map_or(Ok(()), |product| Err(ProbeError::MountedBucket { location: location.to_owned(), product }))
+    mounted_bucket_product(&mounts, &directory).map_or(Ok(()), |product| {
+        Err(ProbeError::MountedBucket { location: location.to_owned(), mount_software: product })
+    })
 }
 
 /// Returns the product that provides a directory, if it is a mounted bucket.

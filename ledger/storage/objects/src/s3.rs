@@ -35,8 +35,8 @@ pub(crate) struct S3Settings {
     region: String,
     access_key: String,
     secret_key: String,
-    token: Option<String>,
-    authority: Option<PathBuf>,
+    session_token: Option<String>,
+    ca_bundle_path: Option<PathBuf>,
 }
 
 impl S3Settings {
@@ -64,8 +64,8 @@ impl S3Settings {
             // Without both keys, `object_store` would query the instance metadata service.
             access_key: required("AWS_ACCESS_KEY_ID")?,
             secret_key: required("AWS_SECRET_ACCESS_KEY")?,
-            token: header("AWS_SESSION_TOKEN")?,
-            authority: optional("AWS_CA_BUNDLE").map(PathBuf::from),
+            session_token: header("AWS_SESSION_TOKEN")?,
+            ca_bundle_path: optional("AWS_CA_BUNDLE").map(PathBuf::from),
         })
     }
 }
@@ -116,8 +116,8 @@ impl S3Bucket {
             .with_checksum_algorithm(Checksum::SHA256)
             .with_disable_bulk_delete(true)
             .with_retry(RETRY_CONFIG)
-            .with_http_connector(HyperTransport::new(settings.authority.as_deref())?);
-        if let Some(token) = &settings.token {
+            .with_http_connector(HyperTransport::new(settings.ca_bundle_path.as_deref())?);
+        if let Some(token) = &settings.session_token {
             builder = builder.with_token(token.as_str());
         }
         Ok(Self { store: builder.build().map_err(to_io_error)?, prefix: PathBuf::from(prefix) })

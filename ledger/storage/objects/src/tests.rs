@@ -21,7 +21,7 @@ use std::sync::{Arc, Mutex};
 #[derive(Default)]
 struct MemoryBucket {
     objects: Mutex<BTreeMap<PathBuf, Vec<u8>>>,
-    ignores_conditions: bool,
+    ignores_put_preconditions: bool,
 }
 
 impl Bucket for MemoryBucket {
@@ -44,7 +44,7 @@ impl Bucket for MemoryBucket {
     }
 
     fn put_if_absent(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
-        if self.get(path).is_ok() && !self.ignores_conditions {
+        if self.get(path).is_ok() && !self.ignores_put_preconditions {
             return Err(io::ErrorKind::AlreadyExists.into());
         }
         self.put(path, bytes)
@@ -114,7 +114,7 @@ fn the_probe_accepts_only_storage_with_conditional_writes() {
         assert_eq!(read(&disk, fence).unwrap(), b"north");
         assert_eq!(disk.list(Path::new("c")).unwrap(), ["fence"]);
     }
-    let careless = Arc::new(MemoryBucket { ignores_conditions: true, ..MemoryBucket::default() });
+    let careless = Arc::new(MemoryBucket { ignores_put_preconditions: true, ..MemoryBucket::default() });
     let disk = ArchiveDisk::new(ArchiveBackend::Bucket(careless), Some(test_keys("1")));
     let error = probe_storage_guarantees(&disk, Path::new("c"), 1).unwrap_err();
     assert!(matches!(error, ProbeError::Unsupported { .. }), "{error:?}");

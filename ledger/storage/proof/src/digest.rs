@@ -183,17 +183,17 @@ impl Digest {
             let allows_state_hash = digest.totals.is_empty() && digest.books.is_none();
             let last = digest.totals.last().map(|line| line.ledger);
             let line = lines.parse_next_line(expected, |line| match line.strip_prefix("books ") {
-                Some(books) if allows_state_hash => parse_hex(books).map(DigestExtensionLine::Books),
+                Some(books) if allows_state_hash => parse_hex(books).map(DigestExtensionLine::StateHash),
                 Some(_) | None => parse_total(line)
                     .filter(|total| last.is_none_or(|last| last < total.ledger))
-                    .map(DigestExtensionLine::Total),
+                    .map(DigestExtensionLine::LedgerTotals),
             })?;
             match line {
-                DigestExtensionLine::Books(books) => digest.books = Some(books),
-                DigestExtensionLine::Total(total) if digest.totals.len() < TOTALS_MAX => {
+                DigestExtensionLine::StateHash(books) => digest.books = Some(books),
+                DigestExtensionLine::LedgerTotals(total) if digest.totals.len() < TOTALS_MAX => {
                     digest.totals.push(total);
                 }
-                DigestExtensionLine::Total(_) => return Err(ProofError::Spelling),
+                DigestExtensionLine::LedgerTotals(_) => return Err(ProofError::Spelling),
             }
         }
         // Reject any non-canonical encoding, such as upper-case hexadecimal digits.
@@ -202,8 +202,8 @@ impl Digest {
 }
 
 enum DigestExtensionLine {
-    Books([u8; 32]),
-    Total(DigestTotals),
+    StateHash([u8; 32]),
+    LedgerTotals(DigestTotals),
 }
 
 fn parse_hex(text: &str) -> Option<[u8; 32]> {

@@ -112,9 +112,9 @@ impl std::fmt::Display for PublicKey {
 
 /// A key that signs notes. The operator keeps it in a separate file, and it is never stored in the ledger.
 pub struct SigningKey {
-    public: PublicKey,
+    public_key: PublicKey,
     seed: [u8; 32],
-    pair: Ed25519KeyPair,
+    key_pair: Ed25519KeyPair,
 }
 
 impl SigningKey {
@@ -140,11 +140,11 @@ impl SigningKey {
                 what: "a name must be 1 to 200 bytes without whitespace or plus signs",
             });
         }
-        let pair = Ed25519KeyPair::from_seed_unchecked(&seed)
+        let key_pair = Ed25519KeyPair::from_seed_unchecked(&seed)
             .map_err(|_| ProofError::Key { what: "its seed is invalid" })?;
-        let key = pair.public_key().as_ref().try_into();
+        let key = key_pair.public_key().as_ref().try_into();
         let key = key.map_err(|_| ProofError::Key { what: "its public key is not 32 bytes long" })?;
-        Ok(Self { public: PublicKey { name: name.to_owned(), key }, seed, pair })
+        Ok(Self { public_key: PublicKey { name: name.to_owned(), key }, seed, key_pair })
     }
 
     /// Parses `PRIVATE+KEY+<name>+<id>+<base64>`.
@@ -156,7 +156,7 @@ impl SigningKey {
         let rest = text.trim().strip_prefix(PRIVATE_KEY_PREFIX);
         let (name, id, seed) = rest.and_then(parse_key).ok_or(ProofError::Key { what: message })?;
         let key = Self::from_seed(name, seed)?;
-        if id != format_key_id(key.public.id()) {
+        if id != format_key_id(key.public_key.id()) {
             return Err(ProofError::Key {
                 what: "its id does not match its name and key bytes, so it was modified",
             });
@@ -166,12 +166,12 @@ impl SigningKey {
 
     /// Encodes the private key, for storage in a file that only the signer can read.
     pub fn to_secret_text(&self) -> String {
-        format!("{PRIVATE_KEY_PREFIX}{}+{}", self.public.label(), encode_ed25519_key(&self.seed))
+        format!("{PRIVATE_KEY_PREFIX}{}+{}", self.public_key.label(), encode_ed25519_key(&self.seed))
     }
 
     /// Returns the public key that verifies this key's signatures.
     pub fn public(&self) -> &PublicKey {
-        &self.public
+        &self.public_key
     }
 
     /// Signs a text that ends with a newline and returns the signed note.
@@ -181,29 +181,29 @@ impl SigningKey {
     pub fn sign(&self, text: &str) -> String {
         assert!(text.ends_with('\n'), "a note's text must end with a newline");
         let mut signature = Vec::with_capacity(4 + SIGNATURE_BYTES);
-        signature.extend_from_slice(&self.public.id());
-        signature.extend_from_slice(self.pair.sign(text.as_bytes()).as_ref());
-        format!("{text}\n— {} {}\n", self.public.name, to_base64(&signature))
+        signature.extend_from_slice(&self.public_key.id());
+        signature.extend_from_slice(self.key_pair.sign(text.as_bytes()).as_ref());
+        format!("{text}\n— {} {}\n", self.public_key.name, to_base64(&signature))
     }
 }
 
 impl std::fmt::Debug for SigningKey {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "SigningKey({})", self.public.label())
+        write!(f, "SigningKey({})", self.public_key.label())
     }
 }
 
 struct Signature<'a> {
-    name: &'a str,
-    id: KeyId,
+    key_name: &'a str,
+    key_id: KeyId,
     bytes: Vec<u8>,
 }
 
 fn parse_signature(line: &str) -> Option<Signature<'_>> {
-    let (name, signature) = line.strip_prefix("— ")?.split_once(' ')?;
+    let (key_name, signature) = line.strip_prefix("— ")?.split_once(' ')?;
     let bytes = base64::Engine::decode(&base64::engine::general_purpose::STANDARD, signature).ok()?;
     let (id, bytes) = bytes.split_first_chunk::<4>()?;
-    is_valid_name(name).then(|| Signature { name, id: *id, bytes: bytes.to_vec() })
+    is_valid_name(key_name).then(|| Signature { key_name, key_id: *id, bytes: bytes.to_vec() })
 }
 
 /// Verifies that `key` signed a note and returns its text.
@@ -229,11 +229,13 @@ pub fn open<'a>(note: &'a str, first_line: usize, key: &PublicKey) -> Result<&'a
     for (line, number) in lines.lines().zip(first..) {
         signatures.push(parse_signature(line).ok_or(malformed(number, "a signature, `— name base64`"))?);
     }
-    let is_match = |signature: &&Signature<'_>| signature.name == key.name && signature.id == key.id();
+    let is_match =
+        |signature: &&Signature<'_>| signature.key_name == key.name && signature.key_id == key.id();
     let mut matching = signatures.iter().filter(is_match);
     let Some(signature) = matching.next() else {
-        let found =
-            signatures.iter().map(|signature| format!("{}+{}", signature.name, format_key_id(signature.id)));
+        let found = signatures
+            .iter()
+            .map(|signature| format!("{}+{}", signature.key_name, format_key_id(signature.key_id)));
         let found = found.collect::<Vec<_>>().join(", ");
         return Err(ProofError::OtherKey { wanted: key.label(), found });
     };

@@ -36,18 +36,18 @@ pub(crate) fn parse_tree_hash(text: &str) -> Option<TreeHash> {
 /// A line reader that tracks line numbers for error messages.
 pub(crate) struct TextLines<'a> {
     /// The line number within the file.
-    number: usize,
-    rest: std::iter::Peekable<std::str::Lines<'a>>,
+    line_number: usize,
+    remaining_lines: std::iter::Peekable<std::str::Lines<'a>>,
 }
 
 impl<'a> TextLines<'a> {
     /// Creates a reader in which the first line of `text` is line `first` of the file.
     pub(crate) fn new(text: &'a str, first: usize) -> Self {
-        Self { number: first, rest: text.lines().peekable() }
+        Self { line_number: first, remaining_lines: text.lines().peekable() }
     }
 
     pub(crate) fn is_empty(&mut self) -> bool {
-        self.rest.peek().is_none()
+        self.remaining_lines.peek().is_none()
     }
 
     /// Consumes the next line and parses it with `read`.
@@ -56,8 +56,8 @@ impl<'a> TextLines<'a> {
         expected: &'static str,
         read: impl FnOnce(&'a str) -> Option<T>,
     ) -> Result<T, ProofError> {
-        let error = ProofError::Malformed { line: self.number, what: expected };
-        self.number += 1;
-        self.rest.next().and_then(read).ok_or(error)
+        let error = ProofError::Malformed { line: self.line_number, what: expected };
+        self.line_number += 1;
+        self.remaining_lines.next().and_then(read).ok_or(error)
     }
 }

@@ -147,30 +147,30 @@ pub fn consistency<S: Subtrees>(trees: &mut S, older: u64, newer: u64) -> Result
 /// A position on a proof path: the index of a leaf or subtree, and the last index at the same level of the
 /// tree.
 struct ProofPathCursor {
-    position: u64,
-    last: u64,
+    node_index: u64,
+    last_index_at_level: u64,
 }
 
 impl ProofPathCursor {
     /// Returns whether the next hash of the path is a left sibling, after ascending to the level that
     /// determines this.
     fn next_is_left_sibling(&mut self) -> bool {
-        if self.position & 1 == 1 {
+        if self.node_index & 1 == 1 {
             return true;
         }
-        if self.position != self.last {
+        if self.node_index != self.last_index_at_level {
             return false;
         }
         // On the right edge, skip the levels that have no sibling.
-        while self.position != 0 && self.position & 1 == 0 {
+        while self.node_index != 0 && self.node_index & 1 == 0 {
             self.move_to_parent();
         }
         true
     }
 
     fn move_to_parent(&mut self) {
-        self.position >>= 1;
-        self.last >>= 1;
+        self.node_index >>= 1;
+        self.last_index_at_level >>= 1;
     }
 }
 
@@ -188,10 +188,10 @@ pub fn check_inclusion(
     if index >= size {
         return Err(ProofError::IndexBeyondTree { index, size });
     }
-    let mut cursor = ProofPathCursor { position: index, last: size - 1 };
+    let mut cursor = ProofPathCursor { node_index: index, last_index_at_level: size - 1 };
     let mut hash = *leaf;
     for step in path {
-        if cursor.last == 0 {
+        if cursor.last_index_at_level == 0 {
             return Err(ProofError::PathLength);
         }
         hash = if cursor.next_is_left_sibling() {
@@ -201,7 +201,7 @@ pub fn check_inclusion(
         };
         cursor.move_to_parent();
     }
-    if cursor.last != 0 {
+    if cursor.last_index_at_level != 0 {
         return Err(ProofError::PathLength);
     }
     if hash == *root { Ok(()) } else { Err(ProofError::RecordNotInTree { found: hash, stated: *root }) }
@@ -273,8 +273,8 @@ pub fn check_consistency(older: &TreeHead, newer: &TreeHead, path: &[TreeHash]) 
             ([_, ..], _) => Err(ProofError::PathLength),
         };
     }
-    let mut cursor = ProofPathCursor { position: older.size - 1, last: newer.size - 1 };
-    while cursor.position & 1 == 1 {
+    let mut cursor = ProofPathCursor { node_index: older.size - 1, last_index_at_level: newer.size - 1 };
+    while cursor.node_index & 1 == 1 {
         cursor.move_to_parent();
     }
     // If the older tree is a perfect subtree, the path starts from its root, which the proof omits.
@@ -286,7 +286,7 @@ pub fn check_consistency(older: &TreeHead, newer: &TreeHead, path: &[TreeHash]) 
     };
     let (mut old, mut new) = (start, start);
     for step in steps {
-        if cursor.last == 0 {
+        if cursor.last_index_at_level == 0 {
             return Err(ProofError::PathLength);
         }
         if cursor.next_is_left_sibling() {
@@ -297,7 +297,7 @@ pub fn check_consistency(older: &TreeHead, newer: &TreeHead, path: &[TreeHash]) 
         }
         cursor.move_to_parent();
     }
-    if cursor.last != 0 {
+    if cursor.last_index_at_level != 0 {
         return Err(ProofError::PathLength);
     }
     if old == older.root && new == newer.root {

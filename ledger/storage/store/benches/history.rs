@@ -26,18 +26,25 @@ enum Ids {
 /// A seeded generator of chunks.
 struct Workload {
     seed: u64,
-    ids: Ids,
+    id_order: Ids,
     accounts: Vec<Account>,
-    chunks: u32,
-    transfers: u128,
+    chunks_generated: u32,
+    transfers_generated: u128,
     timestamp: u64,
 }
 
 impl Workload {
-    fn new(accounts: u32, ids: Ids) -> Self {
+    fn new(accounts: u32, id_order: Ids) -> Self {
         let account = |slot: u32| Account { id: AccountId::new(u128::from(slot) + 1), ..Account::default() };
         let accounts = (0..accounts).map(account).collect();
-        Self { seed: 42, ids, accounts, chunks: 0, transfers: 0, timestamp: 1_700_000_000_000_000_000 }
+        Self {
+            seed: 42,
+            id_order,
+            accounts,
+            chunks_generated: 0,
+            transfers_generated: 0,
+            timestamp: 1_700_000_000_000_000_000,
+        }
     }
 
     fn random(&mut self) -> u64 {
@@ -66,17 +73,17 @@ impl Workload {
 
     fn chunk(&mut self) -> (Chunk, Vec<AccountId>) {
         let mut chunk = Chunk {
-            number: self.chunks,
+            number: self.chunks_generated,
             records: Vec::new(),
             touches: Vec::new(),
             slots: Vec::new(),
             part_posts: Vec::new(),
         };
-        self.chunks += 1;
+        self.chunks_generated += 1;
         let mut ids = Vec::new();
         for position in 0..CHUNK_RECORDS {
             self.timestamp += if position % 8_189 == 0 { 4_000_000 } else { 1 };
-            self.transfers += 1;
+            self.transfers_generated += 1;
             let debit = self.below(self.accounts.len());
             let credit = (debit + 1 + self.below(self.accounts.len() - 1)) % self.accounts.len();
             let slots = [debit, credit].map(|index| self.register_account(index, &mut chunk, &mut ids));
@@ -85,8 +92,8 @@ impl Workload {
                 Amount::new(self.accounts[debit].debits_posted.get() + amount);
             self.accounts[credit].credits_posted =
                 Amount::new(self.accounts[credit].credits_posted.get() + amount);
-            let id = match self.ids {
-                Ids::Sequential => self.transfers,
+            let id = match self.id_order {
+                Ids::Sequential => self.transfers_generated,
                 Ids::Random => u128::from(self.random()) << 64 | u128::from(self.random()),
             };
             chunk.records.push(Transfer {
@@ -220,7 +227,7 @@ fn bench_lookups(workload: &mut Workload, journal: &Journal, known: &[TransferId
         .map(|_| TransferId::new(u128::from(workload.random()) << 64 | u128::from(workload.random())))
         .collect();
     let sequential: Vec<TransferId> =
-        (1..8_190).map(|next| TransferId::new(workload.transfers + next)).collect();
+        (1..8_190).map(|next| TransferId::new(workload.transfers_generated + next)).collect();
     for (name, ids) in [("random absent", &random), ("sequential absent", &sequential)] {
         journal.find_transfers(ids).expect("the lookup failed");
         let lookup_time = median(9, || {

@@ -73,13 +73,13 @@ pub struct PageId {
 pub struct PageStore {
     disk: Arc<dyn Disk>,
     directory: PathBuf,
-    current: Arc<Generation>,
-    previous: Option<Arc<Generation>>,
+    current_generation: Arc<Generation>,
+    previous_generation: Option<Arc<Generation>>,
     /// Generations that may still have readers.
-    readers: Mutex<Vec<Weak<Generation>>>,
+    generations_in_use: Mutex<Vec<Weak<Generation>>>,
     /// The highest generation that has ever had a manifest in this directory.
-    last_number: u64,
-    poison: Option<String>,
+    highest_generation: u64,
+    fatal_error: Option<String>,
 }
 
 impl PageStore {
@@ -142,16 +142,24 @@ impl PageStore {
             let manifest = Manifest::read(disk.as_ref(), directory, number)?;
             Ok(Arc::new(Generation::open(manifest, Arc::clone(&pages))?))
         };
-        let current = match number {
+        let current_generation = match number {
             Some(number) => load(number)?,
             None => Arc::new(Generation::empty(Arc::clone(&pages))),
         };
         // A corrupt older generation is useless, but is no reason to reject the intact newer one.
-        let older = numbers.iter().copied().rfind(|older| *older < current.number());
-        let previous = older.and_then(|older| load(older).ok());
-        let last_number = numbers.last().copied().unwrap_or(0);
-        let (directory, readers) = (directory.to_owned(), Mutex::default());
-        Ok(Self { disk, directory, current, previous, readers, last_number, poison: None })
+        let older = numbers.iter().copied().rfind(|older| *older < current_generation.number());
+        let previous_generation = older.and_then(|older| load(older).ok());
+        let highest_generation = numbers.last().copied().unwrap_or(0);
+        let (directory, generations_in_use) = (directory.to_owned(), Mutex::default());
+        Ok(Self {
+            disk,
+            directory,
+            current_generation,
+            previous_generation,
+            generations_in_use,
+            highest_generation,
+            fatal_error: None,
+        })
     }
 
     fn open_pages(
@@ -178,10 +186,10 @@ impl PageStore {
 
     /// Like [`Self::current`], through a shared reference.
     pub fn pin_current_generation(&self) -> Arc<Generation> {
-        let mut readers = self.readers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut readers = self.generations_in_use.lock().unwrap_or_else(PoisonError::into_inner);
         readers.retain(|reader| reader.strong_count() > 0);
-        readers.push(Arc::downgrade(&self.current));
-        Arc::clone(&self.current)
+        readers.push(Arc::downgrade(&self.current_generation));
+        Arc::clone(&self.current_generation)
     }
 
     /// Returns the marker that asks the next start to verify every page.
@@ -191,22 +199,22 @@ impl PageStore {
 
     /// Returns the number of the current checkpoint, or zero if there is none yet.
     pub fn generation_number(&self) -> u64 {
-        self.current.number()
+        self.current_generation.number()
     }
 
     /// Returns the number of the previous checkpoint, if it is retained.
     pub fn previous_generation(&self) -> Option<u64> {
-        self.previous.as_ref().map(|previous| previous.number())
+        self.previous_generation.as_ref().map(|previous| previous.number())
     }
 
     /// Returns the header of the current checkpoint, which is empty if there is none yet.
     pub fn header(&self) -> &[u8] {
-        self.current.header()
+        self.current_generation.header()
     }
 
     /// Returns the header of the previous checkpoint, if it is retained.
     pub fn previous_header(&self) -> Option<&[u8]> {
-        self.previous.as_ref().map(|previous| previous.header())
+        self.previous_generation.as_ref().map(|previous| previous.header())
     }
 
     /// Visits every page of the current checkpoint, like [`Generation::load`].
@@ -214,7 +222,7 @@ impl PageStore {
     /// # Errors
     /// Returns the same errors as [`Generation::load`].
     pub fn load(&self, visit: &mut PageVisitor<'_>) -> Result<(), CheckpointError> {
-        self.current.load(visit)
+        self.current_generation.load(visit)
     }
 
     /// Starts the next checkpoint. It contains all pages of the current one until they are replaced or
@@ -223,7 +231,7 @@ impl PageStore {
     /// # Errors
     /// Returns [`CheckpointError::Poisoned`] after a failed write or sync.
     pub fn begin_draft(&mut self) -> Result<CheckpointDraft<'_>, CheckpointError> {
-        if let Some(cause) = &self.poison {
+        if let Some(cause) = &self.fatal_error {
             return Err(CheckpointError::Poisoned { cause: cause.clone() });
         }
         CheckpointDraft::begin(self)
@@ -259,11 +267,11 @@ impl PageStore {
     /// generation that still has a reader.
     fn slots_in_use(&self) -> Vec<bool> {
         let mut used = Vec::new();
-        let readers = self.readers.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let readers = self.generations_in_use.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let readers: Vec<_> = readers.iter().filter_map(Weak::upgrade).collect();
-        for generation in readers.iter().chain(&self.previous).chain([&self.current]) {
+        for generation in readers.iter().chain(&self.previous_generation).chain([&self.current_generation]) {
             for (_, location) in generation.pages() {
-                let slot = usize::try_from(location.slot).unwrap_or(usize::MAX);
+                let slot = usize::try_from(location.first_slot).unwrap_or(usize::MAX);
                 let end = slot + location.slot_count();
                 if used.len() < end {
                     used.resize(end, false);
@@ -277,8 +285,8 @@ impl PageStore {
     /// Poisons the store after an error, so that nothing more is written. A full disk does not poison it.
     fn poison_on_error<T>(&mut self, result: Result<T, CheckpointError>) -> Result<T, CheckpointError> {
         match &result {
-            Ok(_) | Err(CheckpointError::Full { .. } | CheckpointError::TooLarge { .. }) => {}
-            Err(error) => self.poison = Some(error.to_string()),
+            Ok(_) | Err(CheckpointError::DiskFull { .. } | CheckpointError::HeaderTooLarge { .. }) => {}
+            Err(error) => self.fatal_error = Some(error.to_string()),
         }
         result
     }

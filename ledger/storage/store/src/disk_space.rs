@@ -15,8 +15,8 @@ pub const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 /// [`clone_with_own_close_flag`](Self::clone_with_own_close_flag) creates a handle that can be closed independently.
 #[derive(Clone, Default, Debug)]
 pub struct DiskSpace {
-    closing: Arc<AtomicBool>,
-    waiting: Arc<AtomicUsize>,
+    is_closing: Arc<AtomicBool>,
+    waiting_writer_count: Arc<AtomicUsize>,
 }
 
 /// A guard that counts one blocked writer until it is dropped.
@@ -25,28 +25,28 @@ pub struct WaitGuard(Arc<AtomicUsize>);
 impl DiskSpace {
     /// Returns a handle to the same disk that is closed independently.
     pub fn clone_with_own_close_flag(&self) -> Self {
-        Self { closing: Arc::default(), waiting: self.waiting.clone() }
+        Self { is_closing: Arc::default(), waiting_writer_count: self.waiting_writer_count.clone() }
     }
 
     /// Stops all current and future waiting on this handle.
     pub fn close(&self) {
-        self.closing.store(true, Ordering::Release);
+        self.is_closing.store(true, Ordering::Release);
     }
 
     /// Returns whether the handle has been closed.
     pub fn is_closing(&self) -> bool {
-        self.closing.load(Ordering::Acquire)
+        self.is_closing.load(Ordering::Acquire)
     }
 
     /// Returns whether any writer is waiting for disk space.
     pub fn has_waiters(&self) -> bool {
-        self.waiting.load(Ordering::Relaxed) > 0
+        self.waiting_writer_count.load(Ordering::Relaxed) > 0
     }
 
     /// Registers a blocked writer until the returned guard is dropped.
     pub fn wait(&self) -> WaitGuard {
-        self.waiting.fetch_add(1, Ordering::Relaxed);
-        WaitGuard(self.waiting.clone())
+        self.waiting_writer_count.fetch_add(1, Ordering::Relaxed);
+        WaitGuard(self.waiting_writer_count.clone())
     }
 
     /// Retries a call while it fails because the disk is full. Returns `None` if the handle is closed in the

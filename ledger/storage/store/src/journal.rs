@@ -70,7 +70,7 @@ pub struct FoundRecord {
 #[derive(Clone, Debug)]
 struct SegmentMeta {
     hash: SegmentHash,
-    zone: ZoneMap,
+    zone_map: ZoneMap,
 }
 
 /// An immutable snapshot of the sealed segments and runs.
@@ -79,23 +79,23 @@ struct SealedSnapshot {
     /// The segments by number. An error explains why a segment is unusable.
     segments: Vec<Result<Arc<SegmentMeta>, JournalError>>,
     /// The index runs in segment order. No two cover the same segment.
-    runs: Vec<Arc<JournalIndexRun>>,
+    index_runs: Vec<Arc<JournalIndexRun>>,
     /// The reason why some segment has no run. While it is set, lookups cannot report "not found".
-    unindexed: Option<JournalError>,
+    missing_index_error: Option<JournalError>,
 }
 
 /// The sealed journal. See the module documentation.
 pub struct Journal {
     files: JournalFiles,
-    open: OpenSegments,
-    sealed: RwLock<Arc<SealedSnapshot>>,
+    open_segments: OpenSegments,
+    sealed_snapshot: RwLock<Arc<SealedSnapshot>>,
     /// Held while a chunk is sealed, so that chunks are sealed sequentially.
-    sealing: Mutex<()>,
+    seal_lock: Mutex<()>,
     /// Held while runs are merged.
-    merging: Mutex<()>,
-    roots: Mutex<roots::SegmentRootCache>,
+    merge_lock: Mutex<()>,
+    merkle_root_cache: Mutex<roots::SegmentRootCache>,
     /// Index corruption that was repaired and has not been reported yet.
-    repaired: Mutex<Vec<JournalError>>,
+    unreported_repairs: Mutex<Vec<JournalError>>,
     uses_id_ranges: AtomicBool,
     range_filters: Mutex<IdRangeFilterCache>,
 }
@@ -119,12 +119,12 @@ impl Journal {
         let listing = files.clean_up_and_list()?;
         let journal = Self {
             files,
-            open: OpenSegments::default(),
-            sealed: RwLock::default(),
-            sealing: Mutex::default(),
-            merging: Mutex::default(),
-            roots: Mutex::default(),
-            repaired: Mutex::default(),
+            open_segments: OpenSegments::default(),
+            sealed_snapshot: RwLock::default(),
+            seal_lock: Mutex::default(),
+            merge_lock: Mutex::default(),
+            merkle_root_cache: Mutex::default(),
+            unreported_repairs: Mutex::default(),
             uses_id_ranges: AtomicBool::new(false),
             range_filters: Mutex::default(),
         };
@@ -136,9 +136,9 @@ impl Journal {
         if let Some(error) = errors.find(|error| error.is_unsupported_format()) {
             return Err(error.clone());
         }
-        for segments in &listing.runs {
+        for segments in &listing.index_runs {
             match journal.files.open_run(segments) {
-                Ok(run) => sealed.runs.push(run),
+                Ok(run) => sealed.index_runs.push(run),
                 // The corrupt run would shadow the runs that replace it.
                 Err(JournalError::Corrupt { file, .. }) => journal.files.remove(&file)?,
                 Err(error) => return Err(error),
@@ -150,12 +150,12 @@ impl Journal {
     }
 
     fn sealed_snapshot(&self) -> Arc<SealedSnapshot> {
-        Arc::clone(&self.sealed.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.sealed_snapshot.read().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Publishes a new snapshot to readers.
     fn publish_snapshot(&self, change: impl FnOnce(&mut SealedSnapshot)) {
-        let mut current = self.sealed.write().unwrap_or_else(PoisonError::into_inner);
+        let mut current = self.sealed_snapshot.write().unwrap_or_else(PoisonError::into_inner);
         let mut next = SealedSnapshot::clone(&current);
         change(&mut next);
         *current = Arc::new(next);
@@ -199,7 +199,7 @@ impl Journal {
         view.segments
             .iter()
             .filter_map(|segment_meta| segment_meta.as_ref().err().cloned())
-            .chain(view.unindexed.clone())
+            .chain(view.missing_index_error.clone())
             .collect()
     }
 
@@ -218,15 +218,15 @@ impl Journal {
         match view.segments.get(u32_to_usize(number)) {
             Some(segment_meta) => segment_meta.as_ref().map_err(JournalError::clone),
             None => Err(JournalError::NotSealed {
-                number: first_record(number),
-                end: self.first_unsealed_record(),
+                record_number: first_record(number),
+                first_unsealed: self.first_unsealed_record(),
             }),
         }
     }
 
     fn segment_in_snapshot(&self, view: &SealedSnapshot, number: u32) -> Result<Arc<Segment>, JournalError> {
         let segment_meta = self.segment_meta(view, number)?;
-        self.open.get_or_open(number, || self.files.open_segment(number, &segment_meta.hash))
+        self.open_segments.get_or_open(number, || self.files.open_segment(number, &segment_meta.hash))
     }
 
     /// Returns a sealed segment, opening it if necessary.
@@ -256,9 +256,9 @@ impl Journal {
         pause: &mut dyn FnMut(),
     ) -> Result<SegmentHash, JournalError> {
         // The lock also keeps the ranges of all runs disjoint, because only sealing adds ranges.
-        let sealing = lock_ignoring_poison(&self.sealing);
+        let sealing = lock_ignoring_poison(&self.seal_lock);
         let view = self.sealed_snapshot();
-        let other_runs = self.uses_id_ranges.load(Ordering::Relaxed).then_some(&view.runs[..]);
+        let other_runs = self.uses_id_ranges.load(Ordering::Relaxed).then_some(&view.index_runs[..]);
         let mut entries = SegmentEntries::for_segment(chunk.number);
         let bytes = encode_and_visit(chunk, account_ids, &mut |first, records| {
             entries.add_block(first, records, other_runs);
@@ -272,7 +272,7 @@ impl Journal {
             Some(Ok(segment_meta)) if segment_meta.hash == hash => return Ok(hash),
             Some(Ok(_)) => {
                 let reason = "a different segment is already sealed with this number";
-                return Err(JournalError::OutOfOrder { number: chunk.number, reason });
+                return Err(JournalError::OutOfOrder { chunk_number: chunk.number, reason });
             }
             Some(Err(error)) if !error.is_repairable() => return Err(error.clone()),
             Some(Err(_)) => {
@@ -287,7 +287,7 @@ impl Journal {
         let run = self.files.write_segment_run(chunk.number, entries)?;
         self.publish_snapshot(|sealed| {
             sealed.segments.push(Ok(Arc::new(segment_meta)));
-            sealed.runs.push(run);
+            sealed.index_runs.push(run);
         });
         Ok(hash)
     }
@@ -301,12 +301,15 @@ impl Journal {
         pause: &mut dyn FnMut(),
     ) -> Result<SegmentMeta, JournalError> {
         if u32_to_usize(number) > view.segments.len() {
-            return Err(JournalError::OutOfOrder { number, reason: "the previous segment is not sealed" });
+            return Err(JournalError::OutOfOrder {
+                chunk_number: number,
+                reason: "the previous segment is not sealed",
+            });
         }
         self.files.write_segment(number, hash, bytes, pause)?;
-        self.open.evict(number);
+        self.open_segments.evict(number);
         let segment = self.files.open_segment(number, hash)?;
-        Ok(SegmentMeta { hash: *hash, zone: segment.zone_map().clone() })
+        Ok(SegmentMeta { hash: *hash, zone_map: segment.zone_map().clone() })
     }
 
     /// Returns a segment's hash and its verified bytes, which another replica needs to install it.
@@ -323,7 +326,7 @@ impl Journal {
     /// corrupt or lost locally. `hash` is the value that the replicas agreed on, and the bytes must match it.
     /// An intact segment with a different hash is not replaced.
     pub fn install_segment(&self, number: u32, hash: &SegmentHash, bytes: &[u8]) -> Result<(), JournalError> {
-        let reject = |reason| JournalError::OutOfOrder { number, reason };
+        let reject = |reason| JournalError::OutOfOrder { chunk_number: number, reason };
         if SegmentHash::compute(bytes) != *hash {
             return Err(reject("its content does not match its hash"));
         }
@@ -331,7 +334,7 @@ impl Journal {
             return Err(reject("its content belongs to a different segment number"));
         }
         {
-            let _guard = lock_ignoring_poison(&self.sealing);
+            let _guard = lock_ignoring_poison(&self.seal_lock);
             let view = self.sealed_snapshot();
             match view.segments.get(u32_to_usize(number)) {
                 Some(Ok(segment_meta)) if segment_meta.hash != *hash => {
@@ -365,18 +368,19 @@ impl Journal {
     }
 
     fn merge_runs_if_due(&self, settled: u32) -> Result<bool, JournalError> {
-        let _guard = lock_ignoring_poison(&self.merging);
+        let _guard = lock_ignoring_poison(&self.merge_lock);
         let view = self.sealed_snapshot();
-        let Some(runs) = next_merge_group(&view.runs, settled) else {
-            return build_shared_filter(&view.runs);
+        let Some(runs) = next_merge_group(&view.index_runs, settled) else {
+            return build_shared_filter(&view.index_runs);
         };
         let (Some(first), Some(last)) = (runs.first(), runs.last()) else { return Ok(false) };
         let segments = *first.segment_range().start()..=*last.segment_range().end();
         let merged = self.files.write_run(&segments, |write| merge(runs, write))?;
         self.publish_snapshot(|sealed| {
-            sealed.runs.retain(|run| !segments.contains(run.segment_range().start()));
-            let index = sealed.runs.partition_point(|run| run.segment_range().start() < segments.start());
-            sealed.runs.insert(index, merged);
+            sealed.index_runs.retain(|run| !segments.contains(run.segment_range().start()));
+            let index =
+                sealed.index_runs.partition_point(|run| run.segment_range().start() < segments.start());
+            sealed.index_runs.insert(index, merged);
         });
         for run in runs {
             self.files.remove(run.path())?;
@@ -386,16 +390,16 @@ impl Journal {
 
     /// Reads the whole index and returns any corruption found. [`Journal::repair_index`] repairs it.
     pub fn verify_index(&self) -> Vec<JournalError> {
-        self.sealed_snapshot().runs.iter().filter_map(|run| run.verify().err()).collect()
+        self.sealed_snapshot().index_runs.iter().filter_map(|run| run.verify().err()).collect()
     }
 
     /// Reads the whole index and rebuilds corrupt runs from the segments. Returns the number of corrupt runs.
     /// Each is replaced atomically, so concurrent queries never miss a record.
     pub fn repair_index(&self) -> Result<u32, JournalError> {
-        let _guard = lock_ignoring_poison(&self.merging);
+        let _guard = lock_ignoring_poison(&self.merge_lock);
         let view = self.sealed_snapshot();
         let mut count = 0;
-        for run in &view.runs {
+        for run in &view.index_runs {
             let Err(error) = run.verify() else { continue };
             let mut new_runs = Vec::new();
             for number in run.segment_range().clone() {
@@ -404,14 +408,14 @@ impl Journal {
             // A single-segment run has already overwritten the corrupt file.
             let is_replaced = new_runs.iter().any(|new| new.path() == run.path());
             self.publish_snapshot(|sealed| {
-                sealed.runs.retain(|other| !Arc::ptr_eq(other, run));
-                sealed.runs.extend(new_runs);
-                sealed.runs.sort_by_key(|run| *run.segment_range().start());
+                sealed.index_runs.retain(|other| !Arc::ptr_eq(other, run));
+                sealed.index_runs.extend(new_runs);
+                sealed.index_runs.sort_by_key(|run| *run.segment_range().start());
             });
             if !is_replaced {
                 self.files.remove(run.path())?;
             }
-            lock_ignoring_poison(&self.repaired).push(error);
+            lock_ignoring_poison(&self.unreported_repairs).push(error);
             count += 1;
         }
         Ok(count)
@@ -419,18 +423,18 @@ impl Journal {
 
     /// Returns the index corruption that was repaired since the last call.
     pub fn take_repaired_errors(&self) -> Vec<JournalError> {
-        std::mem::take(&mut *lock_ignoring_poison(&self.repaired))
+        std::mem::take(&mut *lock_ignoring_poison(&self.unreported_repairs))
     }
 
     /// Builds a run for every segment that has none.
     fn index_missing_segments(&self) -> Result<(), JournalError> {
-        let _guard = lock_ignoring_poison(&self.merging);
-        let _sealing_guard = lock_ignoring_poison(&self.sealing);
+        let _guard = lock_ignoring_poison(&self.merge_lock);
+        let _sealing_guard = lock_ignoring_poison(&self.seal_lock);
         let view = self.sealed_snapshot();
         let mut unindexed = None;
         let mut new_runs = Vec::new();
         for number in 0..usize_to_u32(view.segments.len()) {
-            if view.runs.iter().any(|run| run.segment_range().contains(&number)) {
+            if view.index_runs.iter().any(|run| run.segment_range().contains(&number)) {
                 continue;
             }
             match self.entries_of_segment(&view, number) {
@@ -439,9 +443,9 @@ impl Journal {
             }
         }
         self.publish_snapshot(|sealed| {
-            sealed.runs.extend(new_runs);
-            sealed.runs.sort_by_key(|run| *run.segment_range().start());
-            sealed.unindexed = unindexed;
+            sealed.index_runs.extend(new_runs);
+            sealed.index_runs.sort_by_key(|run| *run.segment_range().start());
+            sealed.missing_index_error = unindexed;
         });
         Ok(())
     }
@@ -461,8 +465,10 @@ impl Journal {
     /// Returns the record with this number.
     pub fn read_record(&self, number: RecordNumber) -> Result<Transfer, JournalError> {
         let (segment, position) = locate_record(number);
-        let segment = u32::try_from(segment)
-            .map_err(|_| JournalError::NotSealed { number, end: self.first_unsealed_record() })?;
+        let segment = u32::try_from(segment).map_err(|_| JournalError::NotSealed {
+            record_number: number,
+            first_unsealed: self.first_unsealed_record(),
+        })?;
         self.segment(segment)?.read_record(position)
     }
 
@@ -515,7 +521,7 @@ impl Journal {
     ) -> Result<RecordNumber, (JournalError, Range<RecordNumber>)> {
         let view = self.sealed_snapshot();
         let zone = |index: usize| {
-            view.segments.get(index)?.as_ref().ok().map(|segment_meta| &segment_meta.zone.timestamps)
+            view.segments.get(index)?.as_ref().ok().map(|segment_meta| &segment_meta.zone_map.timestamps)
         };
         // Timestamps never decrease, so an unreadable segment is bounded by its neighbours' timestamps.
         let count = view.segments.len();

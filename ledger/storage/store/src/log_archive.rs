@@ -38,19 +38,19 @@ pub struct LogOwner {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct LogRange {
     /// The index of the first entry.
-    pub first: u64,
+    pub first_index: u64,
     /// The index of the last entry.
-    pub last: u64,
+    pub last_index: u64,
     /// The latest time of any entry; 0 if no entry has a time.
-    pub time: u64,
+    pub latest_log_time: u64,
     /// The file's length.
-    pub bytes: u64,
+    pub file_bytes: u64,
 }
 
 impl LogRange {
     /// Returns the file's name.
     pub fn name(&self) -> String {
-        format!("{:016}-{:016}.log", self.first, self.last)
+        format!("{:016}-{:016}.log", self.first_index, self.last_index)
     }
 
     /// Parses the first and last index from a file name. Returns `None` if it is not the name of an archive
@@ -74,7 +74,7 @@ pub struct ArchivedLogEntry<'a> {
     /// The leader's clock when it was proposed.
     pub timestamp: u64,
     /// The time used to cut the logs of several groups at a consistent point; 0 if the entry has none.
-    pub time: u64,
+    pub log_time: u64,
     /// The entry's payload.
     pub body: &'a [u8],
 }
@@ -117,16 +117,16 @@ struct ArchiveFileHeader {
     version: u32,
     /// The checksum of this header, calculated with this field set to zero.
     checksum: u32,
-    cluster: [u8; 16],
-    first: u64,
-    last: u64,
-    time: u64,
-    bytes: u64,
+    cluster_id: [u8; 16],
+    first_index: u64,
+    last_index: u64,
+    latest_log_time: u64,
+    file_bytes: u64,
     group: u32,
     /// The checksum over all entries' checksums.
-    entries: u32,
-    /// The digest of the entry before `first`; 0 if the writer did not record it.
-    previous: u64,
+    entries_checksum: u32,
+    /// The digest of the entry before `first_index`; 0 if the writer did not record it.
+    previous_entry_digest: u64,
 }
 
 const _: () = assert!(HEADER_BYTES == 80);
@@ -141,7 +141,7 @@ struct EntryHeader {
     index: u64,
     term: u64,
     timestamp: u64,
-    time: u64,
+    log_time: u64,
     kind: u16,
     reserved: [u8; 6],
 }
@@ -154,7 +154,12 @@ impl ArchiveFileHeader {
     }
 
     fn log_range(&self) -> LogRange {
-        LogRange { first: self.first, last: self.last, time: self.time, bytes: self.bytes }
+        LogRange {
+            first_index: self.first_index,
+            last_index: self.last_index,
+            latest_log_time: self.latest_log_time,
+            file_bytes: self.file_bytes,
+        }
     }
 
     /// Parses and validates a file's header, and checks that it belongs to `owner`.
@@ -171,7 +176,7 @@ impl ArchiveFileHeader {
         if header.checksum != header.calculate_checksum() {
             return Err(corrupt("its header checksum does not match"));
         }
-        if (header.cluster, header.group) != (owner.cluster.to_be_bytes(), owner.group) {
+        if (header.cluster_id, header.group) != (owner.cluster.to_be_bytes(), owner.group) {
             return Err(corrupt("it belongs to another group's log"));
         }
         Ok(header)
@@ -201,10 +206,10 @@ pub fn encode_with_previous_digest(
     previous: Option<NonZeroU64>,
     entries: &[ArchivedLogEntry<'_>],
 ) -> (LogRange, Vec<u8>) {
-    let first = entries.first().expect("a log range must not be empty").index;
+    let first_index = entries.first().expect("a log range must not be empty").index;
     let mut bytes = vec![0; HEADER_BYTES];
-    let (mut checksums, mut time) = (0, 0);
-    for (index, entry) in (first..).zip(entries) {
+    let (mut checksums, mut latest_log_time) = (0, 0);
+    for (index, entry) in (first_index..).zip(entries) {
         assert_eq!(entry.index, index, "a log range must have no gaps");
         let entry_header = EntryHeader {
             checksum: 0,
@@ -212,14 +217,14 @@ pub fn encode_with_previous_digest(
             index,
             term: entry.term,
             timestamp: entry.timestamp,
-            time: entry.time,
+            log_time: entry.log_time,
             kind: entry.kind,
             reserved: [0; 6],
         };
         let entry_header =
             EntryHeader { checksum: entry_header.calculate_checksum(entry.body), ..entry_header };
         checksums = crc32c::crc32c_append(checksums, &entry_header.checksum.to_le_bytes());
-        time = time.max(entry.time);
+        latest_log_time = latest_log_time.max(entry.log_time);
         bytes.extend_from_slice(entry_header.as_bytes());
         bytes.extend_from_slice(entry.body);
     }
@@ -227,14 +232,14 @@ pub fn encode_with_previous_digest(
         magic: MAGIC,
         version: FORMAT_VERSION,
         checksum: 0,
-        cluster: owner.cluster.to_be_bytes(),
-        first,
-        last: first + entries.len() as u64 - 1,
-        time,
-        bytes: bytes.len() as u64,
+        cluster_id: owner.cluster.to_be_bytes(),
+        first_index,
+        last_index: first_index + entries.len() as u64 - 1,
+        latest_log_time,
+        file_bytes: bytes.len() as u64,
         group: owner.group,
-        entries: checksums,
-        previous: previous.map_or(0, NonZeroU64::get),
+        entries_checksum: checksums,
+        previous_entry_digest: previous.map_or(0, NonZeroU64::get),
     };
     let header = ArchiveFileHeader { checksum: header.calculate_checksum(), ..header };
     bytes[..HEADER_BYTES].copy_from_slice(header.as_bytes());
@@ -252,11 +257,11 @@ pub fn decode<'a>(
 ) -> Result<(LogRange, Vec<ArchivedLogEntry<'a>>), ArchiveError> {
     let corrupt = |reason| ArchiveError::Corrupt { file: file.to_owned(), reason };
     let header = ArchiveFileHeader::read(bytes, owner, file)?;
-    if header.bytes != bytes.len() as u64 {
+    if header.file_bytes != bytes.len() as u64 {
         return Err(corrupt("its length does not match its header"));
     }
     let (mut rest, mut entries, mut checksums) = (&bytes[HEADER_BYTES..], Vec::new(), 0);
-    for index in header.first..=header.last {
+    for index in header.first_index..=header.last_index {
         let truncated = || corrupt("it is truncated within an entry");
         let (entry_header, remaining) = EntryHeader::read_from_prefix(rest).map_err(|_| truncated())?;
         let length = usize::try_from(entry_header.length).map_err(|_| truncated())?;
@@ -265,11 +270,11 @@ pub fn decode<'a>(
             return Err(corrupt("an entry has the wrong checksum or index"));
         }
         checksums = crc32c::crc32c_append(checksums, &entry_header.checksum.to_le_bytes());
-        let EntryHeader { term, timestamp, time, kind, .. } = entry_header;
-        entries.push(ArchivedLogEntry { index, term, kind, timestamp, time, body });
+        let EntryHeader { term, timestamp, log_time, kind, .. } = entry_header;
+        entries.push(ArchivedLogEntry { index, term, kind, timestamp, log_time, body });
         rest = remaining;
     }
-    if !rest.is_empty() || checksums != header.entries {
+    if !rest.is_empty() || checksums != header.entries_checksum {
         return Err(corrupt("its entries do not match its header"));
     }
     Ok((header.log_range(), entries))
@@ -284,7 +289,7 @@ pub fn read_previous_digest(
     bytes: &[u8],
     file: &str,
 ) -> Result<Option<NonZeroU64>, ArchiveError> {
-    Ok(NonZeroU64::new(ArchiveFileHeader::read(bytes, owner, file)?.previous))
+    Ok(NonZeroU64::new(ArchiveFileHeader::read(bytes, owner, file)?.previous_entry_digest))
 }
 
 fn io_error_at(path: &Path) -> impl Fn(io::Error) -> ArchiveError {
@@ -387,7 +392,7 @@ pub fn read_summary(disk: &dyn Disk, path: &Path, owner: LogOwner) -> Result<Log
     };
     let (size, bytes) = read().map_err(io_error_at(path))?;
     let range = ArchiveFileHeader::read(&bytes, owner, &name)?.log_range();
-    if range.bytes != size {
+    if range.file_bytes != size {
         let reason = "its length does not match its header";
         return Err(ArchiveError::Corrupt { file: name, reason });
     }
@@ -416,7 +421,7 @@ mod tests {
             term: 2,
             kind: 2,
             timestamp: 70 + index,
-            time: 90 - index,
+            log_time: 90 - index,
             body,
         };
         (7..).zip(bodies.iter().map(Vec::as_slice)).map(entry).collect()
@@ -431,7 +436,10 @@ mod tests {
         let bodies = sample_bodies();
         let entries = sample_entries(&bodies);
         let (range, bytes) = encode(SAMPLE_OWNER, &entries);
-        assert_eq!(range, LogRange { first: 7, last: 9, time: 83, bytes: 80 + 3 * 48 + 79 });
+        assert_eq!(
+            range,
+            LogRange { first_index: 7, last_index: 9, latest_log_time: 83, file_bytes: 80 + 3 * 48 + 79 }
+        );
         assert_eq!(range.name(), "0000000000000007-0000000000000009.log");
         assert_eq!(LogRange::parse_name(&range.name()), Some((7, 9)));
         for invalid_name in ["draft-1", "7-6.log", "a-9.log", "7.log", "7-9"] {
@@ -509,8 +517,8 @@ mod tests {
         for writer in 1..=2 {
             // Creating the temporary file succeeds, and the rename fails.
             disk.inject_fault(InjectedFault {
-                call: Some(DiskCallKind::Name),
-                after: 1,
+                call_kind: Some(DiskCallKind::CreateRenameOrRemove),
+                calls_before_fault: 1,
                 effect: InjectedFaultEffect::Fail,
             });
             write_file_atomically(&disk, path, &bytes, writer).unwrap();
@@ -525,17 +533,19 @@ mod tests {
     fn archive_file_write_is_atomic() {
         let bodies = sample_bodies();
         let (range, bytes) = encode(SAMPLE_OWNER, &sample_entries(&bodies));
-        for after in 0..8 {
-            for effect in
-                [InjectedFaultEffect::Fail, InjectedFaultEffect::TornWrite(after), InjectedFaultEffect::Halt]
-            {
+        for calls_before_fault in 0..8 {
+            for effect in [
+                InjectedFaultEffect::Fail,
+                InjectedFaultEffect::TornWrite(calls_before_fault),
+                InjectedFaultEffect::Halt,
+            ] {
                 let (disk, path) = (MemoryDisk::new(), Path::new("file"));
-                disk.inject_fault(InjectedFault { call: None, after, effect });
+                disk.inject_fault(InjectedFault { call_kind: None, calls_before_fault, effect });
                 let succeeded = write_file_atomically(&disk, path, &bytes, 1).is_ok();
-                disk.simulate_power_loss(after * 31);
+                disk.simulate_power_loss(calls_before_fault * 31);
                 match read_summary(&disk, path, SAMPLE_OWNER) {
                     Ok(found) => assert_eq!((found, read(&disk, path).unwrap()), (range, bytes.clone())),
-                    Err(error) => assert!(!succeeded, "after {after}, {effect:?}: {error}"),
+                    Err(error) => assert!(!succeeded, "after {calls_before_fault}, {effect:?}: {error}"),
                 }
                 write_file_atomically(&disk, path, &bytes, 1).unwrap();
                 assert_eq!(decode(SAMPLE_OWNER, &read(&disk, path).unwrap(), "file").unwrap().0, range);

@@ -136,7 +136,7 @@ pub struct Segment {
     path: PathBuf,
     number: u32,
     size: u64,
-    directory: SegmentDirectory,
+    section_directory: SegmentDirectory,
 }
 
 impl std::fmt::Debug for Segment {
@@ -149,9 +149,9 @@ impl Segment {
     /// Opens a segment, reading and validating its trailer and directory. `path` is used in errors.
     pub fn open(file: Arc<dyn File>, path: &Path) -> Result<Self, JournalError> {
         let size = file.size().map_err(|source| JournalError::from_io(path, "reading its size", source))?;
-        let (directory, number) =
-            SegmentDirectory::read(&SectionReadContext { file: &*file, path, number: 0 }, size)?;
-        Ok(Self { file, path: path.to_path_buf(), number, size, directory })
+        let (section_directory, number) =
+            SegmentDirectory::read(&SectionReadContext { file: &*file, path, segment_number: 0 }, size)?;
+        Ok(Self { file, path: path.to_path_buf(), number, size, section_directory })
     }
 
     /// Returns the segment's number. Segments are numbered from zero, like their chunks.
@@ -176,22 +176,22 @@ impl Segment {
 
     /// Returns the zone map, which summarises the values in the segment.
     pub fn zone_map(&self) -> &ZoneMap {
-        &self.directory.zone
+        &self.section_directory.zone_map
     }
 
     /// Returns the number of accounts that the segment references.
     pub fn account_count(&self) -> u32 {
-        self.directory.accounts
+        self.section_directory.account_count
     }
 
     fn section_read_context(&self) -> SectionReadContext<'_> {
-        SectionReadContext { file: &*self.file, path: &self.path, number: self.number }
+        SectionReadContext { file: &*self.file, path: &self.path, segment_number: self.number }
     }
 
     /// Returns the error for a file whose number does not match its name.
     pub(crate) fn misnamed_error(&self) -> JournalError {
         self.section_read_context().corruption_error(
-            FileSection::Frame,
+            FileSection::HeaderOrTrailer,
             0,
             "its number does not match its file name",
         )
@@ -250,7 +250,7 @@ impl Segment {
 
     /// Returns the segment's data for an account, or `None` if it has no entry of that account.
     pub fn find_account(&self, slot: AccountSlot) -> Result<Option<SegmentAccount>, JournalError> {
-        let Some(number) = self.directory.page_for_slot(slot) else { return Ok(None) };
+        let Some(number) = self.section_directory.page_for_slot(slot) else { return Ok(None) };
         let page = self.account_page(number)?;
         let Some(row) = page.row_with_slot(slot) else { return Ok(None) };
         self.read_account_row(number, &page, row).map(Some)
@@ -258,7 +258,7 @@ impl Segment {
 
     /// Iterates over all accounts that the segment references, in ascending slot order.
     pub fn referenced_accounts(&self) -> impl Iterator<Item = Result<SegmentAccount, JournalError>> + '_ {
-        (0..self.directory.accounts).map(|reference| {
+        (0..self.section_directory.account_count).map(|reference| {
             let (number, row) = page_and_row(reference);
             self.read_account_row(number, &self.account_page(number)?, row)
         })
@@ -271,16 +271,18 @@ impl Segment {
         row: usize,
     ) -> Result<SegmentAccount, JournalError> {
         let part = FileSection::OpeningBalancePage(number);
-        let range =
-            self.directory.opening_balance_page(number).ok_or_else(|| self.missing_part_error(part))?;
+        let range = self
+            .section_directory
+            .opening_balance_page(number)
+            .ok_or_else(|| self.missing_part_error(part))?;
         let opening_balance_page = OpeningBalancePage::read(
             &self.section_read_context(),
             number,
-            self.directory.page_rows(number),
+            self.section_directory.page_rows(number),
             &range,
         )?;
-        let (opening, distance, blocks) = opening_balance_page.decode_row(row);
-        let previous = if distance == 0 {
+        let (opening_balances, distance, blocks) = opening_balance_page.decode_row(row);
+        let previous_segment = if distance == 0 {
             None
         } else {
             let older = u32::try_from(distance).ok().and_then(|distance| self.number.checked_sub(distance));
@@ -293,8 +295,15 @@ impl Segment {
             };
             Some(older.ok_or_else(error)?)
         };
-        let reference = number * usize_to_u32(ACCOUNTS_PER_PAGE) + usize_to_u32(row);
-        Ok(SegmentAccount { id: page.id(row), slot: page.slot(row), reference, opening, previous, blocks })
+        let dictionary_index = number * usize_to_u32(ACCOUNTS_PER_PAGE) + usize_to_u32(row);
+        Ok(SegmentAccount {
+            id: page.id(row),
+            slot: page.slot(row),
+            dictionary_index,
+            opening_balances,
+            previous_segment,
+            blocks,
+        })
     }
 
     /// Calls `each` with the opening balances of every referenced account, in reference order.
@@ -302,13 +311,13 @@ impl Segment {
         &self,
         each: &mut dyn FnMut(AccountSlot, Balances),
     ) -> Result<(), JournalError> {
-        for number in 0..usize_to_u32(self.directory.account_page_ends.len()) {
+        for number in 0..usize_to_u32(self.section_directory.account_page_ends.len()) {
             let page = self.account_page(number)?;
             let range = self
-                .directory
+                .section_directory
                 .opening_balance_page(number)
                 .ok_or_else(|| self.missing_part_error(FileSection::OpeningBalancePage(number)))?;
-            let rows = self.directory.page_rows(number);
+            let rows = self.section_directory.page_rows(number);
             let opening_balance_page =
                 OpeningBalancePage::read(&self.section_read_context(), number, rows, &range)?;
             for row in 0..rows {
@@ -320,7 +329,7 @@ impl Segment {
 
     /// Finds an account's slot by scanning the dictionary, without needing a book.
     pub fn find_account_slot(&self, id: AccountId) -> Result<Option<AccountSlot>, JournalError> {
-        for number in 0..usize_to_u32(self.directory.account_page_ends.len()) {
+        for number in 0..usize_to_u32(self.section_directory.account_page_ends.len()) {
             let page = self.account_page(number)?;
             if let Some(row) = page.row_with_id(id) {
                 return Ok(Some(page.slot(row)));
@@ -334,7 +343,7 @@ impl Segment {
         let mut positions = Vec::new();
         for number in account.blocks.iter() {
             let (_, rows) =
-                self.read_account_rows_reusing_buffer(u32::from(number), account.reference, None)?;
+                self.read_account_rows_reusing_buffer(u32::from(number), account.dictionary_index, None)?;
             let first = u32::from(number) * usize_to_u32(RECORDS_PER_BLOCK);
             positions.extend(rows.into_iter().map(|row| first + usize_to_u32(row)));
         }
@@ -358,12 +367,14 @@ impl Segment {
 
     /// Returns the first block with a timestamp at or after the given one, or [`BLOCKS_PER_SEGMENT`] if there is none.
     pub(crate) fn block_at_timestamp(&self, timestamp: Timestamp) -> u32 {
-        usize_to_u32(self.directory.block_timestamps.partition_point(|timestamps| timestamps.max < timestamp))
+        usize_to_u32(
+            self.section_directory.block_timestamps.partition_point(|timestamps| timestamps.max < timestamp),
+        )
     }
 
     /// Returns a block's timestamp range from the directory.
     pub(crate) fn block_timestamps(&self, number: u32) -> Option<&ValueSpan<Timestamp>> {
-        self.directory.block_timestamps.get(u32_to_usize(number))
+        self.section_directory.block_timestamps.get(u32_to_usize(number))
     }
 
     pub(crate) fn read_block(&self, number: u32) -> Result<RecordBlock, JournalError> {
@@ -395,18 +406,26 @@ impl Segment {
     }
 
     fn block_extent(&self, number: u32) -> Result<BlockExtent, JournalError> {
-        self.directory.block_extent(number).ok_or_else(|| self.missing_part_error(FileSection::Block(number)))
+        self.section_directory
+            .block_extent(number)
+            .ok_or_else(|| self.missing_part_error(FileSection::Block(number)))
     }
 
     fn account_page(&self, number: u32) -> Result<AccountPage, JournalError> {
         let part = FileSection::AccountPage(number);
-        let range = self.directory.account_page(number).ok_or_else(|| self.missing_part_error(part))?;
-        AccountPage::read(&self.section_read_context(), number, self.directory.page_rows(number), &range)
+        let range =
+            self.section_directory.account_page(number).ok_or_else(|| self.missing_part_error(part))?;
+        AccountPage::read(
+            &self.section_read_context(),
+            number,
+            self.section_directory.page_rows(number),
+            &range,
+        )
     }
 
     /// Resolves a reference to an account id. The reference just past the dictionary means "no account".
     fn account_id(&self, reference: u32) -> Result<AccountId, JournalError> {
-        if reference == self.directory.accounts {
+        if reference == self.section_directory.account_count {
             return Ok(AccountId::ZERO);
         }
         let (number, row) = page_and_row(reference);
@@ -415,7 +434,7 @@ impl Segment {
     }
 
     fn check_account_reference(&self, reference: u32) -> Result<(), JournalError> {
-        if reference < self.directory.accounts {
+        if reference < self.section_directory.account_count {
             return Ok(());
         }
         Err(self.section_read_context().corruption_error(

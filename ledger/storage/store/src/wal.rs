@@ -54,7 +54,7 @@ use fen_book::Timestamp;
 /// Maximum size of an entry's body: a full batch of records plus an envelope.
 pub const BODY_BYTES_MAX: usize = (1 << 20) + (1 << 16);
 
-/// Maximum size of a [`WalControl::Keep`] blob, which is rewritten into every new segment.
+/// Maximum size of a [`WalControl::PersistBlob`] blob, which is rewritten into every new segment.
 pub const CONTROL_BLOB_BYTES_MAX: usize = 4096;
 
 macro_rules! number {
@@ -127,11 +127,11 @@ pub struct WalEntry<'a> {
 pub enum WalControl<'a> {
     /// A persistent blob, such as a vote or a committed index. The latest one of each name applies and
     /// survives the release of segments.
-    Keep {
+    PersistBlob {
         /// The owning group.
         group: GroupId,
         /// The name of the blob within the group.
-        name: u16,
+        blob_id: u16,
         /// At most [`CONTROL_BLOB_BYTES_MAX`] bytes.
         body: &'a [u8],
     },
@@ -140,7 +140,7 @@ pub enum WalControl<'a> {
         /// The owning group.
         group: GroupId,
         /// The first discarded index.
-        from: LogIndex,
+        from_index: LogIndex,
     },
     /// Marks the group's entries up to `up_to` as no longer needed. The mark survives the release of
     /// segments.
@@ -148,12 +148,12 @@ pub enum WalControl<'a> {
         /// The owning group.
         group: GroupId,
         /// The last index that is no longer needed.
-        up_to: LogIndex,
+        up_to_index: LogIndex,
         /// The term of that entry.
         term: u64,
     },
     /// The group has left this node, and all its state is discarded.
-    Forget {
+    RemoveGroup {
         /// The group that left.
         group: GroupId,
     },
@@ -176,27 +176,33 @@ pub struct FramePosition {
     /// The byte offset in the segment.
     pub offset: u32,
     /// The length of the frame's body.
-    pub length: u32,
+    pub body_length: u32,
 }
 
 /// The configurable layout of a log. Everything else is fixed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct WalOptions {
     /// The log's identity, chosen at random when it is created. Files of another log are rejected.
-    pub identity: u64,
+    pub log_id: u64,
     /// The size of new segments.
     pub segment_bytes: u64,
     /// Maximum number of bytes staged before they are written without waiting for a commit.
     pub staging_bytes: usize,
     /// Number of empty segments that [`SpareFilePool::replenish`] keeps in reserve.
-    pub spares_min: usize,
+    pub spare_segments_min: usize,
     /// Maximum number of released segments retained for reuse. Any more are deleted.
-    pub spares_max: usize,
+    pub spare_segments_max: usize,
 }
 
 impl WalOptions {
     /// Returns the layout for a server: 64 MiB segments, two to sixteen spares, and up to 8 MiB per write.
-    pub const fn new(identity: u64) -> Self {
-        Self { identity, segment_bytes: 64 << 20, staging_bytes: 8 << 20, spares_min: 2, spares_max: 16 }
+    pub const fn new(log_id: u64) -> Self {
+        Self {
+            log_id,
+            segment_bytes: 64 << 20,
+            staging_bytes: 8 << 20,
+            spare_segments_min: 2,
+            spare_segments_max: 16,
+        }
     }
 }

@@ -108,11 +108,11 @@ impl BatchEvent for Transfer {
     fn consume_id_on_rejection(&self, model: &mut Model, rejection: CreateTransferStatus) {
         let is_leg = is_clearing(self.debit_account_id);
         if is_transient(rejection) || (is_leg && rejection.comes_after_the_id()) {
-            model.consumed_ids.insert(self.id);
+            model.rejected_transfer_ids.insert(self.id);
         }
     }
     fn record_chain(model: &mut Model, chain: &[Transfer]) {
-        model.chains.push(chain.iter().map(|transfer| transfer.id).collect());
+        model.linked_chains.push(chain.iter().map(|transfer| transfer.id).collect());
     }
 }
 
@@ -136,7 +136,7 @@ impl BatchEvent for AccountOpening {
     }
     fn consume_id_on_rejection(&self, model: &mut Model, rejection: OpeningStatus) {
         if rejection.transfer.is_some_and(is_transient) {
-            model.consumed_ids.insert(self.transfer_id);
+            model.rejected_transfer_ids.insert(self.transfer_id);
         }
     }
 }

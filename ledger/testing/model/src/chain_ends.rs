@@ -44,7 +44,7 @@ impl Model {
             }
             return without_members(Outcome { timestamp: existing.timestamp, status: Status::Exists });
         }
-        if self.consumed_ids.contains(&end.id) {
+        if self.rejected_transfer_ids.contains(&end.id) {
             return rejected(Status::IdAlreadyFailed);
         }
         let transfers = self.build_posts_or_voids(end);
@@ -55,7 +55,7 @@ impl Model {
         let outcome = *decisive.expect("a chain either succeeds or has a member that failed");
         if batch::is_transient(outcome.status) {
             // Whichever member was rejected, the failure was reported to the client under this id.
-            self.consumed_ids.insert(end.id);
+            self.rejected_transfer_ids.insert(end.id);
         }
         let is_done = outcome.status == Status::Created;
         let members =
@@ -95,7 +95,7 @@ impl Model {
     /// Returns the open pending transfers in the same chain as this open one, in chain order.
     fn open_pendings_in_chain(&self, id: TransferId) -> Vec<TransferId> {
         let single = vec![id];
-        let chain = self.chains.iter().find(|chain| chain.contains(&id)).unwrap_or(&single);
+        let chain = self.linked_chains.iter().find(|chain| chain.contains(&id)).unwrap_or(&single);
         let is_open = |id: &&TransferId| {
             let transfer = self.find_transfer(**id);
             transfer.is_some_and(|transfer| transfer.flags.contains(TransferFlags::PENDING))

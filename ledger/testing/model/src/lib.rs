@@ -43,17 +43,17 @@ pub struct Model {
     /// The entries, in posting order.
     journal: Vec<ModelEntry>,
     /// The ids of transfers that were rejected for a transient reason. They stay rejected.
-    consumed_ids: BTreeSet<TransferId>,
+    rejected_transfer_ids: BTreeSet<TransferId>,
     /// The amount by which each account may exceed the bound set by its balance flag.
-    limits: BTreeMap<AccountId, Amount>,
+    overdraft_limits: BTreeMap<AccountId, Amount>,
     /// Accounts whose limit was changed after they were opened.
-    changed_limits: BTreeSet<AccountId>,
+    limit_changed_accounts: BTreeSet<AccountId>,
     /// The ids of linked transfers, grouped by chain.
-    chains: Vec<Vec<TransferId>>,
+    linked_chains: Vec<Vec<TransferId>>,
     /// Every version of every product, in order of activation.
     products: Vec<Product>,
     /// The current behaviour version.
-    behaviour: Behaviour,
+    behaviour_version: Behaviour,
 }
 
 impl Model {
@@ -83,7 +83,7 @@ impl Model {
                 unreachable!("the payment file registry holds no money and has its own tests")
             }
             Command::Behave(version) => {
-                self.behaviour = self.behaviour.max(**version);
+                self.behaviour_version = self.behaviour_version.max(**version);
                 Reply::Done
             }
             Command::Caller(_) | Command::Unreadable { .. } | Command::Pulse => Reply::Done,

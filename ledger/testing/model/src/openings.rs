@@ -28,7 +28,7 @@ impl Model {
         if let Some(existing) = self.current_account(request.account.id) {
             let outcome = existing::compare_with_existing_account(&request.account, &existing, clock);
             if outcome.status == Status::Exists
-                && self.behaviour >= Behaviour::FIFTH
+                && self.behaviour_version >= Behaviour::FIFTH
                 && let Some(status) = self.limit_or_opening_balance_mismatch(request, clock)
             {
                 return rejected(account_status(status));
@@ -42,7 +42,7 @@ impl Model {
         let before = self.clone();
         self.accounts.push(opened);
         if !request.limit.is_zero() {
-            self.limits.insert(opened.id, request.limit);
+            self.overdraft_limits.insert(opened.id, request.limit);
         }
         if request.has_balance() {
             let outcome = self.create_transfer(&opening_transfer(request, &opened), next_timestamp(clock));
@@ -63,7 +63,7 @@ impl Model {
         clock: Timestamp,
     ) -> Option<Status> {
         let id = request.account.id;
-        let compares_limit = !request.limit.is_zero() && !self.changed_limits.contains(&id);
+        let compares_limit = !request.limit.is_zero() && !self.limit_changed_accounts.contains(&id);
         if compares_limit && request.limit != self.account_limit(id) {
             return Some(Status::ExistsWithDifferentLimit);
         }
@@ -100,8 +100,8 @@ impl Model {
             let timestamp = crate::batch::event_timestamp(changes.len(), index, 1, timestamp);
             let status = match self.may_set_limit(change) {
                 Ok(()) => {
-                    self.limits.insert(change.account_id, change.limit);
-                    self.changed_limits.insert(change.account_id);
+                    self.overdraft_limits.insert(change.account_id, change.limit);
+                    self.limit_changed_accounts.insert(change.account_id);
                     SetLimitStatus::Set
                 }
                 Err(status) => status,
@@ -126,7 +126,7 @@ impl Model {
 
     /// Returns the amount by which an account may exceed the bound set by its balance flag.
     pub fn account_limit(&self, id: AccountId) -> Amount {
-        self.limits.get(&id).copied().unwrap_or_default()
+        self.overdraft_limits.get(&id).copied().unwrap_or_default()
     }
 }
 

@@ -22,7 +22,7 @@ impl Model {
             let pending = self.find_transfer(existing.pending_id);
             return existing::compare_with_existing_transfer(request, &existing, pending.as_ref(), clock);
         }
-        if self.consumed_ids.contains(&request.id) {
+        if self.rejected_transfer_ids.contains(&request.id) {
             return rejected(Status::IdAlreadyFailed);
         }
         let validated = if is_post_or_void(request) {

@@ -43,7 +43,7 @@ impl ScriptRunner<'_> {
     }
 
     pub(crate) fn account_currency(&mut self, account: AccountId) -> ScriptCurrency {
-        let found = self.subject.lookup_accounts(&[account]).remove(0);
+        let found = self.ledger_under_test.lookup_accounts(&[account]).remove(0);
         ScriptCurrency::from_ledger(found.map_or(LedgerCode::new(156), |account| account.ledger))
     }
 
@@ -73,7 +73,7 @@ impl ScriptRunner<'_> {
 
     fn apply_agreements(&mut self, operations: Vec<AgreementOrder>) -> Vec<String> {
         let body = AgreementCommand::Orders(operations).encode();
-        let Reply::Agreements(outcomes) = self.subject.apply(&Command::Agreements(&body)) else {
+        let Reply::Agreements(outcomes) = self.ledger_under_test.apply(&Command::Agreements(&body)) else {
             panic!("expected an agreements reply")
         };
         outcomes.iter().map(|outcome| outcome.status.name().to_owned()).collect()
@@ -85,7 +85,7 @@ impl ScriptRunner<'_> {
         let name = args.next_required("the account")?;
         let account = self.names.account_id(name);
         if action == "show" {
-            let agreements = self.subject.spending_rules(account);
+            let agreements = self.ledger_under_test.spending_rules(account);
             let currency = self.account_currency(account);
             self.show_agreements(name, agreements.as_ref(), currency);
             return Ok(());
@@ -169,8 +169,10 @@ impl ScriptRunner<'_> {
         let claim = args.next_required("the receivable's name")?;
         let claim_id = self.names.loan_id(claim);
         if action == "show" {
-            let view =
-                self.subject.receivable(claim_id).ok_or_else(|| format!("{claim} is not a receivable"))?;
+            let view = self
+                .ledger_under_test
+                .receivable(claim_id)
+                .ok_or_else(|| format!("{claim} is not a receivable"))?;
             self.show_receivable(claim, &view);
             return Ok(());
         }

@@ -5,7 +5,7 @@
 #[derive(Debug)]
 pub(crate) struct ScriptArgs<'a> {
     positional: Vec<&'a str>,
-    next: usize,
+    next_positional: usize,
     options: Vec<(&'a str, &'a str, bool)>,
 }
 
@@ -19,7 +19,7 @@ impl<'a> ScriptArgs<'a> {
                 None => positional.push(argument),
             }
         }
-        Self { positional, next: 0, options }
+        Self { positional, next_positional: 0, options }
     }
 
     /// Returns the next positional argument, or an error that names what is missing.
@@ -29,15 +29,16 @@ impl<'a> ScriptArgs<'a> {
 
     /// Returns the next positional argument, if any.
     pub(crate) fn next_optional(&mut self) -> Option<&'a str> {
-        let argument = self.positional.get(self.next).copied();
-        self.next += usize::from(argument.is_some());
+        let argument = self.positional.get(self.next_positional).copied();
+        self.next_positional += usize::from(argument.is_some());
         argument
     }
 
     /// Returns the next positional argument if it is one of the given values.
     pub(crate) fn next_if_one_of(&mut self, choices: &[&str]) -> Option<&'a str> {
-        let argument = self.positional.get(self.next).copied().filter(|argument| choices.contains(argument));
-        self.next += usize::from(argument.is_some());
+        let argument =
+            self.positional.get(self.next_positional).copied().filter(|argument| choices.contains(argument));
+        self.next_positional += usize::from(argument.is_some());
         argument
     }
 
@@ -54,15 +55,15 @@ impl<'a> ScriptArgs<'a> {
 
     /// Consumes the next positional argument if it equals this value.
     pub(crate) fn consume_next_if(&mut self, argument: &str) -> bool {
-        let found = self.positional.get(self.next) == Some(&argument);
-        self.next += usize::from(found);
+        let found = self.positional.get(self.next_positional) == Some(&argument);
+        self.next_positional += usize::from(found);
         found
     }
 
     /// Returns all remaining positional arguments as one name: "card-1 post".
     pub(crate) fn take_rest_joined(&mut self) -> String {
-        let rest = self.positional[self.next..].join(" ");
-        self.next = self.positional.len();
+        let rest = self.positional[self.next_positional..].join(" ");
+        self.next_positional = self.positional.len();
         rest
     }
 
@@ -102,7 +103,7 @@ impl<'a> ScriptArgs<'a> {
 
     /// Returns an error if any argument or option was not consumed.
     pub(crate) fn finish(self) -> Result<(), String> {
-        if let Some(argument) = self.positional.get(self.next) {
+        if let Some(argument) = self.positional.get(self.next_positional) {
             return Err(format!("unexpected argument `{argument}`"));
         }
         match self.options.iter().find(|(_, _, used)| !used) {

@@ -105,8 +105,13 @@ impl ScriptRunner<'_> {
     fn run_report(&mut self, request: &Value) -> Result<Value, String> {
         let report = Report::from_line(&request.to_string());
         let report = report.map_err(|error| format!("{}: {}", error.field, error.reason))?;
-        let document =
-            self.subject.report(report).to_json_documents().pop().flatten().ok_or("there is no result")?;
+        let document = self
+            .ledger_under_test
+            .report(report)
+            .to_json_documents()
+            .pop()
+            .flatten()
+            .ok_or("there is no result")?;
         serde_json::from_str(&document.0).map_err(|error| error.to_string())
     }
 

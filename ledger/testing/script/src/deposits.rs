@@ -124,7 +124,8 @@ impl ScriptRunner<'_> {
             return Err("not a deposit command".to_owned());
         };
         for command in commands {
-            let Reply::Agreements(outcomes) = self.subject.apply(&Command::Agreements(&command.encode()))
+            let Reply::Agreements(outcomes) =
+                self.ledger_under_test.apply(&Command::Agreements(&command.encode()))
             else {
                 panic!("expected an agreements reply")
             };
@@ -146,7 +147,7 @@ impl ScriptRunner<'_> {
         let limit = u32::try_from(EVENTS_MAX).unwrap_or(u32::MAX);
         let filter =
             AccountFilter { account_id, limit, debits: true, credits: true, ..AccountFilter::default() };
-        let found = self.subject.account_transfers(&filter);
+        let found = self.ledger_under_test.account_transfers(&filter);
         self.output.push(format!("posted to {name}"));
         for transfer in found {
             let label = POSTING_LABELS.iter().find(|(code, _)| *code == transfer.code.get());
@@ -159,7 +160,8 @@ impl ScriptRunner<'_> {
     fn show_deposit(&mut self, name: &str) -> Result<(), String> {
         let account_id = self.names.account_id(name);
         let currency = self.account_currency(account_id);
-        let view = self.subject.deposit(account_id).ok_or_else(|| format!("{name} is not a deposit"))?;
+        let view =
+            self.ledger_under_test.deposit(account_id).ok_or_else(|| format!("{name} is not a deposit"))?;
         let money = |minor: i128| {
             let sign = if minor < 0 { "-" } else { "" };
             format!("{sign}{}", currency.format_amount(Amount::new(minor.unsigned_abs())))

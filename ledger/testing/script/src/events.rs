@@ -134,7 +134,7 @@ impl ScriptRunner<'_> {
         let name = args.take_option("id").ok_or("id= is missing")?;
         transfer.id = self.names.transfer_id(name);
         let with_balances = args.take_flag_option("balances")?;
-        let output_format = if with_balances { OutputFormat::Receipt } else { OutputFormat::Text };
+        let output_format = if with_balances { OutputFormat::TextWithBalances } else { OutputFormat::Text };
         self.add_transfer(transfer, output_format(name.to_owned()));
         Ok(())
     }
@@ -152,8 +152,9 @@ impl ScriptRunner<'_> {
         transfer.pending_id = pending_id;
         transfer.flags = transfer.flags.with(kind);
         transfer.code = Code::new(args.take_number_option("code")?.unwrap_or(0));
-        let currency =
-            ScriptCurrency::from_ledger(self.ledgers.get(&pending_id).copied().unwrap_or(FALLBACK_LEDGER));
+        let currency = ScriptCurrency::from_ledger(
+            self.transfer_ledgers.get(&pending_id).copied().unwrap_or(FALLBACK_LEDGER),
+        );
         transfer.amount = match args.next_optional() {
             Some(amount) => currency.parse_amount(amount)?,
             None if posts => Amount::MAX,
@@ -180,7 +181,7 @@ impl ScriptRunner<'_> {
 
     /// Returns the currency of a line's amount: the payer's, or the payee's if the payer does not exist.
     fn transfer_currency(&mut self, debit: AccountId, credit: AccountId) -> ScriptCurrency {
-        let found = self.subject.lookup_accounts(&[debit, credit]);
+        let found = self.ledger_under_test.lookup_accounts(&[debit, credit]);
         let account = found.into_iter().flatten().next();
         account.map_or_else(
             || ScriptCurrency::from_ledger(FALLBACK_LEDGER),
@@ -200,7 +201,8 @@ impl ScriptRunner<'_> {
         let timestamp_of_name = |name: &str| {
             timestamps.iter().find(|(record_name, _)| record_name == name).map(|(_, timestamp)| *timestamp)
         };
-        let timestamp_context = TimestampResolver { now: self.subject.clock(), lookup: &timestamp_of_name };
+        let timestamp_context =
+            TimestampResolver { now: self.ledger_under_test.clock(), timestamp_by_name: &timestamp_of_name };
         for (field, value) in &fields {
             match kind {
                 RawEventKind::Account => {
@@ -223,12 +225,14 @@ impl ScriptRunner<'_> {
                 }
             }
         }
-        self.last_kind = Some(kind);
+        self.last_raw_event_kind = Some(kind);
         let changes: Vec<_> = fields.iter().map(|(field, value)| format!("{field}={value}")).collect();
         let label = if verb == "again" { changes.join(" ") } else { verb.to_owned() };
         match kind {
-            RawEventKind::Account => self.add_account(self.last_account, OutputFormat::Fields(label)),
-            RawEventKind::Transfer => self.add_transfer(self.last_transfer, OutputFormat::Fields(label)),
+            RawEventKind::Account => self.add_account(self.last_account, OutputFormat::ChangedFields(label)),
+            RawEventKind::Transfer => {
+                self.add_transfer(self.last_transfer, OutputFormat::ChangedFields(label));
+            }
         }
         Ok(())
     }

@@ -15,28 +15,33 @@
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct ScriptSection {
     /// The input lines as written, including comments.
-    pub(crate) lines: Vec<String>,
+    pub(crate) input_lines: Vec<String>,
     /// The 1-based line number of the first input line.
-    pub(crate) first_line: usize,
+    pub(crate) first_line_number: usize,
     /// The expected output.
-    pub(crate) output: Vec<String>,
+    pub(crate) expected_output: Vec<String>,
 }
 
 /// Splits a file into its sections.
 pub(crate) fn read(text: &str) -> Vec<ScriptSection> {
     let mut sections = Vec::new();
-    let mut section = ScriptSection { lines: Vec::new(), first_line: 1, output: Vec::new() };
+    let mut section =
+        ScriptSection { input_lines: Vec::new(), first_line_number: 1, expected_output: Vec::new() };
     let mut in_output = false;
     for (index, line) in text.lines().enumerate() {
         match line.trim_end() {
             "===" => {
-                let next = ScriptSection { lines: Vec::new(), first_line: index + 2, output: Vec::new() };
+                let next = ScriptSection {
+                    input_lines: Vec::new(),
+                    first_line_number: index + 2,
+                    expected_output: Vec::new(),
+                };
                 sections.push(std::mem::replace(&mut section, next));
                 in_output = false;
             }
             "---" => in_output = true,
-            line if in_output => section.output.push(line.to_owned()),
-            line => section.lines.push(line.to_owned()),
+            line if in_output => section.expected_output.push(line.to_owned()),
+            line => section.input_lines.push(line.to_owned()),
         }
     }
     sections.push(section);
@@ -49,7 +54,7 @@ pub(crate) fn write(sections: &[ScriptSection], output: &[Vec<String>]) -> Strin
         .iter()
         .zip(output)
         .map(|(section, output)| {
-            let mut lines = section.lines.clone();
+            let mut lines = section.input_lines.clone();
             lines.push("---".to_owned());
             lines.extend_from_slice(output);
             lines.join("\n")
@@ -66,8 +71,8 @@ mod tests {
     fn script_file_round_trips() {
         let text = "# one\nday 2026-01-01\n---\nyes\n===\nwait 5s\n---\nno\nmaybe\n";
         let sections = read(text);
-        assert_eq!(sections.iter().map(|section| section.first_line).collect::<Vec<_>>(), [1, 6]);
-        let output: Vec<_> = sections.iter().map(|section| section.output.clone()).collect();
+        assert_eq!(sections.iter().map(|section| section.first_line_number).collect::<Vec<_>>(), [1, 6]);
+        let output: Vec<_> = sections.iter().map(|section| section.expected_output.clone()).collect();
         assert_eq!(write(&sections, &output), text);
     }
 }

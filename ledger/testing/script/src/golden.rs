@@ -26,14 +26,14 @@ pub enum ScriptError {
         reason: String,
     },
     /// The output differs from the expected output.
-    #[error("{path}, section {section}: got `{actual}`, expected `{blessed}` (to bless: cargo xtask bless)")]
+    #[error("{path}, section {section}: got `{actual}`, expected `{expected}` (to bless: cargo xtask bless)")]
     OutputMismatch {
         /// The script's path.
         path: PathBuf,
         /// The 1-based section number.
         section: usize,
         /// The first expected line that does not match.
-        blessed: String,
+        expected: String,
         /// The actual line.
         actual: String,
     },
@@ -43,7 +43,7 @@ pub enum ScriptError {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum MismatchAction {
     /// Report an error.
-    Check,
+    ReportError,
     /// Write the new output to the file.
     UpdateFile,
 }
@@ -54,7 +54,7 @@ impl MismatchAction {
         if std::env::var_os("FEN_BLESS").is_some_and(|value| value == "1") {
             Self::UpdateFile
         } else {
-            Self::Check
+            Self::ReportError
         }
     }
 }
@@ -116,15 +116,15 @@ pub fn run_script<'s>(
         return Ok(run);
     }
     for (index, (section, output)) in sections.iter().zip(&run.output).enumerate() {
-        let longest = section.output.len().max(output.len());
+        let longest = section.expected_output.len().max(output.len());
         let line = |lines: &[String], line_index: usize| lines.get(line_index).cloned().unwrap_or_default();
-        let first_mismatch =
-            (0..longest).find(|line_index| line(&section.output, *line_index) != line(output, *line_index));
+        let first_mismatch = (0..longest)
+            .find(|line_index| line(&section.expected_output, *line_index) != line(output, *line_index));
         if let Some(line_index) = first_mismatch {
             return Err(ScriptError::OutputMismatch {
                 path: path.to_owned(),
                 section: index + 1,
-                blessed: line(&section.output, line_index),
+                expected: line(&section.expected_output, line_index),
                 actual: line(output, line_index),
             });
         }

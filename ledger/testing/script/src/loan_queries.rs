@@ -24,14 +24,14 @@ impl ScriptRunner<'_> {
         let on =
             args.take_option("on").map(|text| Day::parse(text).ok_or("on= is not a date")).transpose()?;
         let query = if verb == "quote" {
-            LoanQuery::Quote(loan, on)
+            LoanQuery::PayoffQuote(loan, on)
         } else {
             let mut fields = Map::new();
             fields.insert("op".to_owned(), Value::from("reschedule"));
             for (key, value) in args.take_remaining_options() {
                 set_field(&mut fields, key, value)?;
             }
-            let ExecCommand::Loans(_, mut events) = command_from_fields(&fields)? else {
+            let ExecCommand::LoanEvents(_, mut events) = command_from_fields(&fields)? else {
                 return Err("expected a loan event".to_owned());
             };
             let Some(LoanAction::Reschedule(change)) =
@@ -39,10 +39,10 @@ impl ScriptRunner<'_> {
             else {
                 return Err("expected a rescheduling".to_owned());
             };
-            LoanQuery::Preview(loan, change, on)
+            LoanQuery::ReschedulePreview(loan, change, on)
         };
-        match self.subject.loan_query(query) {
-            LoanQueryResult::Quote(quote) => {
+        match self.ledger_under_test.loan_query(query) {
+            LoanQueryResult::PayoffQuote(quote) => {
                 let money = self.money_formatter(name);
                 let (payoff, owed) = (money(quote.payoff), format_loan_components(&quote.owed, &money));
                 self.output.push(output::format_labelled_line(
@@ -50,12 +50,12 @@ impl ScriptRunner<'_> {
                     &format!("settles at {payoff} on {}: {owed}", quote.on),
                 ));
             }
-            LoanQueryResult::Preview(view) => {
+            LoanQueryResult::ReschedulePreview(view) => {
                 self.output.push(format!("preview of {name}"));
                 self.print_instalment_rows(name, &view);
             }
             LoanQueryResult::Rejected(status) => {
-                self.run.loan_statuses.insert(status.name());
+                self.results.loan_statuses.insert(status.name());
                 self.output.push(output::format_labelled_line(name, &status_text(status.name())));
             }
         }

@@ -94,7 +94,7 @@ impl ScriptRunner<'_> {
             let LoanReply::Product(outcome) = reply else {
                 return Err("expected a product reply".to_owned());
             };
-            self.run.product_statuses.insert(outcome.status);
+            self.results.product_statuses.insert(outcome.status);
             self.output.push(output::format_labelled_line(name, &status_text(outcome.status.name())));
         }
         Ok(())
@@ -149,7 +149,7 @@ impl ScriptRunner<'_> {
             };
             set_field(&mut fields, key, value)?;
         }
-        let ExecCommand::Loans(_, events) = command_from_fields(&fields)? else {
+        let ExecCommand::LoanEvents(_, events) = command_from_fields(&fields)? else {
             return Err("expected a loan event".to_owned());
         };
         let commands = events.into_iter().map(fen_json::loans::LoanEventRequest::into_command).collect();
@@ -157,7 +157,7 @@ impl ScriptRunner<'_> {
             return Err("expected a reply to loan events".to_owned());
         };
         for outcome in outcomes {
-            self.run.loan_statuses.insert(outcome.status.name());
+            self.results.loan_statuses.insert(outcome.status.name());
             let text = if outcome.status == LoanStatus::Created {
                 past_participle(verb).to_owned()
             } else {
@@ -187,14 +187,14 @@ impl ScriptRunner<'_> {
             };
             loans += u64::from(chunk.loans);
             if !chunk.is_done {
-                self.subject.between_lines();
+                self.ledger_under_test.between_lines();
                 continue;
             }
             if until < through {
                 self.pay_standing_orders(chunk.business_date)?;
                 continue;
             }
-            self.run.loan_statuses.insert(chunk.outcome.status.name());
+            self.results.loan_statuses.insert(chunk.outcome.status.name());
             let status = chunk.outcome.status;
             let text = if status == LoanStatus::Created {
                 format!("closed through {day}, {loans} loan updates")
@@ -208,7 +208,7 @@ impl ScriptRunner<'_> {
 
     fn apply_loan_command(&mut self, command: &LoanCommand) -> LoanReply {
         let body = command.encode();
-        let Reply::Loans(reply) = self.subject.apply(&Command::Loans(&body)) else {
+        let Reply::Loans(reply) = self.ledger_under_test.apply(&Command::Loans(&body)) else {
             panic!("expected a loan reply")
         };
         reply
@@ -216,7 +216,7 @@ impl ScriptRunner<'_> {
 
     fn lookup_loan_view(&mut self, name: &str) -> Result<LoanView, String> {
         let id = self.names.loan_id(name);
-        self.subject.loan(id).ok_or_else(|| format!("{name} is not a loan"))
+        self.ledger_under_test.loan(id).ok_or_else(|| format!("{name} is not a loan"))
     }
 
     pub(crate) fn money_formatter(&mut self, name: &str) -> impl Fn(Money) -> String + use<> {
@@ -297,9 +297,10 @@ impl ScriptRunner<'_> {
         let name = args.next_required("the loan's name")?;
         let event = args.take_option("event").ok_or("event= is missing")?;
         let (loan, id) = (self.names.loan_id(name), self.names.transfer_id(event));
-        let first = self.subject.lookup_transfers(&[id]).remove(0).ok_or("the event posted nothing")?;
+        let first =
+            self.ledger_under_test.lookup_transfers(&[id]).remove(0).ok_or("the event posted nothing")?;
         let currency = ScriptCurrency::from_ledger(first.ledger);
-        let found = self.subject.query_transfers(&QueryFilter {
+        let found = self.ledger_under_test.query_transfers(&QueryFilter {
             user_data_128: loan,
             code: first.code.get(),
             timestamp_min: first.timestamp,
@@ -339,7 +340,7 @@ impl ScriptRunner<'_> {
             ScriptCurrency::from_ledger(self.product_ledgers.get(&product).copied().unwrap_or(CNY_LEDGER));
         let ids: Vec<_> = Role::ALL.iter().map(|role| control_account(product, *role)).collect();
         self.output.push(format!("control accounts of {name}"));
-        let accounts = self.subject.lookup_accounts(&ids);
+        let accounts = self.ledger_under_test.lookup_accounts(&ids);
         for (role, account) in Role::ALL.iter().zip(accounts) {
             let Some(account) = account else { continue };
             let (debits, credits) = (account.debits_posted, account.credits_posted);

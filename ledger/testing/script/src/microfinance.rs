@@ -76,7 +76,8 @@ impl ScriptRunner<'_> {
 
     fn show_takings_loan(&mut self, name: &str) -> Result<(), String> {
         let id = self.names.loan_id(name);
-        let view = self.subject.takings_loan(id).ok_or_else(|| format!("{name} is not a takings loan"))?;
+        let view =
+            self.ledger_under_test.takings_loan(id).ok_or_else(|| format!("{name} is not a takings loan"))?;
         let (loan, currency) = (view.summary, ScriptCurrency::from_ledger(view.summary.ledger));
         let [owed, principal, earned, overdue, provision] =
             [loan.owed, loan.principal, view.fee_earned, loan.overdue, loan.provision]
@@ -100,18 +101,23 @@ impl ScriptRunner<'_> {
 
     fn show_loan_security(&mut self, name: &str) -> Result<(), String> {
         let id = self.names.loan_id(name);
-        let view = self.subject.loan_security(id).ok_or_else(|| format!("{name} is not a loan"))?;
+        let view = self.ledger_under_test.loan_security(id).ok_or_else(|| format!("{name} is not a loan"))?;
         let currency = ScriptCurrency::from_ledger(view.ledger);
-        let [principal, overdue, secured, recognised, relief] =
-            [view.principal, view.overdue, view.secured, view.recognised, view.provision_relief]
-                .map(|amount| currency.format_amount(amount.to_amount()));
+        let [principal, overdue, secured, recognised, relief] = [
+            view.principal,
+            view.overdue,
+            view.secured_amount,
+            view.provision_exempt_principal,
+            view.provision_relief,
+        ]
+        .map(|amount| currency.format_amount(amount.to_amount()));
         let text = format!(
             "principal {principal}, overdue {overdue}, secured {secured}, recognised {recognised}, relief {relief}"
         );
         self.output.push(output::format_labelled_line(name, &text));
         for guarantee in &view.guarantees {
-            let [held, called] =
-                [guarantee.held, guarantee.called].map(|amount| currency.format_amount(amount.to_amount()));
+            let [held, called] = [guarantee.held, guarantee.paid_by_guarantor]
+                .map(|amount| currency.format_amount(amount.to_amount()));
             let guarantor = self.names.account_name(guarantee.guarantor_account_id);
             self.output.push(output::format_list_line(&guarantor, &format!("held {held}, called {called}")));
         }

@@ -27,7 +27,7 @@ impl ScriptRunner<'_> {
     fn show_balance(&mut self, args: &mut ScriptArgs<'_>) -> Result<Option<Position>, String> {
         let name = args.next_required("the account's name")?;
         let id = self.names.account_id(name);
-        let position = self.subject.position(id);
+        let position = self.ledger_under_test.position(id);
         self.output.push(match &position {
             Some(position) => output::format_balance_line(name, position),
             None => output::format_labelled_line(name, "not found"),
@@ -55,7 +55,7 @@ impl ScriptRunner<'_> {
             "account" => self.lookup_account(&name).map(|account| output::format_account_fields(&account)),
             "transfer" => {
                 let id = self.names.transfer_id(&name);
-                let found = self.subject.lookup_transfers(&[id]).remove(0);
+                let found = self.ledger_under_test.lookup_transfers(&[id]).remove(0);
                 found.map(|transfer| output::format_transfer_fields(&transfer, &self.names))
             }
             _ => return Err(format!("`{kind}` is neither account nor transfer")),
@@ -69,7 +69,7 @@ impl ScriptRunner<'_> {
         let name = args.next_required("the account's name")?;
         let filter = self.account_filter(name, args)?;
         let account = self.lookup_account(name).unwrap_or_default();
-        let found = self.subject.account_transfers(&filter);
+        let found = self.ledger_under_test.account_transfers(&filter);
         self.output.push(format!("statement of {name}"));
         let lines =
             found.iter().map(|transfer| output::format_statement_line(transfer, &account, &self.names));
@@ -83,8 +83,8 @@ impl ScriptRunner<'_> {
         let name = args.next_required("the account's name")?;
         let filter = self.account_filter(name, args)?;
         let account = self.lookup_account(name).unwrap_or_default();
-        let lines = self.subject.account_balances(&filter);
-        let transfers = self.subject.account_transfers(&filter);
+        let lines = self.ledger_under_test.account_balances(&filter);
+        let transfers = self.ledger_under_test.account_transfers(&filter);
         self.output.push(format!("history of {name}"));
         for line in &lines {
             let transfer = transfers.iter().find(|transfer| transfer.timestamp == line.timestamp);
@@ -120,11 +120,11 @@ impl ScriptRunner<'_> {
         };
         let names: Vec<String> = match kind {
             "accounts" => {
-                let found = self.subject.query_accounts(&filter);
+                let found = self.ledger_under_test.query_accounts(&filter);
                 found.iter().map(|account| self.names.account_name(account.id)).collect()
             }
             "transfers" => {
-                let found = self.subject.query_transfers(&filter);
+                let found = self.ledger_under_test.query_transfers(&filter);
                 found.iter().map(|transfer| self.names.transfer_name(transfer.id)).collect()
             }
             _ => return Err(format!("`{kind}` is neither accounts nor transfers")),
@@ -136,7 +136,7 @@ impl ScriptRunner<'_> {
 
     fn lookup_account(&mut self, name: &str) -> Option<Account> {
         let id = self.names.account_id(name);
-        self.subject.lookup_accounts(&[id]).remove(0)
+        self.ledger_under_test.lookup_accounts(&[id]).remove(0)
     }
 
     fn account_filter(&mut self, name: &str, args: &mut ScriptArgs<'_>) -> Result<AccountFilter, String> {

@@ -13,7 +13,7 @@ pub(crate) struct TimestampResolver<'a> {
     /// The ledger's clock before the event.
     pub(crate) now: Timestamp,
     /// Looks up a record's timestamp by name.
-    pub(crate) lookup: &'a dyn Fn(&str) -> Option<Timestamp>,
+    pub(crate) timestamp_by_name: &'a dyn Fn(&str) -> Option<Timestamp>,
 }
 
 /// Sets one field of an account opening, either on the account or on the opening itself.
@@ -125,7 +125,8 @@ fn parse_timestamp_expression(text: &str, context: &TimestampResolver<'_>) -> Re
     if let Ok(parsed) = time::parse_timestamp(text) {
         return Ok(parsed);
     }
-    let resolve = |name: &str| if name == "now" { Some(context.now) } else { (context.lookup)(name) };
+    let resolve =
+        |name: &str| if name == "now" { Some(context.now) } else { (context.timestamp_by_name)(name) };
     let unknown = || format!("`{text}` is not a valid time: expected a day or the name of a record");
     if let Some(base) = resolve(text) {
         return Ok(base);

@@ -43,15 +43,15 @@ pub(crate) enum RawEventKind {
 
 /// The state of a running script.
 pub(crate) struct ScriptRunner<'s> {
-    pub(crate) subject: Box<dyn Subject + 's>,
+    pub(crate) ledger_under_test: Box<dyn Subject + 's>,
     pub(crate) names: ScriptNames,
     pub(crate) output: Vec<String>,
     pub(crate) batch: Option<ScriptBatch>,
     /// The requested ledger of every transfer, which determines the currency of a later post's amount.
-    pub(crate) ledgers: BTreeMap<TransferId, LedgerCode>,
+    pub(crate) transfer_ledgers: BTreeMap<TransferId, LedgerCode>,
     pub(crate) last_account: AccountOpening,
     pub(crate) last_transfer: Transfer,
-    pub(crate) last_kind: Option<RawEventKind>,
+    pub(crate) last_raw_event_kind: Option<RawEventKind>,
     /// The currencies of products and loans, by id.
     pub(crate) product_ledgers: BTreeMap<u128, LedgerCode>,
     pub(crate) loan_ledgers: BTreeMap<u128, LedgerCode>,
@@ -59,58 +59,64 @@ pub(crate) struct ScriptRunner<'s> {
     pub(crate) standing_orders: ScriptStandingOrders,
     /// Whether any line concerned loans, in which case the audit includes them.
     pub(crate) uses_loans: bool,
-    pub(crate) run: ScriptRun,
+    pub(crate) results: ScriptRun,
 }
 
 /// Returns the initial time of a script's clock.
 pub(crate) fn initial_time(sections: &[ScriptSection]) -> Timestamp {
-    let mut lines = sections.iter().flat_map(|section| &section.lines);
+    let mut lines = sections.iter().flat_map(|section| &section.input_lines);
     let day = lines.find_map(|line| line.strip_prefix("day ")).unwrap_or(DEFAULT_START_DATE);
     time::parse_timestamp(day.trim()).unwrap_or(Timestamp::ZERO)
 }
 
 /// Runs all sections. An error includes the line number.
-pub(crate) fn run(sections: &[ScriptSection], subject: Box<dyn Subject + '_>) -> Result<ScriptRun, String> {
+pub(crate) fn run(
+    sections: &[ScriptSection],
+    ledger_under_test: Box<dyn Subject + '_>,
+) -> Result<ScriptRun, String> {
     let mut runner = ScriptRunner {
-        subject,
+        ledger_under_test,
         names: ScriptNames::new(),
         output: Vec::new(),
         batch: None,
-        ledgers: BTreeMap::new(),
+        transfer_ledgers: BTreeMap::new(),
         last_account: AccountOpening::default(),
         last_transfer: Transfer::default(),
-        last_kind: None,
+        last_raw_event_kind: None,
         product_ledgers: BTreeMap::new(),
         loan_ledgers: BTreeMap::new(),
         standing_orders: ScriptStandingOrders::default(),
         uses_loans: false,
-        run: ScriptRun::default(),
+        results: ScriptRun::default(),
     };
     for section in sections {
-        for (index, line) in section.lines.iter().enumerate() {
+        for (index, line) in section.input_lines.iter().enumerate() {
             let line = line.trim();
             if line.is_empty() || line.starts_with('#') {
                 continue;
             }
-            runner.subject.between_lines();
+            runner.ledger_under_test.between_lines();
             runner.execute_line(line).map_err(|reason| {
                 let last_output = runner.output.last().map_or("nothing", String::as_str);
-                format!("line {}: {reason} (the last output was `{last_output}`)", section.first_line + index)
+                format!(
+                    "line {}: {reason} (the last output was `{last_output}`)",
+                    section.first_line_number + index
+                )
             })?;
         }
         if runner.batch.is_some() {
             return Err(format!(
                 "the section starting at line {} ends inside a batch or chain",
-                section.first_line
+                section.first_line_number
             ));
         }
-        runner.output.extend(audit::audit_ledgers(runner.subject.as_mut())?);
+        runner.output.extend(audit::audit_ledgers(runner.ledger_under_test.as_mut())?);
         if runner.uses_loans {
-            runner.output.push(audit::audit_loans(runner.subject.as_mut())?);
+            runner.output.push(audit::audit_loans(runner.ledger_under_test.as_mut())?);
         }
-        runner.run.output.push(std::mem::take(&mut runner.output));
+        runner.results.output.push(std::mem::take(&mut runner.output));
     }
-    Ok(runner.run)
+    Ok(runner.results)
 }
 
 impl ScriptRunner<'_> {
@@ -118,7 +124,9 @@ impl ScriptRunner<'_> {
         let mut args = ScriptArgs::from_line(line);
         match args.next_required("the verb")? {
             "day" => self.advance_to_day(args.next_required("the day")?)?,
-            "wait" => self.subject.tick(time::parse_duration_ns(args.next_required("the duration")?)?),
+            "wait" => {
+                self.ledger_under_test.tick(time::parse_duration_ns(args.next_required("the duration")?)?);
+            }
             "open" => self.open(&mut args)?,
             "limit" => self.execute_limit_line(&mut args)?,
             "pay" => self.execute_transfer_line(&mut args, TransferFlags::NONE)?,
@@ -133,9 +141,9 @@ impl ScriptRunner<'_> {
             "void" => self.execute_post_or_void_line(&mut args, TransferFlags::VOID_PENDING_TRANSFER)?,
             "batch" => self.begin_batch_or_chain(None)?,
             "chain" if args.consume_next_if("open") => {
-                self.begin_batch_or_chain(Some(LastEventLinkFlag::Dangling))?;
+                self.begin_batch_or_chain(Some(LastEventLinkFlag::LeavesChainOpen))?;
             }
-            "chain" => self.begin_batch_or_chain(Some(LastEventLinkFlag::End))?,
+            "chain" => self.begin_batch_or_chain(Some(LastEventLinkFlag::EndsChain))?,
             "end" => self.end_batch_or_chain()?,
             "account" => {
                 self.last_account = AccountOpening::default();
@@ -146,7 +154,9 @@ impl ScriptRunner<'_> {
                 self.execute_raw_event_line(&mut args, RawEventKind::Transfer, "transfer")?;
             }
             "again" => {
-                let kind = self.last_kind.ok_or("`again` needs a preceding `account` or `transfer` line")?;
+                let kind = self
+                    .last_raw_event_kind
+                    .ok_or("`again` needs a preceding `account` or `transfer` line")?;
                 self.execute_raw_event_line(&mut args, kind, "again")?;
             }
             verb if self.execute_loan_line(verb, &mut args)? => {}
@@ -160,10 +170,10 @@ impl ScriptRunner<'_> {
     }
 
     fn advance_to_day(&mut self, day: &str) -> Result<(), String> {
-        let now = self.subject.clock();
+        let now = self.ledger_under_test.clock();
         let day_start = time::parse_timestamp(day)?;
         let ahead = day_start.get().checked_sub(now.get());
-        self.subject.tick(ahead.ok_or_else(|| {
+        self.ledger_under_test.tick(ahead.ok_or_else(|| {
             format!("{day} is in the past: the clock is at {}", time::format_timestamp(now))
         })?);
         Ok(())
@@ -173,11 +183,15 @@ impl ScriptRunner<'_> {
     pub(crate) fn lookup_timestamp(&mut self, name: &str) -> Option<Timestamp> {
         if self.names.has_account(name) {
             let id = self.names.account_id(name);
-            return self.subject.lookup_accounts(&[id]).remove(0).map(|account| account.timestamp);
+            return self.ledger_under_test.lookup_accounts(&[id]).remove(0).map(|account| account.timestamp);
         }
         if self.names.has_transfer(name) {
             let id = self.names.transfer_id(name);
-            return self.subject.lookup_transfers(&[id]).remove(0).map(|transfer| transfer.timestamp);
+            return self
+                .ledger_under_test
+                .lookup_transfers(&[id])
+                .remove(0)
+                .map(|transfer| transfer.timestamp);
         }
         None
     }

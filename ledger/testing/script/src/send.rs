@@ -9,12 +9,15 @@ use fen_book::{
 };
 
 impl ScriptRunner<'_> {
-    pub(crate) fn begin_batch_or_chain(&mut self, chain: Option<LastEventLinkFlag>) -> Result<(), String> {
+    pub(crate) fn begin_batch_or_chain(
+        &mut self,
+        chain_end_flag: Option<LastEventLinkFlag>,
+    ) -> Result<(), String> {
         match &mut self.batch {
-            None => self.batch = Some(ScriptBatch { chain, ..ScriptBatch::default() }),
-            Some(batch) if batch.chain.is_none() && chain.is_some() => {
-                batch.chain = chain;
-                batch.nested = true;
+            None => self.batch = Some(ScriptBatch { chain_end_flag, ..ScriptBatch::default() }),
+            Some(batch) if batch.chain_end_flag.is_none() && chain_end_flag.is_some() => {
+                batch.chain_end_flag = chain_end_flag;
+                batch.is_chain_inside_batch = true;
             }
             Some(_) => {
                 return Err("a batch may contain only a chain, and a chain cannot contain a batch or chain"
@@ -26,7 +29,7 @@ impl ScriptRunner<'_> {
 
     pub(crate) fn end_batch_or_chain(&mut self) -> Result<(), String> {
         let mut batch = self.batch.take().ok_or("there is no batch or chain to end")?;
-        if batch.chain == Some(LastEventLinkFlag::End) {
+        if batch.chain_end_flag == Some(LastEventLinkFlag::EndsChain) {
             if let Some((opening, _)) = batch.accounts.last_mut() {
                 opening.account.flags = opening.account.flags.without(AccountFlags::LINKED);
             }
@@ -34,9 +37,9 @@ impl ScriptRunner<'_> {
                 transfer.flags = transfer.flags.without(TransferFlags::LINKED);
             }
         }
-        if batch.nested {
-            batch.nested = false;
-            batch.chain = None;
+        if batch.is_chain_inside_batch {
+            batch.is_chain_inside_batch = false;
+            batch.chain_end_flag = None;
             self.batch = Some(batch);
             return Ok(());
         }
@@ -53,19 +56,19 @@ impl ScriptRunner<'_> {
             self.send_accounts(&[(opening, output_style)]);
             return;
         };
-        if batch.chain.is_some() {
+        if batch.chain_end_flag.is_some() {
             opening.account.flags = opening.account.flags.with(AccountFlags::LINKED);
         }
         batch.accounts.push((opening, output_style));
     }
 
     pub(crate) fn add_transfer(&mut self, mut transfer: Transfer, output_style: OutputFormat) {
-        self.ledgers.entry(transfer.id).or_insert(transfer.ledger);
+        self.transfer_ledgers.entry(transfer.id).or_insert(transfer.ledger);
         let Some(batch) = &mut self.batch else {
             self.send_transfers(&[(transfer, output_style)]);
             return;
         };
-        if batch.chain.is_some() {
+        if batch.chain_end_flag.is_some() {
             transfer.flags = transfer.flags.with(TransferFlags::LINKED);
         }
         batch.transfers.push((transfer, output_style));
@@ -81,13 +84,15 @@ impl ScriptRunner<'_> {
             *opening != AccountOpening { account: opening.account, ..AccountOpening::default() }
         };
         let outcomes: Vec<Outcome<OpeningStatus>> = if openings.iter().any(has_opening_fields) {
-            let Reply::Openings(outcomes) = self.subject.apply(&Command::OpenAccounts(&openings)) else {
+            let Reply::Openings(outcomes) = self.ledger_under_test.apply(&Command::OpenAccounts(&openings))
+            else {
                 panic!("expected a reply to openings")
             };
             outcomes
         } else {
             let accounts: Vec<_> = openings.iter().map(|opening| opening.account).collect();
-            let Reply::Accounts(outcomes) = self.subject.apply(&Command::CreateAccounts(&accounts)) else {
+            let Reply::Accounts(outcomes) = self.ledger_under_test.apply(&Command::CreateAccounts(&accounts))
+            else {
                 panic!("expected a reply to accounts")
             };
             let to_opening_status = |account| OpeningStatus { account, transfer: None };
@@ -99,12 +104,12 @@ impl ScriptRunner<'_> {
         };
         assert_eq!(outcomes.len(), openings.len(), "every event has an outcome");
         for ((opening, output_style), outcome) in events.iter().zip(outcomes) {
-            self.run.account_statuses.insert(outcome.status.account);
+            self.results.account_statuses.insert(outcome.status.account);
             let line = match output_style {
-                OutputFormat::Text(name) | OutputFormat::Receipt(name) => {
+                OutputFormat::Text(name) | OutputFormat::TextWithBalances(name) => {
                     self.format_opening(name, opening, outcome.status)
                 }
-                OutputFormat::Fields(label) => Some(output::format_raw_event_result(
+                OutputFormat::ChangedFields(label) => Some(output::format_raw_event_result(
                     label,
                     &output::format_opening_status(outcome.status),
                 )),
@@ -133,28 +138,31 @@ impl ScriptRunner<'_> {
             return;
         }
         let transfers: Vec<_> = events.iter().map(|(transfer, _)| *transfer).collect();
-        let receipts =
-            if events.iter().any(|(_, output_style)| matches!(output_style, OutputFormat::Receipt(_))) {
-                let command = Command::CreateTransfersWithBalances(&transfers);
-                let Reply::Receipts(receipts) = self.subject.apply(&command) else {
-                    panic!("expected a reply with receipts")
-                };
-                receipts
-            } else {
-                let Reply::Transfers(outcomes) = self.subject.apply(&Command::CreateTransfers(&transfers))
-                else {
-                    panic!("expected a reply to transfers")
-                };
-                outcomes.into_iter().map(|outcome| Receipt { outcome, debit: None, credit: None }).collect()
+        let receipts = if events
+            .iter()
+            .any(|(_, output_style)| matches!(output_style, OutputFormat::TextWithBalances(_)))
+        {
+            let command = Command::CreateTransfersWithBalances(&transfers);
+            let Reply::Receipts(receipts) = self.ledger_under_test.apply(&command) else {
+                panic!("expected a reply with receipts")
             };
+            receipts
+        } else {
+            let Reply::Transfers(outcomes) =
+                self.ledger_under_test.apply(&Command::CreateTransfers(&transfers))
+            else {
+                panic!("expected a reply to transfers")
+            };
+            outcomes.into_iter().map(|outcome| Receipt { outcome, debit: None, credit: None }).collect()
+        };
         assert_eq!(receipts.len(), transfers.len(), "every event has an outcome");
         let is_single = events.len() == 1;
         for ((request, output_style), receipt) in events.iter().zip(receipts) {
             let status = receipt.outcome.status;
-            self.run.transfer_statuses.insert(status);
+            self.results.transfer_statuses.insert(status);
             let line = match output_style {
-                OutputFormat::Fields(label) => output::format_raw_event_result(label, status.name()),
-                OutputFormat::Text(label) | OutputFormat::Receipt(label) => {
+                OutputFormat::ChangedFields(label) => output::format_raw_event_result(label, status.name()),
+                OutputFormat::Text(label) | OutputFormat::TextWithBalances(label) => {
                     let text = if status == CreateTransferStatus::Created {
                         self.format_created(request, &receipt)
                     } else if is_single {
@@ -171,22 +179,22 @@ impl ScriptRunner<'_> {
     }
 
     pub(crate) fn send_limit(&mut self, name: &str, change: LimitChange) {
-        let Reply::Limits(outcomes) = self.subject.apply(&Command::SetLimits(&[change])) else {
+        let Reply::Limits(outcomes) = self.ledger_under_test.apply(&Command::SetLimits(&[change])) else {
             panic!("expected a reply to limits")
         };
         let status = outcomes[0].status;
-        self.run.limit_statuses.insert(status);
+        self.results.limit_statuses.insert(status);
         let text =
             if status == SetLimitStatus::Set { "limit set".to_owned() } else { format!("refused: {status}") };
         self.output.push(output::format_labelled_line(name, &text));
     }
 
     pub(crate) fn send_chain_post_or_void(&mut self, name: &str, end: ChainEnd) {
-        let Reply::ChainEnds(outcomes) = self.subject.apply(&Command::EndChains(&[end])) else {
+        let Reply::ChainEnds(outcomes) = self.ledger_under_test.apply(&Command::EndChains(&[end])) else {
             panic!("expected a reply to a chain end")
         };
         let ChainOutcome { outcome, members } = outcomes[0];
-        self.run.transfer_statuses.insert(outcome.status);
+        self.results.transfer_statuses.insert(outcome.status);
         let text = if outcome.status == CreateTransferStatus::Created {
             let action = if end.flags == TransferFlags::VOID_PENDING_TRANSFER { "voided" } else { "posted" };
             let reservations = if members == 1 { "reservation" } else { "reservations" };
@@ -207,7 +215,9 @@ impl ScriptRunner<'_> {
             (existing_transfer.credit_account_id, receipt.credit),
         ];
         for (id, balances) in sides {
-            if let (Some(balances), Some(account)) = (balances, self.subject.lookup_accounts(&[id])[0]) {
+            if let (Some(balances), Some(account)) =
+                (balances, self.ledger_under_test.lookup_accounts(&[id])[0])
+            {
                 text.push_str("; ");
                 text.push_str(&output::format_balance_after_transfer(
                     &self.names.account_name(id),
@@ -220,14 +230,14 @@ impl ScriptRunner<'_> {
     }
 
     fn format_rejected(&mut self, request: &Transfer, status: CreateTransferStatus) -> String {
-        let debit = self.subject.position(request.debit_account_id);
-        let credit = self.subject.position(request.credit_account_id);
+        let debit = self.ledger_under_test.position(request.debit_account_id);
+        let credit = self.ledger_under_test.position(request.credit_account_id);
         output::format_rejection(status, debit.as_ref(), credit.as_ref())
     }
 
     /// Returns a transfer that must exist.
     fn existing_transfer(&mut self, id: TransferId) -> Transfer {
-        let existing_transfer = self.subject.lookup_transfers(&[id]).remove(0);
+        let existing_transfer = self.ledger_under_test.lookup_transfers(&[id]).remove(0);
         existing_transfer
             .unwrap_or_else(|| panic!("{} was created and must be found", self.names.transfer_name(id)))
     }

@@ -53,7 +53,7 @@ impl ScriptRunner<'_> {
     }
 
     fn send_standing_order_command(&mut self, order: &BatchOrder) -> String {
-        let Reply::Batch(reply) = self.subject.apply(&Command::Batch(&order.encode())) else {
+        let Reply::Batch(reply) = self.ledger_under_test.apply(&Command::Batch(&order.encode())) else {
             panic!("expected a registry reply")
         };
         reply.outcome.status.to_string()

@@ -20,18 +20,18 @@ use fen_terms::Day;
 #[derive(Clone, Copy, Debug)]
 pub enum LoanQuery {
     /// The amount that settles a loan.
-    Quote(LoanId, Option<Day>),
+    PayoffQuote(LoanId, Option<Day>),
     /// A loan after a rescheduling.
-    Preview(LoanId, Reschedule, Option<Day>),
+    ReschedulePreview(LoanId, Reschedule, Option<Day>),
 }
 
 /// The result of a [`LoanQuery`].
 #[derive(Clone, Debug)]
 pub enum LoanQueryResult {
     /// The quote.
-    Quote(PayoffQuote),
+    PayoffQuote(PayoffQuote),
     /// The loan after the rescheduling.
-    Preview(Box<LoanView>),
+    ReschedulePreview(Box<LoanView>),
     /// The reason why there is no result.
     Rejected(LoanStatus),
 }
@@ -40,12 +40,13 @@ impl LoanQuery {
     /// Evaluates the query on a book.
     pub fn run(self, book: &Book) -> LoanQueryResult {
         let result = match self {
-            Self::Quote(loan, on) => {
-                book.loans().quote_payoff(loan, on, book.accounts()).map(LoanQueryResult::Quote)
+            Self::PayoffQuote(loan, on) => {
+                book.loans().quote_payoff(loan, on, book.accounts()).map(LoanQueryResult::PayoffQuote)
             }
-            Self::Preview(loan, change, on) => {
-                book.preview_reschedule(loan, change, on).map(Box::new).map(LoanQueryResult::Preview)
-            }
+            Self::ReschedulePreview(loan, change, on) => book
+                .preview_reschedule(loan, change, on)
+                .map(Box::new)
+                .map(LoanQueryResult::ReschedulePreview),
         };
         result.unwrap_or_else(LoanQueryResult::Rejected)
     }

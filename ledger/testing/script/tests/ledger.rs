@@ -247,7 +247,8 @@ fn all_scripts() -> Vec<PathBuf> {
 fn in_memory_ledger_matches_golden_output() {
     for path in all_scripts() {
         let open = |start| Box::new(InMemorySubject(Ledger::in_memory(start))) as Box<dyn Subject>;
-        golden::run_script(&path, MismatchAction::Check, open).unwrap_or_else(|error| panic!("{error}"));
+        golden::run_script(&path, MismatchAction::ReportError, open)
+            .unwrap_or_else(|error| panic!("{error}"));
     }
 }
 
@@ -260,7 +261,7 @@ fn on_disk_ledger_matches_golden_output_under_crashes() {
     for seed in seeds {
         for path in all_scripts() {
             let open = |start| Box::new(CrashingLedgerSubject::new(start, seed)) as Box<dyn Subject>;
-            golden::run_script(&path, MismatchAction::Check, open)
+            golden::run_script(&path, MismatchAction::ReportError, open)
                 .unwrap_or_else(|error| panic!("seed {seed}: {error}"));
         }
     }

@@ -258,7 +258,7 @@ impl Fixture {
                     self.loans(&LoanCommand::PutProduct(Box::new(product)));
                 }
             }
-            Ok(ExecCommand::Loans(_, events)) => {
+            Ok(ExecCommand::LoanEvents(_, events)) => {
                 let commands = events.into_iter().map(LoanEventRequest::into_command).collect();
                 self.loans(&LoanCommand::Orders(commands));
             }

@@ -22,7 +22,8 @@ fn model_matches_golden_output() {
 #[test]
 fn book_matches_golden_output() {
     for path in golden::transfer_script_paths().unwrap() {
-        let run = golden::run_script(&path, MismatchAction::Check, |start| Box::new(BookSubject::new(start)));
+        let run =
+            golden::run_script(&path, MismatchAction::ReportError, |start| Box::new(BookSubject::new(start)));
         run.unwrap_or_else(|error| panic!("{error}"));
     }
 }
@@ -60,7 +61,8 @@ const UNREACHABLE_STATUSES: [&str; 7] = [
 fn every_loan_status_is_reached_by_some_script() {
     let mut reached = BTreeSet::new();
     for path in golden::loan_script_paths().unwrap() {
-        let run = golden::run_script(&path, MismatchAction::Check, |start| Box::new(BookSubject::new(start)));
+        let run =
+            golden::run_script(&path, MismatchAction::ReportError, |start| Box::new(BookSubject::new(start)));
         reached.extend(run.unwrap_or_else(|error| panic!("{error}")).loan_statuses);
     }
     let all = LoanStatus::ALL.iter().map(|status| status.name());
@@ -75,7 +77,8 @@ fn every_status_is_reached_by_some_script() {
     let mut transfers = BTreeSet::new();
     let mut limits = BTreeSet::new();
     for path in golden::transfer_script_paths().unwrap() {
-        let run = golden::run_script(&path, MismatchAction::Check, |start| Box::new(ModelLedger::new(start)));
+        let run =
+            golden::run_script(&path, MismatchAction::ReportError, |start| Box::new(ModelLedger::new(start)));
         let run = run.unwrap_or_else(|error| panic!("{error}"));
         accounts.extend(run.account_statuses);
         transfers.extend(run.transfer_statuses);

@@ -89,32 +89,32 @@ impl Replica {
 
 pub(super) struct Bank {
     pub(super) disk: MemoryDisk,
-    pub(super) retiring: Replica,
-    pub(super) reference: Replica,
+    pub(super) evicting_replica: Replica,
+    pub(super) reference_replica: Replica,
     /// The disbursement of every loan, and every other operation that was sent.
-    pub(super) loans: Vec<LoanOrder>,
-    others: Vec<LoanOrder>,
+    pub(super) disbursements: Vec<LoanOrder>,
+    other_loan_operations: Vec<LoanOrder>,
     /// The confirmation and an assignment of every receivable.
-    claims: Vec<AgreementOrder>,
+    receivable_operations: Vec<AgreementOrder>,
     today: i32,
-    draws: u128,
+    rng_counter: u128,
 }
 
 impl Bank {
     pub(super) fn new(seed: u128, behaviour: Behaviour) -> Self {
         let disk = MemoryDisk::new();
-        let (retiring, reference) =
+        let (evicting_replica, reference_replica) =
             (Replica::open(&disk).unwrap(), Replica::open(&MemoryDisk::new()).unwrap());
-        let (loans, others) = (Vec::new(), Vec::new());
+        let (disbursements, other_loan_operations) = (Vec::new(), Vec::new());
         let mut bank = Self {
             disk,
-            retiring,
-            reference,
-            loans,
-            others,
-            claims: Vec::new(),
+            evicting_replica,
+            reference_replica,
+            disbursements,
+            other_loan_operations,
+            receivable_operations: Vec::new(),
             today: FIRST_DAY,
-            draws: seed << 64,
+            rng_counter: seed << 64,
         };
         bank.apply(&Command::Behave(&behaviour));
         let (cash, code) = (AccountId::new(1), Code::new(1));
@@ -144,20 +144,20 @@ impl Bank {
     }
 
     pub(super) fn below(&mut self, bound: usize) -> usize {
-        self.draws += 1;
-        usize::try_from(hash_of(self.draws)).unwrap() % bound
+        self.rng_counter += 1;
+        usize::try_from(hash_of(self.rng_counter)).unwrap() % bound
     }
 
     /// Returns an unused id. The ids are in no order.
     fn new_id(&mut self) -> u128 {
-        self.draws += 1;
-        u128::from(hash_of(self.draws)) << 32 | (self.draws & 0xffff_ffff) | 1 << 70
+        self.rng_counter += 1;
+        u128::from(hash_of(self.rng_counter)) << 32 | (self.rng_counter & 0xffff_ffff) | 1 << 70
     }
 
     /// Applies a command to both shards, whose replies must be equal.
     pub(super) fn apply(&mut self, command: &Command<'_>) -> Reply {
-        let reply = self.reference.apply(command).unwrap();
-        assert_eq!(self.retiring.apply(command).unwrap(), reply);
+        let reply = self.reference_replica.apply(command).unwrap();
+        assert_eq!(self.evicting_replica.apply(command).unwrap(), reply);
         reply
     }
 
@@ -188,7 +188,7 @@ impl Bank {
             decisions.push(decision(loan_id, account_id));
         }
         self.apply(&Command::Agreements(&AgreementCommand::Orders(decisions).encode()));
-        self.loans.extend_from_slice(&orders);
+        self.disbursements.extend_from_slice(&orders);
         self.send(&LoanCommand::Orders(orders));
     }
 
@@ -209,8 +209,8 @@ impl Bank {
                 orders.push(AgreementOrder { account_id, effective_on: BusinessDate::default(), act });
             }
         }
-        self.claims.extend_from_slice(&orders);
-        orders.extend(self.claims.iter().step_by(37).cloned());
+        self.receivable_operations.extend_from_slice(&orders);
+        orders.extend(self.receivable_operations.iter().step_by(37).cloned());
         self.apply(&Command::Agreements(&AgreementCommand::Orders(orders).encode()));
     }
 
@@ -218,9 +218,10 @@ impl Bank {
     pub(super) fn random_operations(&mut self, count: usize) -> LoanCommand {
         let mut orders = Vec::new();
         for _ in 0..count {
-            let (first, other) = (self.below(self.loans.len()), self.below(self.others.len() + 1));
-            let first = self.loans[first].clone();
-            let other = self.others.get(other).unwrap_or(&first).clone();
+            let (first, other) =
+                (self.below(self.disbursements.len()), self.below(self.other_loan_operations.len() + 1));
+            let first = self.disbursements[first].clone();
+            let other = self.other_loan_operations.get(other).unwrap_or(&first).clone();
             let (id, effective_on) = (self.new_id(), BusinessDate::new(self.today));
             let on = |loan_id, act| LoanOrder { id, loan_id, effective_on, act };
             let (account_id, amount) = (AccountId::ZERO, Amount::new(700));
@@ -241,7 +242,7 @@ impl Bank {
             };
             orders.push(order);
         }
-        self.others.extend_from_slice(&orders);
+        self.other_loan_operations.extend_from_slice(&orders);
         LoanCommand::Orders(orders)
     }
 

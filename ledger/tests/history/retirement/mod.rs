@@ -67,35 +67,43 @@ fn run_random_scenario(seed: u128) {
         bank.close_days(30);
         // Commands arrive while the checkpoint is written, and between the steps of retirement.
         let body = bank.random_operations(30).encode();
-        let expected = bank.reference.apply(&Command::Loans(&body)).unwrap();
+        let expected = bank.reference_replica.apply(&Command::Loans(&body)).unwrap();
         let apply =
             |replica: &mut Replica| assert_eq!(replica.apply(&Command::Loans(&body)).unwrap(), expected);
-        bank.retiring.checkpoint(apply).unwrap();
+        bank.evicting_replica.checkpoint(apply).unwrap();
         if month % 3 == 2 {
             bank.disk.simulate_power_loss(month);
-            bank.retiring = Replica::open(&bank.disk).unwrap();
-            apply(&mut bank.retiring);
+            bank.evicting_replica = Replica::open(&bank.disk).unwrap();
+            apply(&mut bank.evicting_replica);
         }
-        while bank.retiring.shard.run_retirement_step().unwrap() {
+        while bank.evicting_replica.shard.run_retirement_step().unwrap() {
             let operations = bank.random_operations(2);
             bank.send(&operations);
         }
-        let repeated = vec![decision(bank.loans[0].loan_id, borrower(u128::from(month)))];
+        let repeated = vec![decision(bank.disbursements[0].loan_id, borrower(u128::from(month)))];
         bank.apply(&Command::Agreements(&AgreementCommand::Orders(repeated).encode()));
         if month == 7 {
-            assert_same_ledger_state(&bank.retiring.shard, &bank.reference.shard, &bank.loans);
+            assert_same_ledger_state(
+                &bank.evicting_replica.shard,
+                &bank.reference_replica.shard,
+                &bank.disbursements,
+            );
         }
     }
     assert!(
-        retired_record_count(&bank.retiring) > 1_200,
+        retired_record_count(&bank.evicting_replica) > 1_200,
         "only {} loans were retired",
-        retired_record_count(&bank.retiring)
+        retired_record_count(&bank.evicting_replica)
     );
-    assert_eq!(retired_record_count(&bank.reference), 0);
-    let (book, expected) = (bank.retiring.shard.book(), bank.reference.shard.book());
+    assert_eq!(retired_record_count(&bank.reference_replica), 0);
+    let (book, expected) = (bank.evicting_replica.shard.book(), bank.reference_replica.shard.book());
     assert!(book.allocated_record_bytes() < expected.allocated_record_bytes() * 3 / 4);
     assert_eq!(book.loans().audit(book.accounts()), Vec::<String>::new());
-    assert_same_ledger_state(&bank.retiring.shard, &bank.reference.shard, &bank.loans);
+    assert_same_ledger_state(
+        &bank.evicting_replica.shard,
+        &bank.reference_replica.shard,
+        &bank.disbursements,
+    );
     split(&mut bank, if seed.is_multiple_of(2) { Side::Parent } else { Side::Child });
 }
 
@@ -104,21 +112,25 @@ fn split(bank: &mut Bank, side: Side) {
     (0..SLOTS / 2).for_each(|slot| staying.add(slot));
     (SLOTS / 2..SLOTS).for_each(|slot| moving.add(slot));
     let served = if side == Side::Parent { staying } else { moving };
-    for replica in [&mut bank.retiring, &mut bank.reference] {
+    for replica in [&mut bank.evicting_replica, &mut bank.reference_replica] {
         replica.shard.split_loans(&moving, side);
         replica.shard.serve(&served, &served);
     }
     for _ in 0..2 {
         bank.close_days(100);
-        bank.retiring.checkpoint(|_| {}).unwrap();
-        bank.retiring.retire().unwrap();
+        bank.evicting_replica.checkpoint(|_| {}).unwrap();
+        bank.evicting_replica.retire().unwrap();
         let operations = bank.random_operations(60);
         bank.send(&operations);
     }
-    bank.retiring.checkpoint(|_| {}).unwrap();
-    bank.retiring = Replica::open(&bank.disk).unwrap();
-    bank.retiring.shard.serve(&served, &served);
-    assert_same_ledger_state(&bank.retiring.shard, &bank.reference.shard, &bank.loans);
+    bank.evicting_replica.checkpoint(|_| {}).unwrap();
+    bank.evicting_replica = Replica::open(&bank.disk).unwrap();
+    bank.evicting_replica.shard.serve(&served, &served);
+    assert_same_ledger_state(
+        &bank.evicting_replica.shard,
+        &bank.reference_replica.shard,
+        &bank.disbursements,
+    );
 }
 
 #[test]
@@ -132,18 +144,18 @@ fn bank_with_retirable_loans(behaviour: Behaviour) -> Bank {
     let mut bank = Bank::new(9, behaviour);
     bank.lend(700);
     bank.close_days(160);
-    bank.retiring.checkpoint(|_| {}).unwrap();
+    bank.evicting_replica.checkpoint(|_| {}).unwrap();
     bank
 }
 
 #[test]
 fn nothing_is_retired_while_an_earlier_release_may_read_the_checkpoint() {
     let mut bank = bank_with_retirable_loans(Behaviour::new(5));
-    bank.retiring.retire().unwrap();
-    bank.retiring.checkpoint(|_| {}).unwrap();
-    assert_eq!(retired_record_count(&bank.retiring), 0);
+    bank.evicting_replica.retire().unwrap();
+    bank.evicting_replica.checkpoint(|_| {}).unwrap();
+    assert_eq!(retired_record_count(&bank.evicting_replica), 0);
     assert!(
-        bank.retiring
+        bank.evicting_replica
             .store
             .pin_current_generation()
             .pages()
@@ -155,9 +167,9 @@ fn nothing_is_retired_while_an_earlier_release_may_read_the_checkpoint() {
 fn failure_of_any_disk_call_loses_nothing_and_changes_no_status() {
     let mut bank = bank_with_retirable_loans(Behaviour::NEWEST);
     let (image, body) = (bank.disk.durable_copy(), bank.random_operations(12).encode());
-    let (command, applied) = (Command::Loans(&body), bank.reference.shard.applied());
-    let expected = bank.reference.apply(&command).unwrap();
-    let digest = bank.reference.shard.digest();
+    let (command, applied) = (Command::Loans(&body), bank.reference_replica.shard.applied());
+    let expected = bank.reference_replica.apply(&command).unwrap();
+    let digest = bank.reference_replica.shard.digest();
     let run = |replica: &mut Replica| -> TestResult<()> {
         replica.retire()?;
         if replica.shard.applied() == applied {
@@ -166,22 +178,25 @@ fn failure_of_any_disk_call_loses_nothing_and_changes_no_status() {
         assert!(retired_record_count(replica) > 500);
         replica.checkpoint(|_| {})
     };
-    for after in 0_u64.. {
+    for calls_before_fault in 0_u64.. {
         let disk = image.durable_copy();
         let mut replica = Replica::open(&disk).unwrap();
-        let effect = if after.is_multiple_of(2) {
+        let effect = if calls_before_fault.is_multiple_of(2) {
             InjectedFaultEffect::Halt
         } else {
-            InjectedFaultEffect::TornWrite(after)
+            InjectedFaultEffect::TornWrite(calls_before_fault)
         };
-        disk.inject_fault(InjectedFault { call: None, after, effect });
+        disk.inject_fault(InjectedFault { call_kind: None, calls_before_fault, effect });
         let outcome = run(&mut replica);
-        disk.simulate_power_loss(after);
+        disk.simulate_power_loss(calls_before_fault);
         let mut replica = Replica::open(&disk).unwrap();
         run(&mut replica).unwrap();
-        assert_eq!(replica.shard.digest(), digest, "failure at call {after}");
+        assert_eq!(replica.shard.digest(), digest, "failure at call {calls_before_fault}");
         if outcome.is_ok() {
-            assert!(after > 8, "retirement, the late events and the checkpoint all use the disk");
+            assert!(
+                calls_before_fault > 8,
+                "retirement, the late events and the checkpoint all use the disk"
+            );
             break;
         }
     }
@@ -190,9 +205,9 @@ fn failure_of_any_disk_call_loses_nothing_and_changes_no_status() {
 #[test]
 fn corrupt_retired_page_stops_the_shard_and_is_reported_at_the_next_start() {
     let mut bank = bank_with_retirable_loans(Behaviour::NEWEST);
-    bank.retiring.retire().unwrap();
-    bank.retiring.checkpoint(|_| {}).unwrap();
-    let generation = bank.retiring.store.pin_current_generation();
+    bank.evicting_replica.retire().unwrap();
+    bank.evicting_replica.checkpoint(|_| {}).unwrap();
+    let generation = bank.evicting_replica.store.pin_current_generation();
     let pages = Path::new("checkpoint/pages");
     let decisions = PageId { table: Table::DecisionRecords.number(), page: 0 };
     let leaves = generation.pages().map(|(id, _)| id).filter(|id| id.table == Table::RetiredIds.number());
@@ -201,13 +216,13 @@ fn corrupt_retired_page_stops_the_shard_and_is_reported_at_the_next_start() {
     let flip = || offsets.iter().for_each(|offset| assert!(bank.disk.flip_bit(pages, offset + 9, 3)));
     flip();
     let mut replica = Replica::open(&bank.disk).expect("a restart reads no retired page");
-    let retry = LoanCommand::Orders(vec![bank.loans[0].clone()]).encode();
+    let retry = LoanCommand::Orders(vec![bank.disbursements[0].clone()]).encode();
     let error = replica.apply(&Command::Loans(&retry)).unwrap_err();
     assert!(matches!(error.downcast_ref::<LedgerError>(), Some(LedgerError::Stopped(_))), "{error}");
     assert!(Replica::open(&bank.disk).is_err());
     flip();
     let mut replica = Replica::open(&bank.disk).unwrap();
     assert!(!replica.store.corruption_marker().is_set());
-    let expected = bank.reference.apply(&Command::Loans(&retry)).unwrap();
+    let expected = bank.reference_replica.apply(&Command::Loans(&retry)).unwrap();
     assert_eq!(replica.apply(&Command::Loans(&retry)).unwrap(), expected);
 }

@@ -19,41 +19,45 @@ pub(in crate::scenario) fn run(
     progress: &dyn ProgressWatch,
 ) -> LoadResult<RunReport> {
     plan.validate()?;
-    if host.external.is_some() {
+    if host.external_cluster.is_some() {
         let message = "loan scenarios close business days, so they need their own ledger: omit --endpoint";
-        return Err(LoadError::Parameter(message.to_owned()));
+        return Err(LoadError::InvalidParameter(message.to_owned()));
     }
     let site = Deployment::open(plan, host)?;
     let mut report = site.initial_report(plan)?;
-    report.rss_empty_bytes = site.resource_usage().resident;
-    let auto_debit = matches!(plan.scenario, Scenario::DayEnd | Scenario::Shenzhen);
-    let borrowers =
-        Borrowers { seed: plan.seed, base: plan.account_number_offset(), count: plan.loans, auto_debit };
-    let lending = LendingRun { plan, site: &site, borrowers, progress };
+    report.rss_empty_bytes = site.resource_usage().resident_bytes;
+    let auto_debit = matches!(plan.scenario, Scenario::DayEnd | Scenario::CityMonth);
+    let borrowers = Borrowers {
+        seed: plan.seed,
+        number_offset: plan.account_number_offset(),
+        count: plan.loans,
+        auto_debit,
+    };
+    let lending = LendingRun { plan, deployment: &site, borrowers, progress };
     let mut tally = ExpectedLendingState {
-        borrowers: ExpectedLoanTotals::new(borrowers),
-        customers: check::ExpectedLedger::new(background_workload(plan)),
-        next: 0,
+        loan_totals: ExpectedLoanTotals::new(borrowers),
+        background_balances: check::ExpectedLedger::new(background_workload(plan)),
+        next_background_transfer: 0,
     };
     lending.open()?;
     match plan.scenario {
         Scenario::Disburse => lending.measure_disbursements(&mut tally, &mut report)?,
         Scenario::Repay => lending.measure_repayments(&mut tally, &mut report)?,
         Scenario::DayEnd => lending.close_days(&mut tally, &mut report)?,
-        Scenario::Shenzhen => city::run_month(&lending, &mut tally, &mut report)?,
+        Scenario::CityMonth => city::run_month(&lending, &mut tally, &mut report)?,
         Scenario::Transfers
-        | Scenario::Singles
+        | Scenario::SingleTransfers
         | Scenario::Mixed
         | Scenario::Restart
-        | Scenario::Batch
+        | Scenario::PaymentFile
         | Scenario::Receivables
-        | Scenario::Decisions
-        | Scenario::Interest
+        | Scenario::LoanDecisions
+        | Scenario::InterestPosting
         | Scenario::Failover => unreachable!("not a loan scenario"),
     }
     progress.step("check", 1);
-    report.faults = tally.customers.check_accounts(site.target())?;
-    report.faults.extend(tally.borrowers.find_mismatches(site.target())?);
+    report.verification_errors = tally.background_balances.check_accounts(site.target())?;
+    report.verification_errors.extend(tally.loan_totals.find_mismatches(site.target())?);
     finalize_report(&mut report);
     measure_disk(&mut report, site, plan.loans);
     Ok(report)

@@ -49,7 +49,7 @@ pub(crate) struct Arguments {
 }
 
 fn parse_operation(text: &str) -> Result<Operation, ArgumentError> {
-    Operation::from_name(text).ok_or_else(|| ArgumentError::Operation { text: text.to_owned() })
+    Operation::from_name(text).ok_or_else(|| ArgumentError::UnknownOperation { text: text.to_owned() })
 }
 
 /// Runs the command.
@@ -59,19 +59,19 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         .min(AUDIT_LINES_PER_NODE_MAX - 1);
     let date = |day: Option<Day>| day.map(|day| day.to_string()).unwrap_or_default();
     let query = AuditQuery {
-        who: arguments.who.as_ref().map(Principal::to_string).unwrap_or_default(),
-        op: arguments.op.map_or("", Operation::name).to_owned(),
-        from: date(arguments.from),
-        to: date(arguments.to),
-        about: parse_id_or_iban(&arguments.about)
+        principal: arguments.who.as_ref().map(Principal::to_string).unwrap_or_default(),
+        operation: arguments.op.map_or("", Operation::name).to_owned(),
+        earliest_time: date(arguments.from),
+        latest_time: date(arguments.to),
+        subject: parse_id_or_iban(&arguments.about)
             .map_or_else(|_| arguments.about.clone(), |number| number.to_string()),
-        changes: arguments.changes,
+        excludes_reads: arguments.changes,
         // Request one extra line to detect whether there are more.
         limit: limit + 1,
     };
     let AuditResults { mut entries, failed_nodes, has_more } =
         block_on(fetch_audit_lines(&arguments.reach, query, limit))?;
-    entries.sort_by(|left, right| left.at.cmp(&right.at));
+    entries.sort_by(|left, right| left.timestamp.cmp(&right.timestamp));
     let text = if json {
         let lines: Result<Vec<String>, _> = entries.iter().map(serde_json::to_string).collect();
         lines
@@ -103,13 +103,20 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     for (node, reason) in &failed_nodes {
         eprintln!("fen: node {node} is missing from this list: {reason}");
     }
-    Ok(if failed_nodes.is_empty() { Exit::Done } else { Exit::Rejected })
+    Ok(if failed_nodes.is_empty() { Exit::Success } else { Exit::Rejected })
 }
 
 fn format_audit_row(entry: &AuditEntry) -> Vec<String> {
-    let caller = if entry.who.is_empty() { "anonymous" } else { &entry.who };
-    let at = entry.at.get(..19).unwrap_or(&entry.at).replace('T', " ");
-    let rest = [&entry.released_by, &entry.from, &entry.op, &entry.about, &entry.ended, &entry.why];
+    let caller = if entry.principal.is_empty() { "anonymous" } else { &entry.principal };
+    let at = entry.timestamp.get(..19).unwrap_or(&entry.timestamp).replace('T', " ");
+    let rest = [
+        &entry.approved_by,
+        &entry.source_address,
+        &entry.operation,
+        &entry.subject,
+        &entry.outcome,
+        &entry.rejection_reason,
+    ];
     [at, caller.to_owned()].into_iter().chain(rest.into_iter().cloned()).collect()
 }
 
@@ -130,14 +137,14 @@ async fn fetch_audit_lines(
 ) -> Result<AuditResults, Failure> {
     let status = connection.create_client()?.status().await.map_err(client_failure)?;
     let mut results = AuditResults::default();
-    let request = AccessControlRequest::Audit(query);
+    let request = AccessControlRequest::QueryNodeAuditLog(query);
     for node in status.nodes {
         let reply = match connection.probe_client(&node.client_address) {
             Ok(client) => send_request(&client, &request).await,
             Err(error) => Err(client_failure(error)),
         };
         match reply {
-            Ok(AccessReply::Audit(mut reply)) => {
+            Ok(AccessReply::NodeAuditEntries(mut reply)) => {
                 results.has_more |= reply.len() > limit;
                 results.entries.extend(reply.drain(reply.len().saturating_sub(limit)..));
             }

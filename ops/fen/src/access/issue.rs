@@ -54,5 +54,5 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     } else {
         format!("issued a certificate for {principal}, valid for {days} days: --certificates {out_dir}\n")
     })?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }

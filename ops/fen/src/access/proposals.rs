@@ -49,7 +49,7 @@ fn now_ms() -> u64 {
 
 fn fetch_proposals(connection: &ClusterArgs) -> Result<Vec<ProposalView>, Failure> {
     let reply = block_on(async {
-        send_request(&connection.create_client()?, &AccessControlRequest::Proposals).await
+        send_request(&connection.create_client()?, &AccessControlRequest::ListProposals).await
     })?;
     let AccessReply::Proposals(proposals) = reply else { return Err(unexpected_reply()) };
     Ok(proposals)
@@ -66,20 +66,20 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             .map(|view| {
                 let proposal = &view.proposal;
                 serde_json::json!({
-                    "id": proposal.id, "operation": proposal.operation, "text": proposal.text, "by": proposal.by,
-                    "made_at": format_timestamp(proposal.made_at), "expires_at": format_timestamp(proposal.expires_at),
+                    "id": proposal.id, "operation": proposal.operation, "text": proposal.description, "by": proposal.requester,
+                    "made_at": format_timestamp(proposal.created_at_ms), "expires_at": format_timestamp(proposal.expires_at_ms),
                     "state": proposal.status_at(now), "hash": proposal.approval_hash(),
                     "decided_by": proposal.decided_by(), "refusal": proposal.rejection_reason(), "effects": view.effects,
-                    "reason": proposal.reason, "may_release": view.may_release, "may_withdraw": view.may_withdraw,
+                    "reason": proposal.justification, "may_release": view.may_approve, "may_withdraw": view.may_withdraw,
                 })
             })
             .collect();
         print_stdout(&format!("{}\n", serde_json::Value::from(output)))?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     }
     if proposals.is_empty() {
         print_stdout(&translate_line!("cli-proposals-no-proposals-are-awaiting-approval"))?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     }
     let columns = [
         Column::Number(text!("cli-proposals-id")),
@@ -98,15 +98,15 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 || i18n::translate_name(proposal.status_at(now)).to_owned(),
                 |rejection| translate!("cli-common-rejected-rejection", rejection),
             ),
-            proposal.by.to_string(),
-            format_timestamp(proposal.expires_at).get(..16).unwrap_or_default().replace('T', " "),
+            proposal.requester.to_string(),
+            format_timestamp(proposal.expires_at_ms).get(..16).unwrap_or_default().replace('T', " "),
             proposal.operation.clone(),
-            proposal.text.clone(),
+            proposal.description.clone(),
         ]
     };
     let mut output = render_table(&columns, proposals.iter().map(row));
     for view in &proposals {
-        let (id, reason) = (view.proposal.id, &view.proposal.reason);
+        let (id, reason) = (view.proposal.id, &view.proposal.justification);
         if !reason.is_empty() {
             output.extend([translate_paragraph!("cli-proposals-reason-for-proposal", proposal = id, reason)]);
         }
@@ -117,13 +117,14 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         }
     }
     print_stdout(&output)?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Formats a proposal's effects, one per line.
 fn format_effects(effects: &[ProposalEffect]) -> String {
-    let line =
-        |effect: &ProposalEffect| format!("  {}: {} -> {}\n", effect.what, effect.before, effect.after);
+    let line = |effect: &ProposalEffect| {
+        format!("  {}: {} -> {}\n", effect.subject, effect.value_before, effect.value_after)
+    };
     effects.iter().map(line).collect()
 }
 
@@ -133,7 +134,7 @@ pub(crate) fn run_approve(arguments: &ApproveProposalArguments, json: bool) -> R
     if *withdraw {
         return execute_and_print(
             connection,
-            &AccessControlRequest::Withdraw { id: *id },
+            &AccessControlRequest::WithdrawProposal { id: *id },
             &translate!("cli-proposals-proposal-proposal-withdrawn", proposal = id),
             json,
         );
@@ -145,7 +146,7 @@ pub(crate) fn run_approve(arguments: &ApproveProposalArguments, json: bool) -> R
     })?;
     // The hash ensures that the approved proposal is the one shown here, even if something changes in
     // between.
-    let request = AccessControlRequest::Release { id: *id, hash: proposal.approval_hash() };
+    let request = AccessControlRequest::ApproveProposal { id: *id, hash: proposal.approval_hash() };
     let reply = block_on(async { send_request(&connection.create_client()?, &request).await })?;
     let AccessReply::Done { text } = reply else { return Err(unexpected_reply()) };
     print_stdout(&if json {
@@ -155,9 +156,9 @@ pub(crate) fn run_approve(arguments: &ApproveProposalArguments, json: bool) -> R
             "cli-proposals-text-operation-requested-by-by-proposal",
             text,
             operation = proposal.operation,
-            by = proposal.by,
-            proposal = proposal.text
+            by = proposal.requester,
+            proposal = proposal.description
         ) + &format_effects(&changes)
     })?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }

@@ -41,7 +41,7 @@ pub(crate) struct Arguments {
 
 fn parse_currency(code: &str) -> Result<Currency, ArgumentError> {
     let currency = Currency::from_code(&code.to_uppercase());
-    let currency = currency.ok_or_else(|| ArgumentError::AccountCurrency { code: code.to_owned() })?;
+    let currency = currency.ok_or_else(|| ArgumentError::UnknownAccountCurrency { code: code.to_owned() })?;
     match currency.replaced_by() {
         Some(successor) => Err(ArgumentError::ReplacedCurrency { currency, successor }),
         None => Ok(currency),

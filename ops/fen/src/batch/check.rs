@@ -62,5 +62,5 @@ pub(super) fn run(arguments: &Arguments, as_json: bool) -> Result<Exit, Failure>
     bar.finish_and_clear();
     let check = check.map_err(|error| file_failure(path, error))?;
     print_stdout(&if as_json { format_check_json(&check) } else { format_check_text(path, &check) })?;
-    Ok(if check.needs_review() { Exit::Rejected } else { Exit::Done })
+    Ok(if check.needs_review() { Exit::Rejected } else { Exit::Success })
 }

@@ -24,21 +24,21 @@ fn item_errors_json(errors: &[ItemErrorEntry]) -> Vec<Value> {
 
 /// Formats a check result as a JSON object.
 pub(super) fn format_check_json(check: &FileCheckResult) -> String {
-    let (checked, file) = (&check.inspection.checked, &check.inspection.file);
+    let (checked, file) = (&check.inspection.validation_summary, &check.inspection.registry_record);
     let [transfers, disbursements, repayments] = checked.action_counts;
-    let repeated = check.repeats.samples.iter().map(|repeat| {
+    let repeated = check.duplicates.samples.iter().map(|repeat| {
         json!({"position": repeat.position, "id": repeat.id, "amount": format_money(repeat.amount, repeat.ledger),
             "earlier_message_id": repeat.earlier_message_id, "earlier_amount": format_money(repeat.earlier_amount, repeat.ledger),
             "is_paid": repeat.is_paid})
     });
-    let new_items = check.repeats.new_samples.iter().map(
+    let new_items = check.duplicates.new_samples.iter().map(
         |new| json!({"position": new.position, "id": new.id, "amount": format_money(new.amount, new.ledger)}),
     );
     let line = json!({
         "message_id": file.message_id,
         "initiator": file.initiator,
         "format": file.format,
-        "items": checked.items,
+        "items": checked.item_count,
         "transfers": transfers,
         "disbursements": disbursements,
         "repayments": repayments,
@@ -46,13 +46,13 @@ pub(super) fn format_check_json(check: &FileCheckResult) -> String {
         "currency": currency_code(file.ledger.get()),
         "needs_release": file.needs_release,
         "first_on": format_day_number_as_date(file.first_on.get()),
-        "faults": checked.errors,
-        "ids_twice": checked.duplicates.len(),
-        "named": item_errors_json(&checked.listed_errors),
-        "moved": rescheduled_items_json(&check.rescheduled),
-        "repeats": check.repeats.count,
+        "faults": checked.invalid_item_count,
+        "ids_twice": checked.duplicate_hashes.len(),
+        "named": item_errors_json(&checked.error_samples),
+        "moved": rescheduled_items_json(&check.rescheduled_items),
+        "repeats": check.duplicates.count,
         "repeated": repeated.collect::<Vec<Value>>(),
-        "new": check.repeats.new_count,
+        "new": check.duplicates.new_count,
         "new_items": new_items.collect::<Vec<Value>>(),
         "refusals": check.rejections.count,
         "refused": item_errors_json(&check.rejections.examples),
@@ -66,14 +66,15 @@ pub(super) fn format_check_json(check: &FileCheckResult) -> String {
 pub(super) fn rescheduled_items_json(moved: &[RescheduledItems]) -> Value {
     let one = |moved: &RescheduledItems| {
         json!({"stated": moved.requested_on.to_string(), "booked_on": moved.booked_on.map(|day| day.to_string()),
-            "items": moved.items, "why": moved.reason.name()})
+            "items": moved.item_count, "why": moved.reason.name()})
     };
     moved.iter().map(one).collect()
 }
 
 /// Formats a check result as text.
 pub(super) fn format_check_text(path: &Path, check: &FileCheckResult) -> String {
-    let (checked, file, today) = (&check.inspection.checked, &check.inspection.file, check.today);
+    let (checked, file, today) =
+        (&check.inspection.validation_summary, &check.inspection.registry_record, check.today);
     let [transfers, disbursements, repayments] = checked.action_counts;
     let sums: Vec<String> =
         checked.formatted_totals().map(|(sum, currency)| format!("{} {currency}", decimal(&sum))).collect();
@@ -82,7 +83,7 @@ pub(super) fn format_check_text(path: &Path, check: &FileCheckResult) -> String 
         path = path.display(),
         format = file.format,
         message_id = file.message_id,
-        items = count(checked.items),
+        items = count(checked.item_count),
         transfers = count(transfers),
         disbursements = count(disbursements),
         repayments = count(repayments),
@@ -105,18 +106,18 @@ pub(super) fn format_check_text(path: &Path, check: &FileCheckResult) -> String 
     if let Some(day) =
         format_day_number_as_date(file.first_on.get()).filter(|_| file.first_on.get() > today.number())
     {
-        let requested = checked.first_on.unwrap_or(today);
+        let requested = checked.first_execution_date.unwrap_or(today);
         let reason = if requested <= today { text!("cli-batch-cut-off-has-passed-or-today") } else { "" };
         push_line(&translate!("cli-batch-its-first-items-are-due-on", day, reason));
     }
-    for line in rescheduled_item_lines(&check.inspection, &check.rescheduled) {
+    for line in rescheduled_item_lines(&check.inspection, &check.rescheduled_items) {
         push_line(&line);
     }
     append_item_errors(
         &mut push_line,
-        checked.errors,
+        checked.invalid_item_count,
         text!("cli-batch-would-be-rejected-as-invalid"),
-        &checked.listed_errors,
+        &checked.error_samples,
     );
     append_item_errors(
         &mut push_line,
@@ -124,11 +125,14 @@ pub(super) fn format_check_text(path: &Path, check: &FileCheckResult) -> String 
         text!("cli-batch-would-be-rejected-by-ledger"),
         &check.rejections.examples,
     );
-    if !checked.duplicates.is_empty() {
-        push_line(&translate!("cli-batch-ids-occur-more-than-once", duplicates = checked.duplicates.len()));
+    if !checked.duplicate_hashes.is_empty() {
+        push_line(&translate!(
+            "cli-batch-ids-occur-more-than-once",
+            duplicates = checked.duplicate_hashes.len()
+        ));
     }
-    if check.repeats.count > 0 {
-        push_line(&format_duplicate_payments(&check.repeats));
+    if check.duplicates.count > 0 {
+        push_line(&format_duplicate_payments(&check.duplicates));
         push_line(text!("cli-batch-fen-batch-submit-holds-file"));
     }
     if !check.needs_review() {
@@ -179,7 +183,7 @@ pub(super) fn format_duplicate_payments(repeats: &DuplicateReport) -> String {
         );
     }
     append_unlisted_count(&mut out, repeats.count, repeats.samples.len());
-    if repeats.changed > 0 {
+    if repeats.changed_amount_count > 0 {
         out.push_str("\n  ");
         out.push_str(text!("cli-batch-to-correct-amount"));
     }
@@ -252,7 +256,7 @@ pub(super) fn format_skipped_duplicates(repeats: &DuplicateReport) -> String {
         plural(repeats.count, text!("cli-batch-item-is-skipped"), text!("cli-batch-items-are-skipped"));
     let mut out = format!("{} {}", count(repeats.count), skipped);
     out.extend(repeats.samples.iter().filter(|repeat| repeat.is_changed()).map(format_changed_amount));
-    if repeats.changed > 0 {
+    if repeats.changed_amount_count > 0 {
         out = format!("{out}\n  {}", text!("cli-batch-to-correct-amount"));
     }
     format!("{out}\n{}\n", format_new_items(repeats))
@@ -260,24 +264,24 @@ pub(super) fn format_skipped_duplicates(repeats: &DuplicateReport) -> String {
 
 fn rescheduled_item_lines(validated: &FileInspection, moved: &[RescheduledItems]) -> Vec<String> {
     let mut lines = Vec::new();
-    if let Some(day) = validated.starts_on {
+    if let Some(day) = validated.initial_business_date {
         lines.push(translate!("cli-batch-ledger-has-no-business-date-yet", day));
     }
     lines.extend(moved.iter().map(|moved| {
-        let (items, specified) = (count(moved.items), moved.requested_on);
+        let (items, specified) = (count(moved.item_count), moved.requested_on);
         let reason = match moved.reason {
             DateShiftReason::Past => text!("cli-batch-that-day-is-in-past"),
             DateShiftReason::CutOff => text!("cli-batch-cut-off-of-that-day-has-passed"),
             DateShiftReason::NonBusinessDay => text!("cli-batch-that-day-is-not-business-day"),
         };
         match moved.booked_on {
-            Some(day) if moved.items == 1 => {
+            Some(day) if moved.item_count == 1 => {
                 translate!("cli-batch-item-for-will-be-booked-on-instead", items, specified, day, reason)
             }
             Some(day) => {
                 translate!("cli-batch-items-for-will-be-booked-on-instead", items, specified, day, reason)
             }
-            None if moved.items == 1 => {
+            None if moved.item_count == 1 => {
                 translate!("cli-batch-item-for-will-be-rejected", items, specified, reason)
             }
             None => translate!("cli-batch-items-for-will-be-rejected", items, specified, reason),

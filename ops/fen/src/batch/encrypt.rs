@@ -58,5 +58,5 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             newly_encrypted = count(newly_encrypted)
         )
     })?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }

@@ -58,16 +58,16 @@ pub(super) fn print_erasure_result(
     not_found_message: &str,
     json: bool,
 ) -> Result<Exit, Failure> {
-    if !erased.missing.is_empty() {
-        let missing = erased.missing.join("; ");
+    if !erased.unerased_nodes.is_empty() {
+        let missing = erased.unerased_nodes.join("; ");
         return Err(Failure::unreachable(translate!("cli-batch-not-erased-on-every-node", missing))
             .with_help(text!("cli-batch-node-that-was-down-erases-it-when")));
     }
-    let text = match (json, erased.existed) {
-        (true, _) => format!("{}\n", serde_json::json!({field: name, "erased": erased.existed})),
+    let text = match (json, erased.had_texts) {
+        (true, _) => format!("{}\n", serde_json::json!({field: name, "erased": erased.had_texts})),
         (false, true) => translate_line!("cli-batch-erased"),
         (false, false) => not_found_message.to_owned() + "\n",
     };
     print_stdout(&text)?;
-    Ok(if erased.existed { Exit::Done } else { Exit::Rejected })
+    Ok(if erased.had_texts { Exit::Success } else { Exit::Rejected })
 }

@@ -47,7 +47,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         return Err(Failure::usage(text!("cli-batch-end-to-end-id-does-not-identify")));
     }
     let id = FileIds::from_key(entry.file.key).item_id(&item, 0);
-    let found = bank.books.transfer(TransferId::new(id))?;
+    let found = bank.ledger.transfer(TransferId::new(id))?;
     let loan = found.as_ref().and_then(|transfer| Some((loan_posting(transfer)?, transfer.user_data_128)));
     let text = if json {
         let (event, loan_id) = loan.unzip();
@@ -80,7 +80,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         format!("{}  {description}", Uuid::from_u128(id))
     };
     print_stdout(&text)?;
-    Ok(if found.is_some() { Exit::Done } else { Exit::Rejected })
+    Ok(if found.is_some() { Exit::Success } else { Exit::Rejected })
 }
 
 fn transfer_text(transfer: &Transfer) -> String {

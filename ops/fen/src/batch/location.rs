@@ -27,20 +27,20 @@ pub(crate) struct PaymentFilesLocation {
 
 /// A ledger connection and its directory of payment files.
 pub(crate) struct LedgerWithPaymentFiles {
-    pub(crate) books: Arc<dyn Connection>,
+    pub(crate) ledger: Arc<dyn Connection>,
     directory: PathBuf,
     /// The command-line arguments that identify the ledger, for commands printed for copy and paste.
-    pub(crate) arguments: String,
+    pub(crate) ledger_cli_arguments: String,
 }
 
 impl LedgerWithPaymentFiles {
     /// Pairs a ledger with the payment files in its data directory, or in the default directory.
-    pub(crate) fn with_default_directory(books: Arc<dyn Connection>, data: Option<&Path>) -> Self {
+    pub(crate) fn with_default_directory(ledger: Arc<dyn Connection>, data: Option<&Path>) -> Self {
         let directory = data.map_or_else(
             || PathBuf::from(DEFAULT_PAYMENT_FILES_DIR),
             |data| data.join(DEFAULT_PAYMENT_FILES_DIR),
         );
-        Self { books, directory, arguments: String::new() }
+        Self { ledger, directory, ledger_cli_arguments: String::new() }
     }
 
     /// Returns the directory of payment files.
@@ -50,7 +50,7 @@ impl LedgerWithPaymentFiles {
 
     /// Returns the interface for operations on the payment files.
     pub(crate) fn payment_files(&self) -> files::PaymentFiles<'_> {
-        files::PaymentFiles::new(&*self.books, &self.directory)
+        files::PaymentFiles::new(&*self.ledger, &self.directory)
     }
 }
 
@@ -61,7 +61,7 @@ impl LedgerArguments {
     ) -> Result<(Arc<dyn Connection>, RemittanceStore), Failure> {
         let bank = LedgerWithPaymentFiles::with_default_directory(self.open()?, self.data_directory());
         let texts = bank.payment_files().remittance_store();
-        Ok((bank.books, texts))
+        Ok((bank.ledger, texts))
     }
 
     /// Opens an existing ledger with its payment files.
@@ -118,8 +118,8 @@ impl PaymentFilesLocation {
             .map(|files| format!(" --files {}", shell_quote(&files.display().to_string())));
         Ok(LedgerWithPaymentFiles {
             directory: self.files.clone().unwrap_or(default_bank.directory),
-            arguments: self.at.to_shell_arguments() + &files_argument.unwrap_or_default(),
-            books: default_bank.books,
+            ledger_cli_arguments: self.at.to_shell_arguments() + &files_argument.unwrap_or_default(),
+            ledger: default_bank.ledger,
         })
     }
 }

@@ -154,7 +154,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             } else {
                 table_text(found, business_date, &mut texts)
             })?;
-            Ok(Exit::Done)
+            Ok(Exit::Success)
         }
         StandingInstructionCommand::Cancel { name, by, location } => {
             let status = location.open_existing()?.payment_files().cancel_standing_instruction(name, by);
@@ -174,7 +174,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             } else {
                 translate_line!("cli-batch-name-cancelled", name)
             })?;
-            Ok(Exit::Done)
+            Ok(Exit::Success)
         }
         StandingInstructionCommand::Erase { name, location } => {
             let erased = location
@@ -197,10 +197,10 @@ fn create(arguments: &CreateInstructionArguments, json: bool) -> Result<Exit, Fa
     let processing_rules = load_processing_rules(arguments.rules.as_deref())?;
     let bank = arguments.location.open()?;
     let recurring = Recurrence {
-        every: arguments.every,
-        from: arguments.from,
-        until: arguments.until,
-        by: arguments.by.clone(),
+        interval: arguments.every,
+        start_date: arguments.from,
+        end_date: arguments.until,
+        created_by: arguments.by.clone(),
     };
     let bar = ProgressBar::hidden();
     let on_step = |step: FileProgressEvent<'_>| show_progress(&bar, step);
@@ -229,12 +229,12 @@ fn create(arguments: &CreateInstructionArguments, json: bool) -> Result<Exit, Fa
         text
     };
     print_stdout(&text)?;
-    Ok(if summary.rejected.is_empty() { Exit::Done } else { Exit::Rejected })
+    Ok(if summary.rejected.is_empty() { Exit::Success } else { Exit::Rejected })
 }
 
 /// Returns the payer's remittance information or reference.
 fn remittance_text(instruction: &Instruction, texts: &mut RemittanceStore) -> String {
-    let payer_texts = texts.remittance_for_instruction(&instruction.name).unwrap_or_default().texts;
+    let payer_texts = texts.remittance_for_instruction(&instruction.name).unwrap_or_default().payer_texts;
     if payer_texts.remittance.is_empty() { payer_texts.reference } else { payer_texts.remittance.join(" ") }
 }
 

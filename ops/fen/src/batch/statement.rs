@@ -91,8 +91,8 @@ pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
         return Err(Failure::rejected(translate!("cli-batch-from-has-not-come-bank-day-is", from, today)));
     }
     let mut context = StatementContext { today, payment_details: bank.payment_files().remittance_store() };
-    let mut pages = |after: Option<&str>| Ok(bank.books.statement(request, after.map(str::to_owned))?);
-    let request = StatementRequest { kind, days: (from, to), created: &utc_now() };
+    let mut pages = |after: Option<&str>| Ok(bank.ledger.statement(request, after.map(str::to_owned))?);
+    let request = StatementRequest { kind, period: (from, to), created_at: &utc_now() };
     write_atomically(arguments.out.as_deref(), |out| {
         statement::write_with_context(out, &request, &mut context, &mut pages).map_err(|error| match error {
             StatementError::NotFound => Failure::not_found(translate!(
@@ -106,5 +106,5 @@ pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
             }
         })
     })?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }

@@ -67,8 +67,8 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let registered = registered.map_err(|error| {
         let is_all_known = matches!(&error, PaymentFilesError::Store(FileStoreError::Rejected(error)) if error.reason == Reason::Duplicate);
         let check = is_all_known.then(|| files.dry_run(path, &processing_rules, message_id.as_deref()).ok()).flatten();
-        let changed = check.map(|check| check.repeats).filter(|repeats| repeats.changed > 0);
-        changed.map_or(error, PaymentFilesError::Repeats)
+        let changed = check.map(|check| check.duplicates).filter(|repeats| repeats.changed_amount_count > 0);
+        changed.map_or(error, PaymentFilesError::DuplicatePayments)
     });
     let registered = match registered {
         Ok(registered) => registered,
@@ -89,33 +89,33 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             return Err(file_failure(path, error));
         }
     };
-    let (validated, moved) = (&registered.inspection, &registered.rescheduled);
-    if registered.is_new && !json && (!moved.is_empty() || validated.starts_on.is_some()) {
+    let (validated, moved) = (&registered.inspection, &registered.rescheduled_items);
+    if registered.is_new && !json && (!moved.is_empty() || validated.initial_business_date.is_some()) {
         print_stdout(&format_rescheduled_items(validated, moved))?;
     }
-    if registered.skipped.new_count > 0 && !json {
-        print_stdout(&format_skipped_duplicates(&registered.skipped))?;
+    if registered.skipped_duplicates.new_count > 0 && !json {
+        print_stdout(&format_skipped_duplicates(&registered.skipped_duplicates))?;
     }
     let mut exit = execute_file(
         &bank,
-        &registered.entry,
+        &registered.registry_entry,
         json,
         registered.is_new.then(|| rescheduled_items_json(moved)),
     )?;
     // Items skipped as already paid do not count as rejections, but a changed amount needs attention.
     let only_skipped_repeats = || {
-        registered.skipped.changed == 0
+        registered.skipped_duplicates.changed_amount_count == 0
             && files
-                .reload_entry(&registered.entry)
-                .is_ok_and(|current| current.progress.refused == registered.skipped.count)
+                .reload_entry(&registered.registry_entry)
+                .is_ok_and(|current| current.progress.refused == registered.skipped_duplicates.count)
     };
-    if exit == Exit::Rejected && registered.skipped.count > 0 && only_skipped_repeats() {
-        exit = Exit::Done;
+    if exit == Exit::Rejected && registered.skipped_duplicates.count > 0 && only_skipped_repeats() {
+        exit = Exit::Success;
     }
     if let Some(report) = &arguments.report {
         let entry = files
-            .reload_entry(&registered.entry)
-            .map_err(|error| registered_file_failure(&registered.entry, error))?;
+            .reload_entry(&registered.registry_entry)
+            .map_err(|error| registered_file_failure(&registered.registry_entry, error))?;
         write_result(&bank, &entry, ResultFormat::StatusReport, Some(report))?;
     }
     Ok(exit)
@@ -135,8 +135,8 @@ pub(super) fn duplicate_payments_error(repeats: &DuplicateReport) -> FileError {
 /// earlier files.
 fn file_rejection(error: &PaymentFilesError) -> Option<FileError> {
     match error {
-        PaymentFilesError::Repeats(repeats) => Some(duplicate_payments_error(repeats)),
-        PaymentFilesError::Stopped(error) => Some(
+        PaymentFilesError::DuplicatePayments(repeats) => Some(duplicate_payments_error(repeats)),
+        PaymentFilesError::RunInterrupted(error) => Some(
             FileError::with_reason(
                 Reason::Narrative,
                 "",
@@ -146,7 +146,7 @@ fn file_rejection(error: &PaymentFilesError) -> Option<FileError> {
         ),
         PaymentFilesError::Store(_)
         | PaymentFilesError::Rejected(_)
-        | PaymentFilesError::Unknown
+        | PaymentFilesError::FileNotFound
         | PaymentFilesError::Ledger(_)
         | PaymentFilesError::Write(_) => None,
     }

@@ -29,7 +29,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         years: arguments.years.unwrap_or(defaults.years),
         loans: arguments.loans.unwrap_or(defaults.loans),
         has_random_ids: arguments.ids == TransferIdScheme::Random,
-        data: arguments.data.clone(),
+        data_dir: arguments.data.clone(),
     };
     let bar = StepProgress::default();
     let report = aging::run(&plan, &bar);
@@ -42,5 +42,5 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     } else {
         print_stdout(&report.to_string())?;
     }
-    Ok(if report.verified { Exit::Done } else { Exit::Rejected })
+    Ok(if report.verified { Exit::Success } else { Exit::Rejected })
 }

@@ -17,14 +17,14 @@ pub(super) fn run(arguments: &Arguments, program: &Path, json: bool) -> Result<E
         return Err(Failure::usage("`overload` accepts only --batch, --duration and --data"));
     }
     let plan = OverloadPlan {
-        batch: arguments.batch.unwrap_or(100),
+        batch_size: arguments.batch.unwrap_or(100),
         duration: Duration::from_secs(arguments.duration.unwrap_or(10)),
-        data: arguments.data.as_deref(),
+        data_dir: arguments.data.as_deref(),
     };
     let bar = StepProgress::default();
     let report = overload::run(&plan, program, &bar);
     bar.clear_progress_bar();
     let report = report.map_err(|error| load_error_to_failure(&error))?;
     print_stdout(&if json { format!("{}\n", serde_json::json!(report)) } else { report.to_string() })?;
-    Ok(if report.verified { Exit::Done } else { Exit::Rejected })
+    Ok(if report.verified { Exit::Success } else { Exit::Rejected })
 }

@@ -114,20 +114,26 @@ fn build_scale_plan(arguments: &Arguments) -> ScalePlan {
     let defaults = ScalePlan::for_workload(workload, nodes);
     ScalePlan {
         method: match options.method {
-            Some(ScaleMeasurementMethod::Accounting) => ScaleMethod::Accounting,
-            Some(ScaleMeasurementMethod::Capped) => ScaleMethod::Capped,
+            Some(ScaleMeasurementMethod::Accounting) => ScaleMethod::UsagePerOperation,
+            Some(ScaleMeasurementMethod::Capped) => ScaleMethod::RateUnderCpuQuota,
             None | Some(ScaleMeasurementMethod::Both) => ScaleMethod::Both,
         },
-        cap: if options.cap == Some(CpuCapMethod::Pause) { CapMechanism::Pause } else { CapMechanism::Auto },
-        accounts: arguments.accounts.unwrap_or(defaults.accounts),
-        batch: arguments.batch.unwrap_or(defaults.batch),
-        rate: arguments.rate.unwrap_or(defaults.rate),
+        cpu_cap_mechanism: if options.cap == Some(CpuCapMethod::Pause) {
+            CapMechanism::PauseWithSigstop
+        } else {
+            CapMechanism::Auto
+        },
+        accounts_per_shard: arguments.accounts.unwrap_or(defaults.accounts_per_shard),
+        batch_size: arguments.batch.unwrap_or(defaults.batch_size),
+        shard_commands_per_second: arguments.rate.unwrap_or(defaults.shard_commands_per_second),
         duration: arguments.duration.map_or(defaults.duration, Duration::from_secs),
-        quota_percent: options.quota.unwrap_or(defaults.quota_percent),
+        cpu_quota_percent: options.quota.unwrap_or(defaults.cpu_quota_percent),
         p99_max: options.p99_ms.map_or(defaults.p99_max, Duration::from_millis),
-        is_bulk: options.priority.map_or(defaults.is_bulk, |priority| priority == PriorityName::Bulk),
+        uses_bulk_priority: options
+            .priority
+            .map_or(defaults.uses_bulk_priority, |priority| priority == PriorityName::Bulk),
         seed: arguments.seed,
-        data: arguments.data.clone(),
+        data_dir: arguments.data.clone(),
         ..defaults
     }
 }
@@ -150,5 +156,5 @@ pub(super) fn run(arguments: &Arguments, program: &Path, json: bool) -> Result<E
         print_stdout(&report.to_string())?;
     }
     write_html_report(arguments.report.as_deref(), || report.render_html_page())?;
-    Ok(if report.verified { Exit::Done } else { Exit::Rejected })
+    Ok(if report.verified { Exit::Success } else { Exit::Rejected })
 }

@@ -43,9 +43,9 @@ pub(super) fn show_restorable_time_range(options: &LogArchiveArguments, json: bo
     let text = if json {
         let ranges = ranges.iter().map(|(from, until)| json!({"from": from, "until": until}));
         let output = json!({
-            "moments": ranges.collect::<Vec<_>>(), "files": span.files, "bytes": span.bytes,
-            "old_files": span.old_files, "old_bytes": span.old_bytes, "removed": span.is_removed, "damaged": span.corrupt,
-            "diverged": span.diverged,
+            "moments": ranges.collect::<Vec<_>>(), "files": span.archive_file_count, "bytes": span.archive_bytes,
+            "old_files": span.obsolete_file_count, "old_bytes": span.obsolete_bytes, "removed": span.removed_obsolete_files, "damaged": span.corrupt_files,
+            "diverged": span.diverged_groups,
         });
         format!("{output}\n")
     } else {
@@ -59,36 +59,36 @@ pub(super) fn show_restorable_time_range(options: &LogArchiveArguments, json: bo
         let files = |files: u64| format!("{} {}", count(files), plural(files, "file", "files"));
         line(format_args!(
             "{} of archived logs, {} MiB",
-            files(span.files),
-            count(span.bytes.div_ceil(1 << 20))
+            files(span.archive_file_count),
+            count(span.archive_bytes.div_ceil(1 << 20))
         ));
-        let disposition = match (options.remove, span.is_removed) {
+        let disposition = match (options.remove, span.removed_obsolete_files) {
             (_, true) => "were removed",
             (true, false) => "were kept, because the archive fails verification",
             (false, false) => "can be deleted with --remove",
         };
-        if span.old_files > 0 {
-            let mib = count(span.old_bytes.div_ceil(1 << 20));
+        if span.obsolete_file_count > 0 {
+            let mib = count(span.obsolete_bytes.div_ceil(1 << 20));
             line(format_args!(
                 "  {}, {mib} MiB, older than every backup, {disposition}",
-                files(span.old_files)
+                files(span.obsolete_file_count)
             ));
         }
         text
     };
     print_stdout(&text)?;
-    if let Some(group) = span.diverged.first() {
+    if let Some(group) = span.diverged_groups.first() {
         return Err(Failure::rejected(format!(
             "{}: the cluster's log has diverged from this archive, so its later changes are not archived",
             fen_api::cluster_status::name(*group)
         ))
         .with_help("start a new archive and take a backup: ops/runbooks/FenArchiveBehind.md"));
     }
-    match span.corrupt.first() {
+    match span.corrupt_files.first() {
         None => Ok(()),
         Some(first) => Err(Failure::rejected(format!(
             "corrupt files: {}; the first is {first}",
-            count(span.corrupt.len() as u64)
+            count(span.corrupt_files.len() as u64)
         ))
         .with_help("take a backup now: every point in time after it will be restorable again")),
     }

@@ -102,21 +102,21 @@ pub(super) struct ClusterRestoreArguments {
 
 /// Returns the requested point in time and the location of the log archive.
 fn restore_target(until: &str, archive: Option<&Path>, configs: &[Config]) -> Result<RestorePoint, Failure> {
-    let nanoseconds =
+    let target_time_ns =
         RestorePoint::parse_time(until).map_err(|reason| Failure::usage(format!("--until: {reason}")))?;
     let configured = configs.iter().find_map(|config| config.archive.as_ref());
     let archive = archive.or(configured.map(|archive| archive.directory.as_path()));
     let archive = archive.ok_or_else(|| {
         Failure::usage("--until needs the log archive: name its directory with --archive".to_owned())
     })?;
-    Ok(RestorePoint { nanoseconds, archive: archive.to_owned() })
+    Ok(RestorePoint { target_time_ns, log_archive_path: archive.to_owned() })
 }
 
 pub(super) fn backup_error(error: BackupError) -> Failure {
     match error {
         BackupError::Client(error) => client_failure(error),
         BackupError::File { .. } => Failure::unreachable(error.to_string()),
-        BackupError::Rejected(reason) => Failure::rejected(reason),
+        BackupError::InvalidRequest(reason) => Failure::rejected(reason),
         BackupError::Corrupt(_) => Failure::rejected(error).with_help(
             "fen cluster backup --check copies it again while the cluster runs; otherwise use another backup or copy",
         ),
@@ -140,7 +140,7 @@ async fn notify_nodes_of_backup(reach: &ClusterArgs, is_checked: bool) -> Result
 pub(super) fn back_up(options: &ClusterBackupArguments, json: bool) -> Result<(), Failure> {
     let bar = progress::bytes_progress_bar("backup", 0);
     let on_progress = |progress: BackupProgress| {
-        bar.set_length(progress.bytes);
+        bar.set_length(progress.bytes_total);
         bar.set_position(progress.bytes_done);
     };
     let backup_dir = options.keys.backup_dir(&options.folder)?;
@@ -152,32 +152,41 @@ pub(super) fn back_up(options: &ClusterBackupArguments, json: bool) -> Result<()
     })?;
     bar.finish_and_clear();
     // Corrupt files of earlier backups are reported below and do not affect this backup.
-    let is_verified = result.is_checked && result.errors.is_empty();
+    let is_verified = result.is_cross_shard_checked && result.shard_inconsistencies.is_empty();
     let notified = block_on(notify_nodes_of_backup(&options.reach, is_verified));
     if let Err(error) = notified {
         eprintln!("fen: the backup is complete, but no node could be notified: {error}");
     }
-    let BackupOutcome { name, progress, is_checked, errors, corrupt_files: corrupt } = result;
+    let BackupOutcome {
+        manifest_name,
+        progress,
+        is_cross_shard_checked,
+        shard_inconsistencies,
+        corrupt_files: corrupt,
+    } = result;
     print_stdout(&if json {
-        let is_consistent = is_checked && errors.is_empty();
+        let is_consistent = is_cross_shard_checked && shard_inconsistencies.is_empty();
         format!(
             "{}\n",
             json!({
-                "backup": name, "bytes": progress.bytes, "bytes_fetched": progress.bytes_fetched,
-                "checked": is_consistent, "faults": errors, "damaged": corrupt,
+                "backup": manifest_name, "bytes": progress.bytes_total, "bytes_fetched": progress.bytes_fetched,
+                "checked": is_consistent, "faults": shard_inconsistencies, "damaged": corrupt,
             })
         )
     } else {
         let mib = |bytes: u64| bytes.div_ceil(1 << 20);
-        let checked =
-            if is_checked { "" } else { "; NOT CHECKED: a node of an earlier release leads a shard" };
+        let checked = if is_cross_shard_checked {
+            ""
+        } else {
+            "; NOT CHECKED: a node of an earlier release leads a shard"
+        };
         format!(
-            "{name}: {} MiB, of which {} MiB were new{checked}\n",
-            mib(progress.bytes),
+            "{manifest_name}: {} MiB, of which {} MiB were new{checked}\n",
+            mib(progress.bytes_total),
             mib(progress.bytes_fetched)
         )
     })?;
-    if errors.is_empty() && !corrupt.is_empty() {
+    if shard_inconsistencies.is_empty() && !corrupt.is_empty() {
         return Err(Failure::rejected(format!(
             "this backup is complete, but {} {} of earlier backups {} corrupt or missing; the first is {}",
             corrupt.len(),
@@ -190,12 +199,12 @@ pub(super) fn back_up(options: &ClusterBackupArguments, json: bool) -> Result<()
              need them; also check the disk",
         ));
     }
-    if errors.is_empty() {
+    if shard_inconsistencies.is_empty() {
         return Ok(());
     }
     Err(Failure::rejected(format!(
         "the backup is complete, but the ledger is inconsistent: {}",
-        errors.join("; ")
+        shard_inconsistencies.join("; ")
     ))
     .with_help(
         "fen verify --endpoint lists the transfers and the remedy; keep the earlier backups until then",
@@ -208,7 +217,7 @@ pub(super) fn restore(options: &ClusterRestoreArguments, json: bool) -> Result<(
     let configs = configs.map_err(Failure::usage)?;
     let bar = progress::bytes_progress_bar("restore", 0);
     let on_progress = |progress: BackupProgress| {
-        bar.set_length(progress.bytes);
+        bar.set_length(progress.bytes_total);
         bar.set_position(progress.bytes_done);
     };
     let target =
@@ -222,28 +231,28 @@ pub(super) fn restore(options: &ClusterRestoreArguments, json: bool) -> Result<(
         None => backup::restore(backup_dir, name, &configs, options.node, &on_progress),
     };
     let restored = restored.map_err(backup_error)?;
-    let until = target.map(|target| RestorePoint::format_time(target.nanoseconds));
+    let until = target.map(|target| RestorePoint::format_time(target.target_time_ns));
     bar.finish_and_clear();
     if until.is_none() && !json {
         eprintln!("fen: a backup has no keys to customers' names: restore them with fen customer restore");
     }
     print_stdout(&if json {
-        let (backup, from) = (restored.backup, restored.from_cluster);
+        let (backup, from) = (restored.backup_name, restored.source_cluster_id);
         format!(
             "{}\n",
             json!({
-                "backup": backup, "from": from, "shards": restored.shards, "nodes": restored.nodes, "until": until,
+                "backup": backup, "from": from, "shards": restored.shard_count, "nodes": restored.restored_nodes, "until": until,
             })
         )
     } else {
         format!(
             "{}{} of cluster {}: {} {}, on nodes {:?}; start them now: fen start --config ...\n",
-            restored.backup,
+            restored.backup_name,
             until.map_or(String::new(), |until| format!(", restored to {until},")),
-            restored.from_cluster,
-            restored.shards,
-            plural(u64::try_from(restored.shards).unwrap_or(u64::MAX), "shard", "shards"),
-            restored.nodes
+            restored.source_cluster_id,
+            restored.shard_count,
+            plural(u64::try_from(restored.shard_count).unwrap_or(u64::MAX), "shard", "shards"),
+            restored.restored_nodes
         )
     })
 }

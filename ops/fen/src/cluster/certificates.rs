@@ -72,14 +72,14 @@ pub(super) fn run_issue(options: &IssueCertificateArguments, json: bool) -> Resu
     let configs = configs.map_err(Failure::usage)?;
     let authority = CaDirectory::open_or_create(&options.authority).map_err(ca_failure)?;
     let mut lines = Vec::new();
-    if authority.is_new {
+    if authority.is_newly_generated {
         let dir = options.authority.display();
         lines.push(format!("created a new CA in {dir}; keep {dir}/authority.key off the nodes"));
     }
     for config in &configs {
         authority.issue_node_certificate(config, options.days).map_err(ca_failure)?;
         let file = config.security.certificate.as_deref().unwrap_or(&options.authority);
-        lines.push(format!("node {}: {}, for {} days", config.node, file.display(), options.days));
+        lines.push(format!("node {}: {}, for {} days", config.node_id, file.display(), options.days));
     }
     for node in &options.nodes {
         let dir = Path::new("nodes");
@@ -94,9 +94,12 @@ pub(super) fn run_issue(options: &IssueCertificateArguments, json: bool) -> Resu
         lines.push(format!("client {name}: --certificates {name}, for {} days", options.days));
     }
     let nodes: Vec<u64> =
-        configs.iter().map(|config| config.node).chain(options.nodes.iter().copied()).collect();
+        configs.iter().map(|config| config.node_id).chain(options.nodes.iter().copied()).collect();
     print_stdout(&if json {
-        format!("{}\n", json!({"nodes": nodes, "clients": options.client, "new_authority": authority.is_new}))
+        format!(
+            "{}\n",
+            json!({"nodes": nodes, "clients": options.client, "new_authority": authority.is_newly_generated})
+        )
     } else {
         lines.join("\n") + "\n"
     })
@@ -141,9 +144,10 @@ pub(super) fn run_revoke(options: &RevokeCertificateArguments, json: bool) -> Re
 /// Earlier releases do not report them.
 fn fetch_cluster_crls(options: &RevokeCertificateArguments) -> Result<String, Failure> {
     let connection = ClusterArgs::new(options.endpoint.clone(), options.certificates.clone());
-    match block_on(async { send_request(&connection.create_client()?, &AccessControlRequest::Revoked).await })
-    {
-        Ok(AccessReply::Revoked { lists: crls }) => Ok(crls),
+    match block_on(async {
+        send_request(&connection.create_client()?, &AccessControlRequest::GetRevocationLists).await
+    }) {
+        Ok(AccessReply::RevocationLists { lists: crls }) => Ok(crls),
         Ok(_) => Err(unexpected_reply()),
         Err(error) if error.code() == Some(fen_api::ErrorCode::Unsupported) => Ok(String::new()),
         Err(error) => Err(error),

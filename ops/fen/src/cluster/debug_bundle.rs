@@ -36,14 +36,14 @@ pub(super) struct DebugBundleArguments {
 #[derive(Default)]
 struct BundleContents {
     files: Vec<(String, String)>,
-    missing: Vec<String>,
+    uncollected_parts: Vec<String>,
 }
 
 impl BundleContents {
     fn add_file_or_note_error(&mut self, path: String, result: Result<String, ClientError>) {
         match result {
             Ok(text) => self.files.push((path, text)),
-            Err(error) => self.missing.push(format!("{path}: {error}")),
+            Err(error) => self.uncollected_parts.push(format!("{path}: {error}")),
         }
     }
 }
@@ -54,9 +54,9 @@ pub(super) fn run(arguments: &DebugBundleArguments, json: bool) -> Result<Exit, 
         return Err(Failure::rejected(format!("{} already exists", directory.display()))
             .with_help("specify a new directory"));
     }
-    let BundleContents { mut files, missing } = block_on(collect_bundle(arguments))?;
-    let report: String = missing.iter().flat_map(|line| [line.as_str(), "\n"]).collect();
-    if !missing.is_empty() {
+    let BundleContents { mut files, uncollected_parts } = block_on(collect_bundle(arguments))?;
+    let report: String = uncollected_parts.iter().flat_map(|line| [line.as_str(), "\n"]).collect();
+    if !uncollected_parts.is_empty() {
         files.push(("missing.txt".to_owned(), report.clone()));
     }
     for (path, text) in &files {
@@ -65,13 +65,16 @@ pub(super) fn run(arguments: &DebugBundleArguments, json: bool) -> Result<Exit, 
     }
     print_stdout(&if json {
         let names: Vec<&String> = files.iter().map(|(path, _)| path).collect();
-        format!("{}\n", json!({"directory": directory.to_string_lossy(), "files": names, "missing": missing}))
-    } else if missing.is_empty() {
+        format!(
+            "{}\n",
+            json!({"directory": directory.to_string_lossy(), "files": names, "missing": uncollected_parts})
+        )
+    } else if uncollected_parts.is_empty() {
         format!("wrote {} files to {}\n", files.len(), directory.display())
     } else {
         format!("wrote {} files to {}; not collected:\n{report}", files.len(), directory.display())
     })?;
-    Ok(if missing.is_empty() { Exit::Done } else { Exit::Rejected })
+    Ok(if uncollected_parts.is_empty() { Exit::Success } else { Exit::Rejected })
 }
 
 fn write(path: &Path, text: &str) -> std::io::Result<()> {
@@ -96,7 +99,7 @@ async fn collect_bundle(arguments: &DebugBundleArguments) -> Result<BundleConten
     for result in join_all(requests).await {
         let part = result?;
         contents.files.extend(part.files);
-        contents.missing.extend(part.missing);
+        contents.uncollected_parts.extend(part.uncollected_parts);
     }
     Ok(contents)
 }

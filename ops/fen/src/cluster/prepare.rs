@@ -148,10 +148,10 @@ mod tests {
         ] {
             std::fs::write(&file, render_config(&cluster, 2, host)).unwrap();
             let config = Config::read(&file).unwrap();
-            assert_eq!((config.node, config.cluster.as_str()), (2, cluster.as_str()));
+            assert_eq!((config.node_id, config.cluster_id.as_str()), (2, cluster.as_str()));
             assert_eq!(config.client_address.to_string(), listen_address);
             assert_eq!(config.advertise.client.as_deref(), advertised);
-            assert!(config.security.key.unwrap().ends_with("node-2.key"));
+            assert!(config.security.private_key_path.unwrap().ends_with("node-2.key"));
         }
         assert!(
             !is_ip_or_host_name("10.0.0.1:7001") && !is_ip_or_host_name("") && is_ip_or_host_name("node-1")
@@ -167,7 +167,7 @@ mod tests {
                 fill_storage_paths(&render_config(&"5".repeat(32), 1, "10.1.2.3"), "/srv/\"fen\"", archive);
             std::fs::write(&file, text).unwrap();
             let config = Config::read(&file).unwrap();
-            assert_eq!(config.data, Path::new("/srv/\"fen\""));
+            assert_eq!(config.data_dir, Path::new("/srv/\"fen\""));
             assert_eq!(config.archive.map(|archive| archive.directory), archive.map(PathBuf::from));
         }
     }

@@ -33,7 +33,7 @@ pub(super) struct ReadinessArguments {
 
 pub(super) fn run(arguments: &ReadinessArguments, json: bool) -> Result<Exit, Failure> {
     let config = Config::read(&arguments.config).map_err(Failure::usage)?;
-    let address = config.watch_address.ok_or_else(|| {
+    let address = config.monitoring_address.ok_or_else(|| {
         Failure::usage("the configuration has no watch_address")
             .with_help("add watch_address = \"127.0.0.1:7201\" and restart the node")
     })?;
@@ -46,7 +46,7 @@ pub(super) fn run(arguments: &ReadinessArguments, json: bool) -> Result<Exit, Fa
     } else {
         format!("{reasons}\n")
     })?;
-    Ok(if is_ready { Exit::Done } else { Exit::Rejected })
+    Ok(if is_ready { Exit::Success } else { Exit::Rejected })
 }
 
 /// Fetches a path and returns whether the status was 200, and the response body.

@@ -57,9 +57,10 @@ pub(super) fn run(options: &RecoverShardArguments, json: bool) -> Result<(), Fai
         Failure::rejected("the node has no log archive, so the shard cannot be reconciled with the others")
             .with_help("restore the whole cluster from a backup: ops/runbooks/Backup.md")
     })?;
-    let (until, empty_nodes) = block_on(fetch_log_time_and_empty_nodes(options, &config))?;
-    let deadline = Instant::now() + Duration::from_secs(archive.every_seconds) + LOG_ARCHIVE_EXTRA_WAIT;
-    let target = RestorePoint { nanoseconds: until, archive: archive.directory.clone() };
+    let (quorum_lost_log_time, empty_nodes) = block_on(fetch_log_time_and_empty_nodes(options, &config))?;
+    let deadline = Instant::now() + Duration::from_secs(archive.interval_seconds) + LOG_ARCHIVE_EXTRA_WAIT;
+    let target =
+        RestorePoint { target_time_ns: quorum_lost_log_time, log_archive_path: archive.directory.clone() };
     // After the deadline, the recovery itself names the log that is missing.
     while !backup::are_other_groups_archived(&backup_dir, &target, options.shard).map_err(backup_error)?
         && Instant::now() < deadline
@@ -70,10 +71,10 @@ pub(super) fn run(options: &RecoverShardArguments, json: bool) -> Result<(), Fai
     let request = ShardRecoveryRequest {
         config: &config,
         group: options.shard,
-        until,
-        empty_nodes: &empty_nodes,
-        suspense: &suspense,
-        installs: options.accept_data_loss,
+        quorum_lost_log_time,
+        nodes_without_shard_log: &empty_nodes,
+        suspense_accounts: &suspense,
+        should_install_replica: options.accept_data_loss,
     };
     let recovered = backup::recover_shard(backup_dir, &request).map_err(backup_error)?;
     print_stdout(&if json {
@@ -81,7 +82,7 @@ pub(super) fn run(options: &RecoverShardArguments, json: bool) -> Result<(), Fai
     } else {
         format_recovery_report(&request, &recovered)
     })?;
-    if request.installs {
+    if request.should_install_replica {
         return Ok(());
     }
     Err(Failure::rejected("nothing was changed")
@@ -95,7 +96,8 @@ async fn fetch_log_time_and_empty_nodes(
 ) -> Result<(u64, Vec<u64>), Failure> {
     let (status, shard) =
         (options.reach.create_client()?.status().await.map_err(client_failure)?, options.shard);
-    if u128::from_str_radix(&status.cluster_id, 16).ok() != u128::from_str_radix(&config.cluster, 16).ok() {
+    if u128::from_str_radix(&status.cluster_id, 16).ok() != u128::from_str_radix(&config.cluster_id, 16).ok()
+    {
         return Err(Failure::rejected(format!(
             "--endpoint is a node of another cluster, {}",
             status.cluster_id
@@ -111,7 +113,7 @@ async fn fetch_log_time_and_empty_nodes(
             options.reach.probe_client(&node.client_address).map_err(client_failure)?.status().await;
         // A replacement may have a lost node's address.
         let Some(own) = response.ok().filter(|own| own.node == node.id) else { continue };
-        if own.node == config.node {
+        if own.node == config.node_id {
             return Err(Failure::rejected(format!("node {} is running: stop it first", node.id)));
         }
         if own
@@ -158,22 +160,22 @@ fn recovery_report_json(request: &ShardRecoveryRequest<'_>, recovered: &Recovere
             "ledger": transfer.ledger.get(),
             "code": transfer.code.get(),
             "pending_id": transfer.pending_id.get().to_string(),
-            "suspense_account_id": recovered.suspense.map(|(account, _)| account.get().to_string()),
-            "status": recovered.suspense.map(|(_, status)| status.name()),
+            "suspense_account_id": recovered.suspense_substitution.map(|(account, _)| account.get().to_string()),
+            "status": recovered.suspense_substitution.map(|(_, status)| status.name()),
         })
     };
     let list = |is_suspended: bool| {
         recovered
-            .transfers
+            .reapplied_transfers
             .iter()
-            .filter(|transfer| transfer.suspense.is_some() == is_suspended)
+            .filter(|transfer| transfer.suspense_substitution.is_some() == is_suspended)
             .map(entry)
             .collect::<Vec<_>>()
     };
     json!({
-        "shard": request.group, "node": request.config.node, "recovered": request.installs, "backup": recovered.backup,
-        "source": if recovered.is_from_replica { "replica" } else { "archive" },
-        "complete_until": RestorePoint::format_time(recovered.complete_until),
+        "shard": request.group, "node": request.config.node_id, "recovered": request.should_install_replica, "backup": recovered.backup_name,
+        "source": if recovered.used_local_replica_log { "replica" } else { "archive" },
+        "complete_until": RestorePoint::format_time(recovered.lossless_until_log_time),
         "reconciled": list(false), "suspended": list(true),
     })
 }
@@ -181,7 +183,7 @@ fn recovery_report_json(request: &ShardRecoveryRequest<'_>, recovered: &Recovere
 fn format_recovery_report(request: &ShardRecoveryRequest<'_>, recovered: &RecoveredShard) -> String {
     let line = |recovered: &RecoveredTransfer| {
         let (transfer, ledger) = (&recovered.transfer, recovered.transfer.ledger.get());
-        let outcome = recovered.suspense.map_or("reconciled".to_owned(), |(account, status)| {
+        let outcome = recovered.suspense_substitution.map_or("reconciled".to_owned(), |(account, status)| {
             let customer = if recovered.is_outgoing { "payer" } else { "payee" };
             format!("SUSPENSE: account {account} stands in for the {customer} ({status})")
         });
@@ -195,21 +197,25 @@ fn format_recovery_report(request: &ShardRecoveryRequest<'_>, recovered: &Recove
             transfer_kind_name(recovered)
         )
     };
-    let mut lines: Vec<String> = recovered.transfers.iter().map(line).collect();
-    let (shard, at) = (request.group, RestorePoint::format_time(recovered.complete_until));
-    let source = if recovered.is_from_replica { "this node's replica" } else { "the log archive" };
-    let suspended = recovered.transfers.iter().filter(|transfer| transfer.suspense.is_some()).count();
+    let mut lines: Vec<String> = recovered.reapplied_transfers.iter().map(line).collect();
+    let (shard, at) = (request.group, RestorePoint::format_time(recovered.lossless_until_log_time));
+    let source = if recovered.used_local_replica_log { "this node's replica" } else { "the log archive" };
+    let suspended = recovered
+        .reapplied_transfers
+        .iter()
+        .filter(|transfer| transfer.suspense_substitution.is_some())
+        .count();
     lines.push(format!("shard {shard} is complete up to {at}, from {source}"));
     lines.push(format!(
         "later cross-shard transfers that were repeated: {}, of which against a suspense account: {}",
-        count(recovered.transfers.len() as u64),
+        count(recovered.reapplied_transfers.len() as u64),
         count(suspended as u64)
     ));
     lines.push(format!(
         "lost: anything else that shard {shard} acknowledged after {at}; resubmit it with the original ids"
     ));
-    if request.installs {
-        lines.push(format!("next: start node {}, run fen verify, and take a backup", request.config.node));
+    if request.should_install_replica {
+        lines.push(format!("next: start node {}, run fen verify, and take a backup", request.config.node_id));
     }
     lines.join("\n") + "\n"
 }

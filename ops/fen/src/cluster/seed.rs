@@ -29,17 +29,17 @@ pub(super) fn run(arguments: &SeedArguments, json: bool) -> Result<Exit, Failure
         return Err(Failure::usage("the command must be restore or follow"));
     }
     let config = Config::read(&arguments.config).map_err(Failure::usage)?;
-    if has_node_data(&config.data)? {
+    if has_node_data(&config.data_dir)? {
         print_stdout(&if json {
-            format!("{}\n", serde_json::json!({"node": config.node, "skipped": true}))
+            format!("{}\n", serde_json::json!({"node": config.node_id, "skipped": true}))
         } else {
-            format!("node {} already has data: nothing to do\n", config.node)
+            format!("node {} already has data: nothing to do\n", config.node_id)
         })?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     }
     let cannot_run = |error: std::io::Error| Failure::unreachable(format!("cannot run fen: {error}"));
     let mut command = std::process::Command::new(std::env::current_exe().map_err(cannot_run)?);
-    command.arg("cluster").args(&arguments.command).arg("--node").arg(config.node.to_string());
+    command.arg("cluster").args(&arguments.command).arg("--node").arg(config.node_id.to_string());
     Err(cannot_run(command.args(json.then_some("--json")).exec()))
 }
 

@@ -86,7 +86,7 @@ pub(super) fn restore_standby_site(options: &FollowPrimaryArguments, json: bool)
     let configs = configs.map_err(Failure::usage)?;
     let bar = progress::bytes_progress_bar("follow", 0);
     let on_progress = |progress: BackupProgress| {
-        bar.set_length(progress.bytes);
+        bar.set_length(progress.bytes_total);
         bar.set_position(progress.bytes_done);
     };
     let dir = options.keys.backup_dir(&site.backup)?;
@@ -95,13 +95,16 @@ pub(super) fn restore_standby_site(options: &FollowPrimaryArguments, json: bool)
     let restored = restored.map_err(backup_error)?;
     bar.finish_and_clear();
     print_stdout(&if json {
-        let (site, backup, from) = (site.site, restored.backup, restored.from_cluster);
-        format!("{}\n", json!({"site": site, "backup": backup, "from": from, "nodes": restored.nodes}))
+        let (site, backup, from) = (site.site, restored.backup_name, restored.source_cluster_id);
+        format!(
+            "{}\n",
+            json!({"site": site, "backup": backup, "from": from, "nodes": restored.restored_nodes})
+        )
     } else {
         format!(
             "site {} is a standby of cluster {}, starting from {}, on nodes {:?}; start them now: \
              fen start --config ...\n",
-            site.site, restored.from_cluster, restored.backup, restored.nodes
+            site.site, restored.source_cluster_id, restored.backup_name, restored.restored_nodes
         )
     })
 }
@@ -140,13 +143,13 @@ async fn status_from_leader(connection: &ClusterArgs, client: &Client) -> Result
 /// Distinguishes a persistent problem from a transient one, such as an archive file that is still being copied.
 #[derive(Default)]
 struct ProblemDebouncer {
-    since: Option<Instant>,
+    first_seen_at: Option<Instant>,
 }
 
 impl ProblemDebouncer {
     /// Records an observation. Returns whether the problem has been present without interruption for [`PROBLEM_DEBOUNCE_PERIOD`].
     fn has_problem_persisted(&mut self, is_present: bool) -> bool {
-        self.since = is_present.then(|| self.since.unwrap_or_else(Instant::now));
-        self.since.is_some_and(|since| since.elapsed() > PROBLEM_DEBOUNCE_PERIOD)
+        self.first_seen_at = is_present.then(|| self.first_seen_at.unwrap_or_else(Instant::now));
+        self.first_seen_at.is_some_and(|since| since.elapsed() > PROBLEM_DEBOUNCE_PERIOD)
     }
 }

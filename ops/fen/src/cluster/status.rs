@@ -31,7 +31,7 @@ pub(super) fn run(connection: &ClusterArgs, json: bool) -> Result<Exit, Failure>
     } else {
         format_cluster_status(&overview)
     })?;
-    Ok(if overview.is_healthy() { Exit::Done } else { Exit::Rejected })
+    Ok(if overview.is_healthy() { Exit::Success } else { Exit::Rejected })
 }
 
 /// Rechecks, after a short delay, the nodes that reported a group that cannot commit, because the group may

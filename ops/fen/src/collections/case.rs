@@ -142,10 +142,12 @@ pub(super) fn show_case(arguments: &ShowCaseArguments, json: bool) -> Result<Exi
     print_stdout(&format_report(&document, json, || {
         let mut text = format_case_details(&case, &details);
         text.extend(case.promises.iter().map(|promise| format_payment_promise(case.ledger, promise)));
-        text.extend(notes.iter().map(|note| format!("{} {}: {}\n", note.on, note.author, note.text)));
+        text.extend(
+            notes.iter().map(|note| format!("{} {}: {}\n", note.contacted_on, note.author, note.text)),
+        );
         text
     })?)?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Runs `fen collections assign`.
@@ -159,7 +161,7 @@ pub(super) fn assign_cases(arguments: &AssignCaseArguments, json: bool) -> Resul
         let message = translate!("cli-collections-assigned", loan = print::format_id(case.loan_id.0));
         print_outcome(&outcome, &[("loan_id", case.loan_id.0)], &message, json)?;
     }
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Runs `fen collections note`.
@@ -169,7 +171,7 @@ pub(super) fn add_case_note(arguments: &CaseNoteArguments, json: bool) -> Result
     let today = books.day_end_status()?.business_date.unwrap_or_else(calendar::today);
     let note = ContactNote {
         id: arguments.id.unwrap_or_else(order::new_id),
-        on: fen_json::report::format_business_date(today),
+        contacted_on: fen_json::report::format_business_date(today),
         loan_id: arguments.loan,
         author: arguments.author.clone(),
         text: arguments.text.clone(),
@@ -183,7 +185,7 @@ pub(super) fn add_case_note(arguments: &CaseNoteArguments, json: bool) -> Result
     let document = json!({"id": note.id.to_string(), "missing": missing});
     let message = || translate_line!("cli-collections-noted", loan = print::format_id(arguments.loan));
     print_stdout(&format_report(&document, json, message)?)?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Runs `fen collections promise`.

@@ -92,9 +92,17 @@ struct OverdueSelection {
 }
 
 impl OverdueSelection {
-    fn to_work_list_query(&self, limit: u32, after: Option<ListCursor>) -> WorkListQuery {
-        let (filter, days_min) = (self.selection.to_loan_filter(), self.days_min.unwrap_or_default());
-        WorkListQuery { filter, days_min, days_max: self.days_max, limit, after, ..WorkListQuery::default() }
+    fn to_work_list_query(&self, limit: u32, after_cursor: Option<ListCursor>) -> WorkListQuery {
+        let (filter, days_past_due_min) =
+            (self.selection.to_loan_filter(), self.days_min.unwrap_or_default());
+        WorkListQuery {
+            filter,
+            days_past_due_min,
+            days_past_due_max: self.days_max,
+            limit,
+            after_cursor,
+            ..WorkListQuery::default()
+        }
     }
 }
 
@@ -112,7 +120,7 @@ fn parse_currency(code: &str) -> Result<u32, ArgumentError> {
     let currency = fen_terms::Currency::from_code(&code.to_ascii_uppercase());
     currency
         .map(fen_terms::Currency::number)
-        .ok_or_else(|| ArgumentError::CollectionsCurrency { code: code.to_owned() })
+        .ok_or_else(|| ArgumentError::UnknownCollectionsCurrency { code: code.to_owned() })
 }
 
 /// Runs `fen collections list`.
@@ -120,7 +128,7 @@ pub(super) fn list_overdue_loans(arguments: &WorkListArguments, json: bool) -> R
     let books = arguments.books.open()?;
     let minimum = arguments.amount_min.as_deref().map(|text| order::parse_amount(text, arguments.currency));
     let query = WorkListQuery {
-        amount_min: u64::try_from(minimum.transpose()?.unwrap_or_default()).unwrap_or(u64::MAX),
+        principal_min: u64::try_from(minimum.transpose()?.unwrap_or_default()).unwrap_or(u64::MAX),
         sort: if arguments.by_amount { WorkListSortOrder::Amount } else { WorkListSortOrder::DaysPastDue },
         ..arguments.overdue.to_work_list_query(arguments.page.limit, arguments.page.after)
     };
@@ -133,9 +141,9 @@ pub(super) fn list_loans_due_soon(arguments: &DueSoonArguments, json: bool) -> R
     let PageArguments { limit, after } = arguments.page;
     let query = LoansDueSoonQuery {
         filter: arguments.selection.to_loan_filter(),
-        days: arguments.days,
+        days_ahead: arguments.days,
         limit,
-        after,
+        after_cursor: after,
     };
     print_page(&collections::loans_due_soon(books.as_ref(), query)?, &arguments.books, json)
 }
@@ -191,26 +199,27 @@ fn print_page(page: &WorkList, books: &LedgerArguments, json: bool) -> Result<Ex
         }
         text
     })?)?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 impl RemindArguments {
     fn fetch_loan_page(
         &self,
         books: &dyn Connection,
-        after: Option<ListCursor>,
+        after_cursor: Option<ListCursor>,
     ) -> Result<WorkList, Failure> {
         Ok(match self.due_within {
-            Some(days) => {
+            Some(days_ahead) => {
                 let filter = self.overdue.selection.to_loan_filter();
                 collections::loans_due_soon(
                     books,
-                    LoansDueSoonQuery { filter, days, limit: LOANS_PER_PAGE_MAX, after },
+                    LoansDueSoonQuery { filter, days_ahead, limit: LOANS_PER_PAGE_MAX, after_cursor },
                 )?
             }
-            None => {
-                collections::overdue_loans(books, self.overdue.to_work_list_query(LOANS_PER_PAGE_MAX, after))?
-            }
+            None => collections::overdue_loans(
+                books,
+                self.overdue.to_work_list_query(LOANS_PER_PAGE_MAX, after_cursor),
+            )?,
         })
     }
 }
@@ -245,5 +254,5 @@ pub(super) fn run_reminders(arguments: &RemindArguments, json: bool) -> Result<E
     }
     let document = json!({"reminded": reminded, "already_reminded": earlier, "folder": arguments.letters});
     print_stdout(&format_report(&document, json, || text)?)?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }

@@ -42,8 +42,13 @@ fn group_by_parser() -> impl TypedValueParser<Value = GroupBy> {
 }
 
 impl PortfolioBreakdownArguments {
-    fn to_portfolio_query(&self, months: u32) -> PortfolioQuery {
-        PortfolioQuery { filter: self.selection.to_loan_filter(), by: self.by, as_of: self.as_of, months }
+    fn to_portfolio_query(&self, earlier_month_count: u32) -> PortfolioQuery {
+        PortfolioQuery {
+            filter: self.selection.to_loan_filter(),
+            group_by: self.by,
+            as_of: self.as_of,
+            earlier_month_count,
+        }
     }
 
     /// Returns the first cell of a row: its group and currency.
@@ -110,7 +115,7 @@ pub(super) fn run_quality_report(arguments: &ReportArguments, json: bool) -> Res
     print_stdout(&format_report(&report, json, || {
         render_report_table(&columns, report.rows.iter().map(row).collect())
     })?)?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Runs `fen collections roll-rates`.
@@ -143,7 +148,7 @@ pub(super) fn roll_rates(arguments: &ReportArguments, json: bool) -> Result<Exit
     print_stdout(&format_report(&report, json, || {
         render_report_table(&columns, report.rows.iter().map(row).collect())
     })?)?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Runs `fen collections vintages`.
@@ -178,5 +183,5 @@ pub(super) fn show_vintage_curves(
     print_stdout(&format_report(&report, json, || {
         render_report_table(&columns, report.rows.iter().map(row).collect())
     })?)?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }

@@ -100,7 +100,8 @@ pub(super) fn find_customers(options: &FindCustomerArguments, json: bool) -> Res
         }
         print_stdout(&(output.to_string() + "\n"))?;
     } else if !found.is_empty() {
-        let fields = [DetailField::Name, DetailField::OtherName, DetailField::Identity, DetailField::Phone];
+        let fields =
+            [DetailField::Name, DetailField::OtherName, DetailField::IdentityNumber, DetailField::Phone];
         let columns = [
             text!("cli-customer-customer"),
             text!("cli-customer-name-customer"),
@@ -121,7 +122,7 @@ pub(super) fn find_customers(options: &FindCustomerArguments, json: bool) -> Res
     } else if found.is_empty() {
         Err(Failure::not_found(text!("cli-customer-no-customer-matches")))
     } else {
-        Ok(Exit::Done)
+        Ok(Exit::Success)
     }
 }
 
@@ -248,7 +249,7 @@ pub(super) fn import_customers(options: &ImportCustomersArguments, json: bool) -
             rejected = rejected_count
         ))?;
     }
-    Ok(if rejected.is_empty() { Exit::Done } else { Exit::Rejected })
+    Ok(if rejected.is_empty() { Exit::Success } else { Exit::Rejected })
 }
 
 /// Erase a customer's name, address and contacts permanently, by destroying their encryption key.
@@ -271,7 +272,7 @@ pub(super) struct EraseCustomerArguments {
 pub(super) fn run_erase_customer(options: &EraseCustomerArguments, json: bool) -> Result<Exit, Failure> {
     let bank =
         LedgerWithPaymentFiles::with_default_directory(options.books.open()?, options.books.data_directory());
-    let (connection, number) = (&bank.books, customer::customer_number(options.customer));
+    let (connection, number) = (&bank.ledger, customer::customer_number(options.customer));
     match customer::first_unsettled_obligation(
         connection.as_ref(),
         &customer::customer_accounts(connection.as_ref(), number)?,
@@ -303,7 +304,7 @@ pub(super) fn run_erase_customer(options: &EraseCustomerArguments, json: bool) -
     } else {
         translate_line!("cli-customer-erased-name-and-contact-details-of-customer", customer = number)
     })?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Returns the error that describes why a customer cannot be closed or erased.
@@ -336,7 +337,7 @@ impl BackupDirectories {
         let encryption_keys = key
             .map_err(|reason| Failure::usage(translate!("cli-customer-key-reason", reason)))?
             .map(Arc::new);
-        Ok(BackupDirs { records: self.records.clone(), keys: self.keys.clone(), encryption_keys })
+        Ok(BackupDirs { records_dir: self.records.clone(), keys_dir: self.keys.clone(), encryption_keys })
     }
 }
 
@@ -365,9 +366,9 @@ pub(super) fn back_up_customer_file(options: &CustomerBackupArguments, json: boo
         options.key_days,
     )?;
     print_stdout(&if json {
-        json!({"customers": summary.customers, "expired": summary.expired}).to_string() + "\n"
+        json!({"customers": summary.customers, "expired": summary.deleted_key_backups}).to_string() + "\n"
     } else {
-        let (copied, expired) = (format_customer_count(summary.customers), summary.expired);
+        let (copied, expired) = (format_customer_count(summary.customers), summary.deleted_key_backups);
         translate_line!(
             "cli-customer-copied-deleted-copies-of-keys-that-were",
             copied,
@@ -375,7 +376,7 @@ pub(super) fn back_up_customer_file(options: &CustomerBackupArguments, json: boo
             key_days = options.key_days
         )
     })?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Restore the newest copies of the customer file to a data directory.
@@ -402,7 +403,7 @@ pub(super) fn restore(options: &CustomerRestoreArguments, json: bool) -> Result<
     } else {
         translate_line!("cli-customer-restored-restored", restored = format_customer_count(restored))
     })?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// A customer's name and contacts, as options.

@@ -12,7 +12,7 @@ pub(super) fn check_disbursement_product(
     decider: &Decider,
 ) -> Result<(), Failure> {
     let found = books.products(vec![product])?.pop().flatten();
-    let Some(ledger) = found.and_then(|found| found.fields["ledger"].as_u64()) else {
+    let Some(ledger) = found.and_then(|found| found.version_and_terms_json["ledger"].as_u64()) else {
         return Err(Failure::not_found(format!("product {} does not exist", print::format_id(product))));
     };
     let currency = decider.policy().currency;

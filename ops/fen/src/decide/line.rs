@@ -47,12 +47,12 @@ impl<'b> PolicyCache<'b> {
         fields.retain(|(name, _)| !NON_APPLICATION_FIELDS.contains(&name.as_ref()));
         let LoadedPolicy { line_decider, feature_order } =
             self.loaded.get_mut(&loaded).expect("the policy was just loaded");
-        let decider = line_decider.credit.decider();
+        let decider = line_decider.decision_service.decider();
         let mut reader = FeatureReader::with_input_order(decider.schema(), std::mem::take(feature_order));
         let case_context = ParseContext { policy: decider.policy(), decided_at: &|_| now_unix_seconds() };
         let case = from_fields(&fields, 0, &mut reader, &case_context);
         *feature_order = reader.into_input_order();
-        let case = case.and_then(|case| match line_decider.credit.missing_field(&case) {
+        let case = case.and_then(|case| match line_decider.decision_service.missing_field(&case) {
             Some((field, reason)) => Err(ApplicationLineErrors::new(0, field, reason)),
             None => Ok(case),
         });

@@ -21,19 +21,25 @@ pub(super) struct DecisionJson<'a> {
     annual_rate: Option<String>,
     periods: Option<u32>,
     reasons: Vec<ReasonJson<'a>>,
-    unseen: &'a [&'a str],
+    #[serde(rename = "unseen")]
+    unseen_value_features: &'a [&'a str],
     model: String,
-    features: String,
+    #[serde(rename = "features")]
+    features_hash: String,
     policy: String,
     hash: String,
     #[serde(skip_serializing_if = "Option::is_none")]
-    other_model: Option<ShadowModelJson>,
+    #[serde(rename = "other_model")]
+    shadow_model: Option<ShadowModelJson>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    shared: Vec<ConsentedDataRecordJson>,
+    #[serde(rename = "shared")]
+    consented_data_records: Vec<ConsentedDataRecordJson>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    recorded: Option<&'static str>,
+    #[serde(rename = "recorded")]
+    recording_status: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    paid_out: Option<DisbursementJson>,
+    #[serde(rename = "paid_out")]
+    disbursement: Option<DisbursementJson>,
 }
 
 #[derive(Serialize)]
@@ -67,31 +73,31 @@ impl<'a> DecisionJson<'a> {
             decision: decision.outcome.name(),
             cause: decision.cause.name(),
             score: decision.score.to_string(),
-            band: decision.band,
+            band: decision.score_band_name,
             limit: decision.limit.map(|limit| limit.get().to_string()),
             annual_rate: decision.annual_rate.map(|rate| rate.to_string()),
-            periods: decision.periods,
+            periods: decision.repayment_periods,
             reasons: reasons_json(decision),
-            unseen: &decision.unseen,
-            model: decision.model.to_string(),
-            features: decision.features.to_string(),
-            policy: decision.policy.to_string(),
+            unseen_value_features: &decision.unseen_value_features,
+            model: decision.model_hash.to_string(),
+            features_hash: decision.features_hash.to_string(),
+            policy: decision.policy_hash.to_string(),
             hash: decision.hash().to_string(),
-            other_model: decision.shadow.map(|other| ShadowModelJson {
-                model: other.model.to_string(),
+            shadow_model: decision.shadow_result.map(|other| ShadowModelJson {
+                model: other.model_hash.to_string(),
                 score: other.score.to_string(),
                 decision: other.outcome.name(),
             }),
-            shared: decision
-                .shared
+            consented_data_records: decision
+                .consented_records
                 .iter()
                 .map(|shared| ConsentedDataRecordJson {
-                    consent: Uuid::from_u128(shared.consent).to_string(),
-                    record: shared.record.to_string(),
+                    consent: Uuid::from_u128(shared.consent_id).to_string(),
+                    record: shared.record_hash.to_string(),
                 })
                 .collect(),
-            recorded: result.recorded.map(AgreementStatus::name),
-            paid_out: result.disbursement.map(|DisbursementResult { status, loan_id, event_id }| {
+            recording_status: result.recording_status.map(AgreementStatus::name),
+            disbursement: result.disbursement.map(|DisbursementResult { status, loan_id, event_id }| {
                 DisbursementJson {
                     status: status.name(),
                     loan_id: loan_id.to_string(),
@@ -107,7 +113,7 @@ fn reasons_json<'a>(decision: &'a Decision) -> Vec<ReasonJson<'a>> {
         feature: reason.feature,
         value: reason.value.clone(),
         points: reason.points.to_string(),
-        words: reason.description,
+        explanation: reason.description,
     });
     views.collect()
 }
@@ -132,19 +138,19 @@ pub(super) fn format_decision(
         format!("{comma} up to {} {}", print::unsigned_money(ledger, limit.get()), print::currency(ledger))
     });
     let rate = decision.annual_rate.map_or(String::new(), |rate| format!(", {rate} % a year"));
-    let periods = decision.periods.map_or(String::new(), |periods| format!(", {periods} periods"));
+    let periods = decision.repayment_periods.map_or(String::new(), |periods| format!(", {periods} periods"));
     let cause = match decision.cause {
-        OutcomeCause::Score => "",
-        OutcomeCause::Stopped => "; automatic decisions are stopped",
-        OutcomeCause::Unseen => "; some values were never seen in the model's training",
-        OutcomeCause::AboveLimit => "; the requested amount exceeds the band's limit",
-        OutcomeCause::AboveAutomatic => "; the requested amount exceeds the automatic approval limit",
-        OutcomeCause::Sandbox => "; the model has reached its sandbox approval limit",
+        OutcomeCause::ScoreBand => "",
+        OutcomeCause::AutoDecisionsStopped => "; automatic decisions are stopped",
+        OutcomeCause::UnseenFeatureValue => "; some values were never seen in the model's training",
+        OutcomeCause::AboveBandLimit => "; the requested amount exceeds the band's limit",
+        OutcomeCause::AboveAutoApprovalLimit => "; the requested amount exceeds the automatic approval limit",
+        OutcomeCause::TrialLimitReached => "; the model has reached its sandbox approval limit",
     };
     let reasons: Vec<String> = reasons_json(decision).iter().map(ReasonJson::to_text).collect();
     let reasons =
         if reasons.is_empty() { String::new() } else { format!("  reasons: {}\n", reasons.join(", ")) };
-    let not_recorded = result.recorded.filter(|status| !is_recorded(*status));
+    let not_recorded = result.recording_status.filter(|status| !is_recorded(*status));
     let not_recorded = not_recorded
         .map_or(String::new(), |status| format!("  not recorded: {}\n", explain_rejection(status)));
     let paid_out = result.disbursement.map_or(String::new(), |paid_out| {
@@ -154,7 +160,7 @@ pub(super) fn format_decision(
             format!("  not disbursed: {}\n", paid_out.status.name().replace('_', " "))
         }
     });
-    let (score, band) = (decision.score, decision.band);
+    let (score, band) = (decision.score, decision.score_band_name);
     format!(
         "{name}: {outcome}{limit}{rate}{periods} (score {score}, band {band}){cause}\n{reasons}{not_recorded}{paid_out}"
     )

@@ -30,18 +30,18 @@ const CARD_RESERVATION_TIMEOUT: TimeoutSeconds = TimeoutSeconds::new(7 * 86_400)
 
 /// Runs the day and returns its text.
 pub(super) fn run(ledger: &Ledger) -> Result<String, Failure> {
-    let mut day = BankDayDemo { ledger, out: String::new() };
+    let mut day = BankDayDemo { ledger, output_text: String::new() };
     day.open_accounts()?;
     day.show_salary_and_card_payment()?;
     day.show_rejected_rent_payment()?;
     day.show_partly_posted_reservation()?;
     day.show_linked_transfers()?;
-    Ok(day.out)
+    Ok(day.output_text)
 }
 
 struct BankDayDemo<'a> {
     ledger: &'a Ledger,
-    out: String,
+    output_text: String,
 }
 
 /// Builds an account with the scenario's ledger and code.
@@ -64,7 +64,7 @@ pub(super) fn sample_transfer(id: u128, from: AccountId, to: AccountId, fen: u12
 
 impl BankDayDemo<'_> {
     fn append(&mut self, text: &str) {
-        self.out.push_str(text);
+        self.output_text.push_str(text);
     }
 
     /// Posts transfers and checks that the ledger returns the statuses that the text describes.

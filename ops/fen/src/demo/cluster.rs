@@ -42,10 +42,10 @@ const DAY_END_DATES: [&str; 3] = ["2026-04-02", "2026-05-02", "2026-06-02"];
 
 /// The results of the cluster demo.
 pub(super) struct ClusterDemo {
-    pub(super) acknowledged: u64,
-    pub(super) lost: u64,
-    pub(super) duplicated: u64,
-    gap_ms: u128,
+    pub(super) acknowledged_transfers: u64,
+    pub(super) lost_transfers: u64,
+    pub(super) duplicated_transfers: u64,
+    failover_ms: u128,
     portfolio: LoanPortfolioSummary,
     trial_balance: String,
     pub(super) is_verified: bool,
@@ -55,22 +55,28 @@ pub(super) struct ClusterDemo {
 #[derive(Default)]
 struct LoanPortfolioSummary {
     loans: usize,
-    past_due: usize,
+    past_due_loan_count: usize,
     principal: u128,
-    paid: u128,
+    repaid_amount: u128,
 }
 
 /// Starts three nodes in a directory. They run until the cluster is dropped.
 pub(super) fn start_nodes(directory: &Path, serves_console: bool) -> Result<LocalCluster, Failure> {
     let to_failure =
         |error: &dyn std::fmt::Display| Failure::unreachable(format!("three-node demo: {error}"));
-    let port = LocalClusterLayout::reserve_base_port(3).map_err(|error| to_failure(&error))?;
-    let files = LocalClusterLayout { nodes: 3, port, is_plaintext: false, hosts: NodeIpAssignment::Loopback }
-        .ensure_config_files(directory)
-        .map_err(|error| to_failure(&error))?;
+    let first_client_port = LocalClusterLayout::reserve_base_port(3).map_err(|error| to_failure(&error))?;
+    let files = LocalClusterLayout {
+        node_count: 3,
+        first_client_port,
+        is_plaintext: false,
+        ip_assignment: NodeIpAssignment::Loopback,
+    }
+    .ensure_config_files(directory)
+    .map_err(|error| to_failure(&error))?;
     if serves_console {
-        let port = LocalClusterLayout::reserve_base_port(3).map_err(|error| to_failure(&error))?;
-        enable_browser_consoles(&files, port).map_err(|error| to_failure(&error))?;
+        let first_client_port =
+            LocalClusterLayout::reserve_base_port(3).map_err(|error| to_failure(&error))?;
+        enable_browser_consoles(&files, first_client_port).map_err(|error| to_failure(&error))?;
     }
     let program = std::env::current_exe().map_err(|error| to_failure(&error))?;
     // Node logs are for operators and would interleave with the tour's output.
@@ -90,8 +96,9 @@ pub(super) fn run(directory: &Path) -> Result<ClusterDemo, Failure> {
             sample_account(PAYEE_ACCOUNT, AccountFlags::NONE),
         ];
         client.create_accounts(&opened).await.map_err(client_failure)?;
-        let (acknowledged, gap_ms) = kill_the_leader(&mut cluster, &client).await?;
-        let (lost, duplicated) = count_lost_and_duplicated(&client, &acknowledged).await?;
+        let (acknowledged, failover_ms) = kill_the_leader(&mut cluster, &client).await?;
+        let (lost_transfers, duplicated_transfers) =
+            count_lost_and_duplicated(&client, &acknowledged).await?;
         let network = Network::on(tokio::runtime::Handle::current(), client.clone());
         let lending = tokio::task::spawn_blocking(move || disburse_and_collect_loans(&network));
         let portfolio = lending.await.map_err(|error| to_failure(&error))??;
@@ -100,15 +107,15 @@ pub(super) fn run(directory: &Path) -> Result<ClusterDemo, Failure> {
         let finding = crate::verify::VerifyReport {
             audit: &audit,
             notes: &[],
-            skipped: &[],
+            skipped_commands: &[],
             digest: &digest,
-            seconds: started.elapsed().as_secs_f64(),
+            elapsed_seconds: started.elapsed().as_secs_f64(),
         };
         Ok(ClusterDemo {
-            acknowledged: acknowledged.len() as u64,
-            lost,
-            duplicated,
-            gap_ms,
+            acknowledged_transfers: acknowledged.len() as u64,
+            lost_transfers,
+            duplicated_transfers,
+            failover_ms,
             portfolio,
             trial_balance: finding.trial_balance(),
             is_verified: finding.has_passed(),
@@ -254,15 +261,15 @@ fn disburse_and_collect_loans(cluster: &dyn Connection) -> Result<LoanPortfolioS
         cluster.run_report(report_query::Loans(disbursements.iter().map(|event| event.loan_id).collect()))?;
     Ok(loans.iter().flatten().fold(LoanPortfolioSummary::default(), |sum, loan| LoanPortfolioSummary {
         loans: sum.loans + 1,
-        past_due: sum.past_due + usize::from(loan.days_past_due > 0),
+        past_due_loan_count: sum.past_due_loan_count + usize::from(loan.days_past_due > 0),
         principal: sum.principal + loan.balances.principal.0.unsigned_abs(),
-        paid: sum.paid + (loan.paid.principal.0 + loan.paid.interest.0).unsigned_abs(),
+        repaid_amount: sum.repaid_amount + (loan.paid.principal.0 + loan.paid.interest.0).unsigned_abs(),
     }))
 }
 
 impl ClusterDemo {
     pub(super) fn to_text(&self) -> String {
-        let LoanPortfolioSummary { loans, past_due, principal, paid } = &self.portfolio;
+        let LoanPortfolioSummary { loans, past_due_loan_count, principal, repaid_amount } = &self.portfolio;
         let money = |minor: u128| print::unsigned_money(156, minor);
         let verdict_line = if self.is_verified {
             "All three nodes verified the ledger and hold identical copies.".to_owned()
@@ -278,16 +285,16 @@ impl ClusterDemo {
              every\ntenth borrower has already spent the money.\n\n  loans        {:>10}\n  past \
              due     {:>10}\n  owed         {:>10}\n  repaid       {:>10}\n{}{}{verdict_line}\n",
             format_heading("11. Leader failover on three nodes"),
-            self.gap_ms,
-            count(self.acknowledged),
-            count(self.lost),
-            count(self.duplicated),
+            self.failover_ms,
+            count(self.acknowledged_transfers),
+            count(self.lost_transfers),
+            count(self.duplicated_transfers),
             format_heading("12. Loans on the cluster"),
             count(LOAN_COUNT),
             count(*loans as u64),
-            count(*past_due as u64),
+            count(*past_due_loan_count as u64),
             money(*principal),
-            money(*paid),
+            money(*repaid_amount),
             format_heading("13. The cluster's trial balance"),
             self.trial_balance,
         )

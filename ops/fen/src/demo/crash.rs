@@ -26,16 +26,16 @@ const ACKNOWLEDGED_BATCHES: u128 = 20;
 /// The outcome of the crash.
 pub(super) struct CrashReport {
     /// Transfers that the process acknowledged.
-    pub(super) acknowledged: u64,
+    pub(super) acknowledged_transfers: u64,
     /// Acknowledged transfers that are missing from the ledger.
-    pub(super) lost: u64,
+    pub(super) lost_transfers: u64,
     /// Transfers counted more than once in the payee's balance.
-    pub(super) doubled: u64,
+    pub(super) duplicated_transfers: u64,
     /// The number of transfers sent without a response, and how many of them were durable.
-    unacknowledged: (u64, u64),
+    unacked_sent_and_durable: (u64, u64),
     /// The time taken to reopen the ledger.
-    pub(super) reopened_ms: f64,
-    replayed: u64,
+    pub(super) reopen_duration_ms: f64,
+    replayed_log_entries: u64,
 }
 
 /// Starts `fen exec` on the ledger, puts it under load, kills it, and checks the result.
@@ -110,7 +110,11 @@ fn transfer_batch_command(batch: u128) -> String {
 
 /// Counts lost and duplicated transfers. Each transfer moves one fen, so the payee's balance equals their
 /// number.
-fn verify(ledger: &Ledger, acknowledged: u64, reopened_ms: f64) -> Result<CrashReport, Failure> {
+fn verify(
+    ledger: &Ledger,
+    acknowledged_transfers: u64,
+    reopen_duration_ms: f64,
+) -> Result<CrashReport, Failure> {
     let mut found_counts: BTreeMap<bool, u64> = BTreeMap::new();
     let mut unacknowledged_found = 0;
     for batch in 0..=ACKNOWLEDGED_BATCHES {
@@ -128,18 +132,18 @@ fn verify(ledger: &Ledger, acknowledged: u64, reopened_ms: f64) -> Result<CrashR
     let paid = u64::try_from(paid).unwrap_or(u64::MAX);
     let unacknowledged = u64::try_from(TRANSFERS_PER_BATCH).unwrap_or_default();
     Ok(CrashReport {
-        acknowledged,
-        lost: acknowledged.saturating_sub(acknowledged_found),
-        doubled: paid.abs_diff(acknowledged_found + unacknowledged_found),
-        unacknowledged: (unacknowledged, unacknowledged_found),
-        reopened_ms,
-        replayed: ledger.recovery().replayed_entries,
+        acknowledged_transfers,
+        lost_transfers: acknowledged_transfers.saturating_sub(acknowledged_found),
+        duplicated_transfers: paid.abs_diff(acknowledged_found + unacknowledged_found),
+        unacked_sent_and_durable: (unacknowledged, unacknowledged_found),
+        reopen_duration_ms,
+        replayed_log_entries: ledger.recovery().replayed_entries,
     })
 }
 
 impl CrashReport {
     pub(super) fn to_text(&self) -> String {
-        let (sent, durable) = self.unacknowledged;
+        let (sent, durable) = self.unacked_sent_and_durable;
         format!(
             "{}A second process posts batches of {} to this ledger, each acknowledged only once it \
              is durable.\nAfter {} responses, with one batch in flight, it is killed (signal 9). \
@@ -150,13 +154,13 @@ impl CrashReport {
             format_heading("9. Crash recovery"),
             count(u64::try_from(TRANSFERS_PER_BATCH).unwrap_or_default()),
             count(u64::try_from(ACKNOWLEDGED_BATCHES).unwrap_or_default()),
-            count(self.acknowledged),
-            count(self.lost),
-            count(self.doubled),
+            count(self.acknowledged_transfers),
+            count(self.lost_transfers),
+            count(self.duplicated_transfers),
             count(durable),
             count(sent),
-            self.reopened_ms,
-            count(self.replayed),
+            self.reopen_duration_ms,
+            count(self.replayed_log_entries),
         )
     }
 }

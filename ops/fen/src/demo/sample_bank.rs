@@ -102,24 +102,30 @@ pub(super) fn start(directory: &Path) -> Result<LocalCluster, Failure> {
 
 /// The state of the simulation.
 struct BankSimulation<'a> {
-    books: &'a dyn Connection,
+    ledger: &'a dyn Connection,
     customers: &'a dyn CustomerFile,
     /// The business date.
-    day: Day,
+    business_date: Day,
     week: u32,
     /// The borrowers so far, each with the week of their disbursement.
     borrowers: Vec<(SampleCustomer, u32)>,
     last_id: u128,
 }
 
-fn simulate_year(books: &dyn Connection, customers: &dyn CustomerFile, today: Day) -> Result<(), Failure> {
+fn simulate_year(ledger: &dyn Connection, customers: &dyn CustomerFile, today: Day) -> Result<(), Failure> {
     let (year, month, _) = today.ymd();
     let first = Day::from_ymd(year - 1, month, 1).unwrap_or(today);
-    let mut bank =
-        BankSimulation { books, customers, day: first, week: 0, borrowers: Vec::new(), last_id: 1 << 100 };
+    let mut bank = BankSimulation {
+        ledger,
+        customers,
+        business_date: first,
+        week: 0,
+        borrowers: Vec::new(),
+        last_id: 1 << 100,
+    };
     bank.advance_business_date(first)?;
     bank.open()?;
-    while bank.day < today {
+    while bank.business_date < today {
         bank.disburse_weekly_loans()?;
         bank.credit_borrower_income()?;
         if bank.week == VENDOR_LOAN_START_WEEK {
@@ -127,11 +133,11 @@ fn simulate_year(books: &dyn Connection, customers: &dyn CustomerFile, today: Da
         } else if bank.week > VENDOR_LOAN_START_WEEK {
             bank.settle_vendor_card_sales()?;
         }
-        let next = bank.day.plus_days(7).unwrap_or(today).min(today);
-        if next.ymd().1 != bank.day.ymd().1 {
+        let next = bank.business_date.plus_days(7).unwrap_or(today).min(today);
+        if next.ymd().1 != bank.business_date.ymd().1 {
             bank.end_month()?;
         }
-        if (14..21).contains(&bank.day.days_until(today)) {
+        if (14..21).contains(&bank.business_date.days_until(today)) {
             bank.contact_overdue_borrowers(0)?;
         }
         bank.advance_business_date(next)?;
@@ -172,8 +178,8 @@ impl BankSimulation<'_> {
 
     /// Closes all days before a day, which becomes the business date.
     fn advance_business_date(&mut self, day: Day) -> Result<(), Failure> {
-        self.day = day;
-        let closed = self.books.run_day_end(business_date(day.plus_days(-1).unwrap_or(day)))?;
+        self.business_date = day;
+        let closed = self.ledger.run_day_end(business_date(day.plus_days(-1).unwrap_or(day)))?;
         expect_created_or_duplicate([closed.outcome.status.name()])
     }
 
@@ -186,19 +192,19 @@ impl BankSimulation<'_> {
             |(account_id, act)| AgreementOrder { account_id, effective_on: BusinessDate::default(), act };
         let command = AgreementCommand::Orders(actions.into_iter().map(order).collect());
         expect_created_or_duplicate(
-            self.books.execute_agreement_command(&command)?.iter().map(|outcome| outcome.status.name()),
+            self.ledger.execute_agreement_command(&command)?.iter().map(|outcome| outcome.status.name()),
         )
     }
 
     fn post_transfers(&self, transfers: &[Transfer]) -> Result<(), Failure> {
         expect_created_or_duplicate(
-            self.books.create_transfers(transfers)?.iter().map(|outcome| outcome.status.name()),
+            self.ledger.create_transfers(transfers)?.iter().map(|outcome| outcome.status.name()),
         )
     }
 
     fn open_accounts(&self, accounts: &[Account]) -> Result<(), Failure> {
         expect_created_or_duplicate(
-            self.books.create_accounts(accounts)?.iter().map(|outcome| outcome.status.name()),
+            self.ledger.create_accounts(accounts)?.iter().map(|outcome| outcome.status.name()),
         )
     }
 
@@ -229,7 +235,7 @@ impl BankSimulation<'_> {
             debits.iter().map(|(account, yuan)| line(*account, PostingSide::Debit, *yuan)).collect();
         lines.push(line(credited, PostingSide::Credit, debits.iter().map(|(_, yuan)| yuan).sum()));
         let entry = Voucher { id: self.new_id(), ledger: CNY_LEDGER, lines, narrative: narrative.to_owned() };
-        expect_outcome(voucher::post_voucher(self.books, Some(self.customers), &entry))
+        expect_outcome(voucher::post_voucher(self.ledger, Some(self.customers), &entry))
     }
 
     /// Creates the products, the bank's own accounts and its capital, and takes the first deposits.
@@ -237,11 +243,11 @@ impl BankSimulation<'_> {
         for product in &PRODUCTS {
             let terms = json!({
                 "id": product.id.to_string(), "ledger": CNY_LEDGER, "annual_rate": product.annual_percent.to_string(),
-                "periods": product.months, "period": {"unit": "month", "every": 1},
+                "periods": product.term_months, "period": {"unit": "month", "every": 1},
                 "amortisation": "equal_instalment", "auto_debit": true,
                 "provisioning": provision_rates(),
             });
-            expect_created_or_duplicate([self.books.put_product(read_product(&terms)?)?.status.name()])?;
+            expect_created_or_duplicate([self.ledger.put_product(read_product(&terms)?)?.status.name()])?;
         }
         let own = |(id, code)| Account { code: Code::new(code), ..sample_account(id, AccountFlags::NONE) };
         self.open_accounts(&[CASH_ACCOUNT, CAPITAL_ACCOUNT, SALARIES_ACCOUNT, PREMISES_ACCOUNT].map(own))?;
@@ -250,7 +256,7 @@ impl BankSimulation<'_> {
         self.onboard_customers(&savers, SAVINGS_ACCOUNT_CODE)?;
         let savings = json!({"id": SAVINGS_PRODUCT.to_string(), "ledger": CNY_LEDGER, "annual_rate": "1.8"});
         expect_created_or_duplicate([self
-            .books
+            .ledger
             .put_deposit_product(read_deposit_product(&savings)?)?
             .status
             .name()])?;
@@ -283,7 +289,7 @@ impl BankSimulation<'_> {
             let (account, principal) = (customer.account_id(), customer.principal_minor_units());
             let act =
                 input::disbursement_action(customer.loan_product().id, account.get(), principal, None, None);
-            let effective_on = business_date(self.day);
+            let effective_on = business_date(self.business_date);
             disbursements.push(LoanOrder {
                 id: self.new_id(),
                 loan_id: customer.loan_id(),
@@ -295,7 +301,7 @@ impl BankSimulation<'_> {
             self.borrowers.push((customer, self.week));
         }
         expect_created_or_duplicate(
-            self.books.apply_loan_events(&disbursements)?.iter().map(|outcome| outcome.status.name()),
+            self.ledger.apply_loan_events(&disbursements)?.iter().map(|outcome| outcome.status.name()),
         )?;
         self.post_transfers(&withdrawals)?;
         self.execute(assignments)
@@ -306,7 +312,7 @@ impl BankSimulation<'_> {
         let mut payments = Vec::new();
         for (customer, since) in self.borrowers.clone() {
             let (week, bad) = (self.week - since, customer.weeks_without_income());
-            if bad.contains(&week) || u128::from(week) > customer.loan_product().months * 9 / 2 + 14 {
+            if bad.contains(&week) || u128::from(week) > customer.loan_product().term_months * 9 / 2 + 14 {
                 continue;
             }
             let weeks = 1 + if week == bad.end { bad.end - bad.start } else { 0 };
@@ -323,7 +329,7 @@ impl BankSimulation<'_> {
     /// Lends to the vendors. A saver guarantees each loan, and each vendor pledges equipment.
     fn disburse_takings_loans(&mut self) -> Result<(), Failure> {
         let product = json!({"id": TAKINGS_PRODUCT.to_string(), "ledger": CNY_LEDGER, "provisioning": provision_rates()});
-        expect_created_or_duplicate([self.books.put_product(read_product(&product)?)?.status.name()])?;
+        expect_created_or_duplicate([self.ledger.put_product(read_product(&product)?)?.status.name()])?;
         let vendors: Vec<SampleCustomer> = VENDOR_INDEXES.map(SampleCustomer).collect();
         self.onboard_customers(&vendors, 1)?;
         self.open_accounts(&[sample_account(
@@ -337,12 +343,12 @@ impl BankSimulation<'_> {
             amount: Amount::new(3_000_000),
             fee: Amount::new(360_000),
             share: whole_percent(13),
-            final_on: self.day.plus_months(18).unwrap_or(self.day),
+            final_due_date: self.business_date.plus_months(18).unwrap_or(self.business_date),
             minimum: Amount::ZERO,
             period_days: 60,
             yearly_takings: Amount::new(28_000_000),
             year_days: 365,
-            sale_code: 0,
+            sale_transfer_code: 0,
         }
         .with_minimum_payment_divisor(18);
         let send = |action: &dyn Fn(SampleCustomer) -> MicrofinanceAction| {
@@ -375,7 +381,7 @@ impl BankSimulation<'_> {
             amount: Amount::new(1_200_000),
         })?;
         let policy = ProvisionCoverPolicy {
-            guarantee: whole_percent(100),
+            guarantee_weight: whole_percent(100),
             collateral: whole_percent(50),
             group: Percent::ZERO,
         };
@@ -407,13 +413,13 @@ impl BankSimulation<'_> {
 
     /// Pays the month's running costs and writes off hopeless loans.
     fn end_month(&mut self) -> Result<(), Failure> {
-        let (year, month, _) = self.day.ymd();
+        let (year, month, _) = self.business_date.ymd();
         let costs = [(SALARIES_ACCOUNT.0, 9_000 + 150 * u128::from(self.week)), (PREMISES_ACCOUNT.0, 3_200)];
         self.post_voucher(&format!("Salaries and rent for {year}-{month:02}"), &costs, CASH_ACCOUNT.0)?;
-        let query = WorkListQuery { days_min: WRITE_OFF_DAYS_PAST_DUE, ..WorkListQuery::default() };
-        for case in collections::overdue_loans(self.books, query)?.loans {
+        let query = WorkListQuery { days_past_due_min: WRITE_OFF_DAYS_PAST_DUE, ..WorkListQuery::default() };
+        for case in collections::overdue_loans(self.ledger, query)?.loans {
             expect_outcome(submit_loan_event(
-                self.books,
+                self.ledger,
                 self.new_id(),
                 case.loan_id.0,
                 None,
@@ -426,24 +432,30 @@ impl BankSimulation<'_> {
     /// Contacts every other overdue borrower, starting with the `first` on the work list. Some promise to pay,
     /// and the others get a reminder.
     fn contact_overdue_borrowers(&mut self, first: usize) -> Result<(), Failure> {
-        let query = WorkListQuery { days_min: 1, ..WorkListQuery::default() };
-        let cases = collections::overdue_loans(self.books, query)?.loans;
+        let query = WorkListQuery { days_past_due_min: 1, ..WorkListQuery::default() };
+        let cases = collections::overdue_loans(self.ledger, query)?.loans;
         let mut notes = Vec::new();
         for (index, case) in cases.iter().skip(first).step_by(2).enumerate() {
             let (id, kind) = (self.new_id(), index % CONTACT_NOTES.len());
             let (author, text) = (case.officer.clone(), CONTACT_NOTES[kind].to_owned());
-            let note = ContactNote { id, on: self.day.to_string(), loan_id: case.loan_id.0, author, text };
+            let note = ContactNote {
+                id,
+                contacted_on: self.business_date.to_string(),
+                loan_id: case.loan_id.0,
+                author,
+                text,
+            };
             notes.push((
                 collections::borrower_customer_number(case),
                 CustomerDetails::default().with_contact_note(&note),
             ));
             if kind == CONTACT_NOTES.len() - 1 {
-                let reminded = collections::record_reminders(self.books, std::slice::from_ref(case));
+                let reminded = collections::record_reminders(self.ledger, std::slice::from_ref(case));
                 expect_outcome(reminded.map(|mut outcomes| outcomes.remove(0)))?;
             } else {
-                let due_on = self.day.plus_days(10).unwrap_or(self.day);
+                let due_on = self.business_date.plus_days(10).unwrap_or(self.business_date);
                 expect_outcome(collections::record_payment_promise(
-                    self.books,
+                    self.ledger,
                     case,
                     id,
                     case.overdue.0.unsigned_abs(),

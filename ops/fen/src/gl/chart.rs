@@ -35,9 +35,9 @@ pub(super) struct Arguments {
 /// The result of comparing a chart with a ledger.
 #[derive(Default)]
 struct ChartComparison {
-    missing: Vec<UnmappedBalance>,
-    unknown: Vec<String>,
-    unused: Vec<u16>,
+    unmapped_balances: Vec<UnmappedBalance>,
+    unknown_products: Vec<String>,
+    unused_account_codes: Vec<u16>,
 }
 
 fn compare_chart_with_ledger(chart: &Chart, books: &dyn Connection) -> Result<ChartComparison, Failure> {
@@ -47,7 +47,7 @@ fn compare_chart_with_ledger(chart: &Chart, books: &dyn Connection) -> Result<Ch
     let mut products = Vec::new();
     for ledger in all.iter().map(|balance| balance.ledger).collect::<std::collections::BTreeSet<_>>() {
         for account in accounts_with_code(books, ledger, CONTROL_CODE)? {
-            if let ChartMappingKey::Loans { product: Some(product), .. } =
+            if let ChartMappingKey::LoanControlAccount { product: Some(product), .. } =
                 ChartMappingKey::from_account(&account)
             {
                 products.push(product);
@@ -55,9 +55,9 @@ fn compare_chart_with_ledger(chart: &Chart, books: &dyn Connection) -> Result<Ch
         }
     }
     Ok(ChartComparison {
-        missing: chart.unmapped_balances(&all),
-        unknown: chart.unknown_products(&products),
-        unused: chart.unused_codes(&all),
+        unmapped_balances: chart.unmapped_balances(&all),
+        unknown_products: chart.unknown_products(&products),
+        unused_account_codes: chart.unused_codes(&all),
     })
 }
 
@@ -71,26 +71,29 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     } else {
         compare_chart_with_ledger(&chart, LedgerArguments::from(books.clone()).open()?.as_ref())?
     };
-    let is_complete = comparison.missing.is_empty() && comparison.unknown.is_empty();
+    let is_complete = comparison.unmapped_balances.is_empty() && comparison.unknown_products.is_empty();
     print_stdout(&if json {
         chart_report_json(&chart, &comparison)
     } else {
         format_chart_report(&chart, &comparison, is_standalone)
     })?;
     if is_complete {
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     }
-    let missing = comparison.missing.iter().map(|missing| {
+    let missing = comparison.unmapped_balances.iter().map(|missing| {
         translate!(
             "cli-gl-is-not-mapped-to-chart",
             missing = missing.description(),
-            accounts = count(missing.accounts)
+            accounts = count(missing.account_count)
         )
     });
-    let errors: Vec<String> =
-        missing.chain(comparison.unknown).map(|problem| format!("{}: {problem}", path.display())).collect();
+    let errors: Vec<String> = missing
+        .chain(comparison.unknown_products)
+        .map(|problem| format!("{}: {problem}", path.display()))
+        .collect();
     let failure = Failure::rejected(errors.join("\n"));
-    let remedies: Vec<String> = comparison.missing.iter().map(UnmappedBalance::suggested_toml).collect();
+    let remedies: Vec<String> =
+        comparison.unmapped_balances.iter().map(UnmappedBalance::suggested_toml).collect();
     if remedies.is_empty() {
         return Err(failure);
     }
@@ -100,13 +103,13 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 
 /// Returns the accounts specified in the file. The balance sheet adds further ones for overdrawn balances.
 fn declared_accounts(chart: &Chart) -> impl Iterator<Item = &ChartAccount> {
-    chart.accounts.iter().filter(|account| account.line > 0)
+    chart.accounts.iter().filter(|account| account.source_line > 0)
 }
 
 /// Formats the codes and roles that map to an account.
 fn format_mapped_codes_and_roles(account: &ChartAccount) -> String {
-    let codes = account.codes.iter().map(ToString::to_string);
-    let roles = account.roles.iter().map(|role| i18n::display_name(role.name()));
+    let codes = account.ledger_account_codes.iter().map(ToString::to_string);
+    let roles = account.control_account_roles.iter().map(|role| i18n::display_name(role.name()));
     let mut all = codes.chain(roles).collect::<Vec<_>>().join(", ");
     if !account.products.is_empty() {
         let products: Vec<String> =
@@ -140,11 +143,14 @@ fn format_chart_report(chart: &Chart, comparison: &ChartComparison, is_standalon
         currency = chart.currency,
         table = print::render_table(&columns, rows)
     );
-    if !comparison.unused.is_empty() {
-        let codes: Vec<String> = comparison.unused.iter().map(ToString::to_string).collect();
+    if !comparison.unused_account_codes.is_empty() {
+        let codes: Vec<String> = comparison.unused_account_codes.iter().map(ToString::to_string).collect();
         out += &translate_line!("cli-gl-no-account-in-ledger-has-code-yet", code = codes.join(", "));
     }
-    out += &match (is_standalone, comparison.missing.is_empty() && comparison.unknown.is_empty()) {
+    out += &match (
+        is_standalone,
+        comparison.unmapped_balances.is_empty() && comparison.unknown_products.is_empty(),
+    ) {
         (true, _) => {
             translate_line!("cli-gl-no-code-or-role-is-mapped-twice")
         }
@@ -156,17 +162,17 @@ fn format_chart_report(chart: &Chart, comparison: &ChartComparison, is_standalon
 
 fn chart_report_json(chart: &Chart, comparison: &ChartComparison) -> String {
     let account = |account: &ChartAccount| {
-        let roles: Vec<&str> = account.roles.iter().map(|role| role.name()).collect();
+        let roles: Vec<&str> = account.control_account_roles.iter().map(|role| role.name()).collect();
         let products: Vec<String> = account.products.iter().map(ToString::to_string).collect();
         json!({"number": account.number, "name": account.name, "kind": account.kind.name(), "branch": account.branch,
-            "codes": account.codes, "roles": roles, "products": products})
+            "codes": account.ledger_account_codes, "roles": roles, "products": products})
     };
-    let missing = |missing: &UnmappedBalance| json!({"what": missing.description(), "accounts": missing.accounts, "add": missing.suggested_toml()});
+    let missing = |missing: &UnmappedBalance| json!({"what": missing.description(), "accounts": missing.account_count, "add": missing.suggested_toml()});
     let object = json!({
         "name": chart.name, "currency": chart.currency.code(),
         "accounts": declared_accounts(chart).map(account).collect::<Vec<_>>(),
-        "missing": comparison.missing.iter().map(missing).collect::<Vec<_>>(),
-        "unknown": comparison.unknown, "unused_codes": comparison.unused,
+        "missing": comparison.unmapped_balances.iter().map(missing).collect::<Vec<_>>(),
+        "unknown": comparison.unknown_products, "unused_codes": comparison.unused_account_codes,
     });
     object.to_string() + "\n"
 }

@@ -49,12 +49,12 @@ pub(super) struct Arguments {
 
 /// Runs the command.
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    if let ReportPeriod::Months { first, last } = arguments.period {
+    if let ReportPeriod::MonthOrQuarter { first, last } = arguments.period {
         return close_months(arguments, (first, last), json);
     }
     let chart = arguments.charted.read()?;
-    let (first, last) = arguments.period.first_and_last_day(chart.year_begins)?;
-    let year = BusinessYear { first, last };
+    let (first, last) = arguments.period.first_and_last_day(chart.fiscal_year_start_month)?;
+    let year = BusinessYear { first_day: first, last_day: last };
     let rates = arguments.rates.as_deref().map(|path| super::read_rates(&chart, path)).transpose()?;
     let books = arguments.charted.books.open()?;
     let closing = close::plan_year_end_close(books.as_ref(), &chart, year, rates.as_ref())?;
@@ -72,17 +72,21 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         let notes = format_missed_period_end_steps(&omissions, year, &arguments.charted.to_command_line());
         format_closing_report(&chart, &closing, posted_counts) + &notes
     })?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Closes a month or a quarter, which posts nothing.
-fn close_months(arguments: &Arguments, (first, last): (Day, Day), json: bool) -> Result<Exit, Failure> {
+fn close_months(
+    arguments: &Arguments,
+    (first_day, last_day): (Day, Day),
+    json: bool,
+) -> Result<Exit, Failure> {
     let Arguments { charted: chart_arguments, rates, preview, .. } = arguments;
     let books = chart_arguments.books.open()?;
     // Detecting missed steps needs a chart; without one, the month is still closed.
     let chart =
         (chart_arguments.chart.exists() || rates.is_some()).then(|| chart_arguments.read()).transpose()?;
-    let period = BusinessYear { first, last };
+    let period = BusinessYear { first_day, last_day };
     let mut omissions = Vec::new();
     if let Some(chart) = &chart {
         let rates = rates.as_deref().map(|path| super::read_rates(chart, path)).transpose()?;
@@ -95,19 +99,20 @@ fn close_months(arguments: &Arguments, (first, last): (Day, Day), json: bool) ->
     let notes = format_missed_period_end_steps(&omissions, period, &chart_arguments.to_command_line());
     let forgotten: Vec<String> = omissions.iter().map(ToString::to_string).collect();
     if *preview && json {
-        let plan = json!({"from": first.to_string(), "to": last.to_string(), "forgotten": forgotten, "preview": true});
+        let plan = json!({"from": first_day.to_string(), "to": last_day.to_string(), "forgotten": forgotten, "preview": true});
         print_stdout(&format!("{plan}\n"))?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     }
     if *preview {
-        print_stdout(&translate!("cli-gl-value-dates-up-to-would-no-longer", last, notes))?;
-        return Ok(Exit::Done);
+        print_stdout(&translate!("cli-gl-value-dates-up-to-would-no-longer", last_day, notes))?;
+        return Ok(Exit::Success);
     }
-    let mut outcome = period::close(books.as_ref(), last)?;
+    let mut outcome = period::close(books.as_ref(), last_day)?;
     if let Some(fields) = outcome.result.as_object_mut() {
         fields.insert("forgotten".to_owned(), json!(forgotten));
     }
-    let message = translate!("cli-gl-closed-to-value-dates-up", first, last, through = last, notes);
+    let message =
+        translate!("cli-gl-closed-to-value-dates-up", first_day, last_day, through = last_day, notes);
     print_outcome(&outcome, &[], message.trim_end(), json)
 }
 
@@ -125,7 +130,7 @@ fn format_missed_period_end_steps(
         writeln!(out, "  {omission}").expect("writing to a string cannot fail");
     }
     if omissions.iter().any(|omission| matches!(omission, PeriodEndOmission::Revaluation { .. })) {
-        let (last, name) = (year.last, period_name(year));
+        let (last, name) = (year.last_day, period_name(year));
         out += &translate_line!(
             "cli-gl-to-book-it-into-all-same",
             account = name,
@@ -141,11 +146,11 @@ fn format_missed_period_end_steps(
 /// Formats a period as an argument for this command.
 fn period_name(year: BusinessYear) -> String {
     let month = |day: Day| day.to_string().chars().take(7).collect::<String>();
-    if month(year.first) == month(year.last) {
-        return month(year.first);
+    if month(year.first_day) == month(year.last_day) {
+        return month(year.first_day);
     }
     year.calendar_year().map_or_else(
-        || format!("{}..{}", month(year.first), month(year.last)),
+        || format!("{}..{}", month(year.first_day), month(year.last_day)),
         |calendar| calendar.to_string(),
     )
 }
@@ -156,7 +161,7 @@ fn format_closing_report(
     posted_counts: Option<(usize, usize)>,
 ) -> String {
     let year = closing.year;
-    if closing.lines.is_empty() {
+    if closing.closing_entries.is_empty() {
         return translate_line!("cli-gl-has-no-income-and-no-expense", year);
     }
     let columns = [
@@ -167,7 +172,7 @@ fn format_closing_report(
         Column::Number(text!("cli-common-debit")),
         Column::Number(text!("cli-common-credit")),
     ];
-    let rows = closing.lines.iter().map(|line| {
+    let rows = closing.closing_entries.iter().map(|line| {
         let YearEndClosingEntry { chart_index: place, ledger, side, amount, account, .. } = *line;
         let chart_account = &chart.accounts[place];
         let amount = print::unsigned_money(ledger, amount);
@@ -185,7 +190,7 @@ fn format_closing_report(
         ]
     });
     let mut out = print::render_table(&columns, rows) + "\n";
-    for (ledger, result) in &closing.results {
+    for (ledger, result) in &closing.profit_or_loss_by_ledger {
         let (side, amount) = result.net_balance();
         let label =
             if side == PostingSide::Credit { text!("cli-gl-profit") } else { text!("cli-gl-loss-of-year") };
@@ -198,7 +203,7 @@ fn format_closing_report(
         );
     }
     let retained = chart
-        .accounts_with_number(&chart.retained_earnings)
+        .accounts_with_number(&chart.retained_earnings_account)
         .next()
         .map(|(_, account)| account.title())
         .unwrap_or_default();
@@ -229,14 +234,14 @@ fn closing_report_json(
             "ledger": line.ledger, "side": posting_side_name(line.side), "amount": line.amount.to_string(),
             "transfer_id": line.transfer.get().to_string()})
     };
-    let results = closing.results.iter().map(|(ledger, result)| {
+    let results = closing.profit_or_loss_by_ledger.iter().map(|(ledger, result)| {
         let (net_side, amount) = result.net_balance();
         json!({"ledger": ledger, "side": posting_side_name(net_side), "amount": amount.to_string()})
     });
     let (posted, already_posted) = posted_counts.unwrap_or_default();
     let omissions: Vec<String> = omissions.iter().map(ToString::to_string).collect();
-    let BusinessYear { first, last } = closing.year;
-    let object = json!({"year": first.ymd().0, "from": first.to_string(), "to": last.to_string(), "forgotten": omissions, "lines": closing.lines.iter().map(line).collect::<Vec<_>>(),
+    let BusinessYear { first_day, last_day } = closing.year;
+    let object = json!({"year": first_day.ymd().0, "from": first_day.to_string(), "to": last_day.to_string(), "forgotten": omissions, "lines": closing.closing_entries.iter().map(line).collect::<Vec<_>>(),
         "results": results.collect::<Vec<_>>(), "posted": posted, "posted_before": already_posted, "preview": posted_counts.is_none()});
     object.to_string() + "\n"
 }

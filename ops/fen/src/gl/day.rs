@@ -41,14 +41,14 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let text = if json { journal_to_json(&chart, &journal) } else { journal_to_csv(&chart, &journal)? };
     let Some(path) = &arguments.out else {
         print_stdout(&text)?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     };
     // The file is renamed into place only once it is complete.
     let temp_path = fen_export::temp_path(path);
     std::fs::write(&temp_path, text)
         .and_then(|()| std::fs::rename(&temp_path, path))
         .map_err(|error| Failure::unreachable(format!("{}: {error}", path.display())))?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 fn journal_to_csv(chart: &Chart, journal: &DayJournal) -> Result<String, Failure> {
@@ -60,14 +60,14 @@ fn journal_to_csv(chart: &Chart, journal: &DayJournal) -> Result<String, Failure
     writer.write_record(header).map_err(|error| to_failure(&error))?;
     for line in journal.lines(chart) {
         let JournalLine {
-            entry,
+            entry_number,
             branch,
             ledger,
-            number,
-            name,
+            account_number,
+            account_name,
             debit,
             credit,
-            transfers,
+            transfer_count,
             effective_date: counts_on,
         } = line;
         let amount = |total| {
@@ -79,14 +79,14 @@ fn journal_to_csv(chart: &Chart, journal: &DayJournal) -> Result<String, Failure
         };
         let row = [
             counts_on.to_string(),
-            entry.to_string(),
+            entry_number.to_string(),
             branch.to_owned(),
             currency_label(ledger),
-            number.to_owned(),
-            fen_tabular::escape_formula_cell(name).into_owned(),
+            account_number.to_owned(),
+            fen_tabular::escape_formula_cell(account_name).into_owned(),
             amount(debit),
             amount(credit),
-            transfers.to_string(),
+            transfer_count.to_string(),
         ];
         writer.write_record(&row).map_err(|error| to_failure(&error))?;
     }
@@ -102,9 +102,9 @@ fn currency_label(ledger: u32) -> String {
 
 fn journal_to_json(chart: &Chart, journal: &DayJournal) -> String {
     let line = |line: &JournalLine<'_>| {
-        json!({"entry": line.entry, "branch": line.branch, "currency": currency_label(line.ledger), "ledger": line.ledger,
-            "account": line.number, "name": line.name, "debit": line.debit.to_string(), "credit": line.credit.to_string(),
-            "transfers": line.transfers, "date": line.effective_date.to_string()})
+        json!({"entry": line.entry_number, "branch": line.branch, "currency": currency_label(line.ledger), "ledger": line.ledger,
+            "account": line.account_number, "name": line.account_name, "debit": line.debit.to_string(), "credit": line.credit.to_string(),
+            "transfers": line.transfer_count, "date": line.effective_date.to_string()})
     };
     let lines: Vec<_> = journal.lines(chart).iter().map(line).collect();
     json!({"date": journal.day.to_string(), "chart": chart.name, "lines": lines}).to_string() + "\n"

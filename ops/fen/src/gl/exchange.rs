@@ -94,7 +94,7 @@ pub(super) struct CurrencyExchangeArguments {
 /// Parses a percentage into parts per million.
 fn parse_percent_ppm(text: &str) -> Result<u128, ArgumentError> {
     let parts = Money::parse(text, 4).map(Money::get).filter(|parts| *parts < PARTS_PER_MILLION);
-    parts.ok_or_else(|| ArgumentError::Margin { text: text.to_owned() })
+    parts.ok_or_else(|| ArgumentError::InvalidExchangeMargin { text: text.to_owned() })
 }
 
 /// Formats the net balance, with a minus sign if it is not on the normal side.
@@ -121,16 +121,16 @@ pub(super) fn show_currency_positions(arguments: &PositionsArguments, json: bool
                 format!("{}{amount}", if side == normal_side || sum.is_balanced() { "" } else { "-" })
             };
             json!({"currency": print::currency(ledger), "ledger": ledger,
-                "position": minor(&position.position, PostingSide::Credit), "cost": minor(&position.equivalent, PostingSide::Debit),
+                "position": minor(&position.foreign_amount, PostingSide::Credit), "cost": minor(&position.base_currency_cost, PostingSide::Debit),
                 "result_not_closed": minor(result, PostingSide::Credit)})
         };
         let lines: Vec<_> = positions.iter().map(line).collect();
         print_stdout(&(json!({"currency": base_currency.code(), "positions": lines}).to_string() + "\n"))?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     }
     if positions.is_empty() {
         print_stdout(&translate_line!("cli-gl-bank-has-no-position-in-foreign-currency"))?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     }
     let has_results = positions.iter().any(|(_, result)| !result.is_balanced());
     let mut columns = vec![
@@ -143,8 +143,8 @@ pub(super) fn show_currency_positions(arguments: &PositionsArguments, json: bool
         let ledger = position.ledger;
         let mut row = vec![
             print::currency(ledger),
-            format_net_balance(ledger, &position.position, PostingSide::Credit),
-            format_net_balance(base_currency.number(), &position.equivalent, PostingSide::Debit),
+            format_net_balance(ledger, &position.foreign_amount, PostingSide::Credit),
+            format_net_balance(base_currency.number(), &position.base_currency_cost, PostingSide::Debit),
         ];
         row.extend(has_results.then(|| format_net_balance(ledger, result, PostingSide::Credit)));
         row
@@ -154,7 +154,7 @@ pub(super) fn show_currency_positions(arguments: &PositionsArguments, json: bool
         base_currency,
         table = print::render_table(&columns, positions.iter().map(row))
     ))?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Runs `fen gl revalue`.
@@ -181,7 +181,7 @@ pub(super) fn revalue_positions(arguments: &RevalueArguments, json: bool) -> Res
     };
     if json {
         let line = |line: &PositionRevaluation| {
-            let (worth, result) = (line.market_value, line.result);
+            let (worth, result) = (line.market_value, line.gain_or_loss);
             json!({"currency": print::currency(line.position.ledger), "ledger": line.position.ledger,
                 "worth": format!("{}{}", sign(worth, PostingSide::Debit), worth.1),
                 "result": format!("{}{}", sign(result, PostingSide::Credit), result.1),
@@ -192,7 +192,7 @@ pub(super) fn revalue_positions(arguments: &RevalueArguments, json: bool) -> Res
             &(json!({"currency": chart.currency.code(), "positions": lines, "posted": posted}).to_string()
                 + "\n"),
         )?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     }
     let columns = [
         Column::Text(text!("cli-common-currency")),
@@ -202,16 +202,16 @@ pub(super) fn revalue_positions(arguments: &RevalueArguments, json: bool) -> Res
         Column::Number(text!("cli-gl-gain")),
     ];
     let row = |line: &PositionRevaluation| {
-        let CurrencyPosition { ledger, position, equivalent } = &line.position;
+        let CurrencyPosition { ledger, foreign_amount, base_currency_cost } = &line.position;
         let signed = |amount: (PostingSide, u128), normal_side| {
             format!("{}{}", sign(amount, normal_side), print::unsigned_money(base_currency, amount.1))
         };
         vec![
             print::currency(*ledger),
-            format_net_balance(*ledger, position, PostingSide::Credit),
-            format_net_balance(base_currency, equivalent, PostingSide::Debit),
+            format_net_balance(*ledger, foreign_amount, PostingSide::Credit),
+            format_net_balance(base_currency, base_currency_cost, PostingSide::Debit),
             signed(line.market_value, PostingSide::Debit),
-            signed(line.result, PostingSide::Credit),
+            signed(line.gain_or_loss, PostingSide::Credit),
         ]
     };
     let out = print::render_table(&columns, revalued.iter().map(row));
@@ -221,7 +221,7 @@ pub(super) fn revalue_positions(arguments: &RevalueArguments, json: bool) -> Res
         (false, posted) => translate_paragraph!("cli-gl-posted-posted", posted),
     };
     print_stdout(&(out + &summary))?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Runs `fen gl exchange`.
@@ -242,13 +242,13 @@ pub(super) fn run_currency_exchange(
     let plan = order.plan(&rates, current_rate_date(connection.as_ref())?)?;
     let is_new = if arguments.preview { None } else { Some(plan.execute(connection.as_ref())?) };
     if json {
-        let response = json!({"id": id.to_string(), "paid": amount.to_string(), "received": plan.received.to_string(),
+        let response = json!({"id": id.to_string(), "paid": amount.to_string(), "received": plan.received_amount.to_string(),
             "margin": plan.margin.to_string(), "margin_ledger": base_currency,
             "status": match is_new { None => "preview", Some(true) => "created", Some(false) => "exists" }});
         print_stdout(&(response.to_string() + "\n"))?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     }
-    let (paid, received) = (order::format_money(from, amount), order::format_money(to, plan.received));
+    let (paid, received) = (order::format_money(from, amount), order::format_money(to, plan.received_amount));
     let margin =
         translate_line!("cli-gl-bank-margin", margin = order::format_money(base_currency, plan.margin));
     print_stdout(&match is_new {
@@ -267,5 +267,5 @@ pub(super) fn run_currency_exchange(
         }
         Some(false) => translate_line!("cli-common-this-was-already-done"),
     })?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }

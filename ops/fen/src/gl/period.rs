@@ -16,14 +16,14 @@ pub(super) enum ReportPeriod {
     /// The business year that begins in a calendar year.
     Year(i32),
     /// A month or a quarter.
-    Months {
+    MonthOrQuarter {
         /// The first day.
         first: Day,
         /// The last day.
         last: Day,
     },
     /// A business year specified by its first and last month.
-    Span(BusinessYear),
+    BusinessYearByMonths(BusinessYear),
 }
 
 /// Returns the first and last day of a month such as `2026-11`.
@@ -39,7 +39,11 @@ impl ReportPeriod {
         let invalid = || ArgumentError::ReportPeriod { text: text.to_owned() };
         if let Some((from, to)) = text.split_once("..") {
             let ((first, _), (_, last)) = parse_month(from).zip(parse_month(to)).ok_or_else(invalid)?;
-            return if first < last { Ok(Self::Span(BusinessYear { first, last })) } else { Err(invalid()) };
+            return if first < last {
+                Ok(Self::BusinessYearByMonths(BusinessYear { first_day: first, last_day: last }))
+            } else {
+                Err(invalid())
+            };
         }
         let Some((year, part)) = text.split_once('-') else {
             return text.parse().map(Self::Year).map_err(|_| invalid());
@@ -50,20 +54,24 @@ impl ReportPeriod {
             let first = year.parse().ok().and_then(|year| Day::from_ymd(year, quarter * 3 - 2, 1));
             let first = first.ok_or_else(invalid)?;
             let last = first.plus_months(3).and_then(|next| next.plus_days(-1)).ok_or_else(invalid)?;
-            return Ok(Self::Months { first, last });
+            return Ok(Self::MonthOrQuarter { first, last });
         }
         let (first, last) = parse_month(text).ok_or_else(invalid)?;
-        Ok(Self::Months { first, last })
+        Ok(Self::MonthOrQuarter { first, last })
     }
 
     /// Returns the first and last day of the period, given the month in which business years begin.
     pub(super) fn first_and_last_day(self, year_start_month: u32) -> Result<(Day, Day), Failure> {
         match self {
             Self::Year(year) => {
-                let BusinessYear { first, last } = BusinessYear::starting_in(year, year_start_month)?;
+                let BusinessYear { first_day: first, last_day: last } =
+                    BusinessYear::starting_in(year, year_start_month)?;
                 Ok((first, last))
             }
-            Self::Months { first, last } | Self::Span(BusinessYear { first, last }) => Ok((first, last)),
+            Self::MonthOrQuarter { first, last }
+            | Self::BusinessYearByMonths(BusinessYear { first_day: first, last_day: last }) => {
+                Ok((first, last))
+            }
         }
     }
 }
@@ -94,7 +102,7 @@ pub(super) struct ReopenPeriodArguments {
 pub(super) fn reopen_period(arguments: &ReopenPeriodArguments, json: bool) -> Result<Exit, Failure> {
     // Only a year depends on the chart, which specifies its first month.
     let needs_chart = matches!(arguments.period, ReportPeriod::Year(_)) && arguments.charted.chart.exists();
-    let year_start_month = if needs_chart { arguments.charted.read()?.year_begins } else { 1 };
+    let year_start_month = if needs_chart { arguments.charted.read()?.fiscal_year_start_month } else { 1 };
     let (first, _) = arguments.period.first_and_last_day(year_start_month)?;
     let connection = arguments.charted.books.open()?;
     let outcome =

@@ -71,41 +71,45 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
     let reconciled =
         reconcile(connection.as_ref(), AccountId::new(arguments.account), &statements, arguments.days)?;
-    let unbooked: Vec<&(UnbookedReason, BankStatementEntry)> =
-        statements.iter().flat_map(|statement| &statement.skipped).collect();
-    let missing: Vec<String> = find_statement_gaps(&statements)
+    let unbooked_entries: Vec<&(UnbookedReason, BankStatementEntry)> =
+        statements.iter().flat_map(|statement| &statement.unbooked_entries).collect();
+    let missing_parts: Vec<String> = find_statement_gaps(&statements)
         .into_iter()
         .map(|part| describe_missing_statement_part(ledger, part))
         .collect();
-    let findings = BankStatementFindings { unbooked, missing };
+    let findings = BankStatementFindings { unbooked_entries, missing_parts };
     print_stdout(&if json {
         format_json(&reconciled, &findings)
     } else {
         format_text(ledger, &reconciled, &findings)
     })?;
-    Ok(if reconciled.is_reconciled() && findings.missing.is_empty() { Exit::Done } else { Exit::Rejected })
+    Ok(if reconciled.is_reconciled() && findings.missing_parts.is_empty() {
+        Exit::Success
+    } else {
+        Exit::Rejected
+    })
 }
 
 /// Findings about the statements themselves.
 struct BankStatementFindings<'s> {
     /// Entries in the statements that the other bank has not booked.
-    unbooked: Vec<&'s (UnbookedReason, BankStatementEntry)>,
+    unbooked_entries: Vec<&'s (UnbookedReason, BankStatementEntry)>,
     /// Descriptions of the missing parts.
-    missing: Vec<String>,
+    missing_parts: Vec<String>,
 }
 
 fn describe_missing_statement_part(ledger: u32, part: StatementGap) -> String {
     match part {
-        StatementGap::End((day, balance)) => format!(
+        StatementGap::Truncated((day, balance)) => format!(
             "the statement that begins on {day} with {} is truncated: it has no closing balance; \
              download it again",
             print::money(ledger, balance)
         ),
-        StatementGap::NextPage(day) => format!(
+        StatementGap::MissingNextPage(day) => format!(
             "a page is missing: the statement{} says that another page follows; supply all its pages",
             day.map_or_else(String::new, |day| format!(" up to {day}"))
         ),
-        StatementGap::Between((closed_on, closing), (opened_on, opening)) => format!(
+        StatementGap::BetweenStatements((closed_on, closing), (opened_on, opening)) => format!(
             "a statement is missing: the one up to {closed_on} closes with {}, and the next, from {opened_on}, opens with {}",
             print::money(ledger, closing),
             print::money(ledger, opening)
@@ -183,7 +187,7 @@ fn select_account(
 fn format_text(
     ledger: u32,
     reconciled: &Reconciliation,
-    BankStatementFindings { unbooked, missing }: &BankStatementFindings<'_>,
+    BankStatementFindings { unbooked_entries, missing_parts }: &BankStatementFindings<'_>,
 ) -> String {
     let money = |amount| print::money(ledger, amount);
     let columns = [
@@ -203,18 +207,18 @@ fn format_text(
             own.map_or_else(String::new, |reference| format!("{}, ", print::format_id(reference)));
         vec![entry.booked_on.to_string(), money(entry.amount), reference + &transfer]
     };
-    let (first, last) = reconciled.days;
-    let (currency, matched) = (print::currency(ledger), count(reconciled.matched as u64));
+    let (first, last) = reconciled.period;
+    let (currency, matched) = (print::currency(ledger), count(reconciled.matched_count as u64));
     let mut out = translate_line!("cli-gl-from-to-in", first, last, currency, matched);
-    if !reconciled.only_theirs.is_empty() {
+    if !reconciled.only_in_statements.is_empty() {
         out += &(translate_paragraph!("cli-gl-only-on-other-bank-statement") + "\n");
-        out += &print::render_table(&columns, reconciled.only_theirs.iter().map(theirs));
+        out += &print::render_table(&columns, reconciled.only_in_statements.iter().map(theirs));
     }
-    if !reconciled.only_ours.is_empty() {
+    if !reconciled.only_in_ledger.is_empty() {
         out += &(translate_paragraph!("cli-gl-only-in-our-ledger") + "\n");
-        out += &print::render_table(&columns[..3], reconciled.only_ours.iter().map(ours));
+        out += &print::render_table(&columns[..3], reconciled.only_in_ledger.iter().map(ours));
     }
-    if !unbooked.is_empty() {
+    if !unbooked_entries.is_empty() {
         out += &(translate_paragraph!("cli-gl-skipped-these-are-listed-in-files") + "\n");
         let row = |(reason, entry): &&(UnbookedReason, BankStatementEntry)| {
             vec![
@@ -234,11 +238,12 @@ fn format_text(
             Column::Text(text!("cli-gl-why")),
             Column::Text(text!("cli-gl-text")),
         ];
-        out += &print::render_table(&columns, unbooked.iter().map(row));
+        out += &print::render_table(&columns, unbooked_entries.iter().map(row));
     }
     let mut balances = vec![vec![translate!("cli-gl-our-balance"), money(reconciled.our_balance)]];
-    if reconciled.booked_later != 0 {
-        balances.push(vec![translate!("cli-gl-booked-here-later"), money(reconciled.booked_later)]);
+    if reconciled.amount_booked_after_period != 0 {
+        balances
+            .push(vec![translate!("cli-gl-booked-here-later"), money(reconciled.amount_booked_after_period)]);
     }
     if let Some((theirs, carried)) = reconciled.their_balance.zip(reconciled.carried_forward()) {
         balances.push(vec![translate!("cli-gl-their-balance"), money(theirs)]);
@@ -246,10 +251,10 @@ fn format_text(
     }
     out.push('\n');
     out += &print::render_table(&[Column::Text(""), Column::Number("")], balances);
-    for message in missing {
+    for message in missing_parts {
         out.extend(["\n", message, "\n"]);
     }
-    if reconciled.is_reconciled() && missing.is_empty() {
+    if reconciled.is_reconciled() && missing_parts.is_empty() {
         out += &translate_paragraph!("cli-gl-there-are-no-open-entries");
     }
     out
@@ -257,7 +262,7 @@ fn format_text(
 
 fn format_json(
     reconciled: &Reconciliation,
-    BankStatementFindings { unbooked, missing }: &BankStatementFindings<'_>,
+    BankStatementFindings { unbooked_entries, missing_parts }: &BankStatementFindings<'_>,
 ) -> String {
     let theirs = |entry: &BankStatementEntry| json!({"date": entry.booked_on.to_string(), "amount": entry.amount.to_string(), "references": entry.references, "text": entry.text});
     let ours = |entry: &LedgerEntry| {
@@ -265,13 +270,13 @@ fn format_json(
         "reference": entry.transfer.user_data_128.to_string()})
     };
     let report = json!({
-        "from": reconciled.days.0.to_string(), "to": reconciled.days.1.to_string(), "matched": reconciled.matched,
-        "only_theirs": reconciled.only_theirs.iter().map(theirs).collect::<Vec<_>>(),
-        "only_ours": reconciled.only_ours.iter().map(ours).collect::<Vec<_>>(),
-        "left_out": unbooked.iter().map(|(reason, entry)| json!({"date": entry.booked_on.to_string(), "amount": entry.amount.to_string(), "why": reason.to_string(), "text": entry.text})).collect::<Vec<_>>(),
-        "our_balance": reconciled.our_balance.to_string(), "booked_later": reconciled.booked_later.to_string(),
+        "from": reconciled.period.0.to_string(), "to": reconciled.period.1.to_string(), "matched": reconciled.matched_count,
+        "only_theirs": reconciled.only_in_statements.iter().map(theirs).collect::<Vec<_>>(),
+        "only_ours": reconciled.only_in_ledger.iter().map(ours).collect::<Vec<_>>(),
+        "left_out": unbooked_entries.iter().map(|(reason, entry)| json!({"date": entry.booked_on.to_string(), "amount": entry.amount.to_string(), "why": reason.to_string(), "text": entry.text})).collect::<Vec<_>>(),
+        "our_balance": reconciled.our_balance.to_string(), "booked_later": reconciled.amount_booked_after_period.to_string(),
         "their_balance": reconciled.their_balance.map(|balance| balance.to_string()),
-        "open_before": reconciled.carried_forward().map(|carried| carried.to_string()), "missing": missing, "agrees": reconciled.is_reconciled() && missing.is_empty(),
+        "open_before": reconciled.carried_forward().map(|carried| carried.to_string()), "missing": missing_parts, "agrees": reconciled.is_reconciled() && missing_parts.is_empty(),
     });
     report.to_string() + "\n"
 }

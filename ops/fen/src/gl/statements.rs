@@ -113,8 +113,11 @@ pub(super) fn balance_sheet(arguments: &BalanceSheetArguments, json: bool) -> Re
         title + &translate_paragraph!("cli-gl-nothing-is-booked")
     } else {
         let headings = (shared.previous).then(|| [date.to_string(), before.to_string()]);
-        let none =
-            |ledger| BalanceSheetReport { ledger, totals: Vec::new(), result: DebitsAndCredits::default() };
+        let none = |ledger| BalanceSheetReport {
+            ledger,
+            totals: Vec::new(),
+            unclosed_profit_or_loss: DebitsAndCredits::default(),
+        };
         let format_one = |sheet: &BalanceSheetReport| {
             let previous = headings
                 .as_ref()
@@ -130,7 +133,7 @@ pub(super) fn balance_sheet(arguments: &BalanceSheetArguments, json: bool) -> Re
         );
         title + &sheets + &help
     })?;
-    Ok(if is_balanced { Exit::Done } else { Exit::Rejected })
+    Ok(if is_balanced { Exit::Success } else { Exit::Rejected })
 }
 
 /// Returns the same day one year earlier. The last day of a month maps to that month's last day.
@@ -217,8 +220,9 @@ fn format_balance_sheet(
     table.push(total_row(text!("cli-gl-liabilities"), amounts(AccountKind::Liability, &liabilities)));
     table.push(blank());
     table.extend(account_rows_of_kind(chart, ledger, AccountKind::Equity, &all, &mut equity));
-    if sheets.iter().any(|sheet| !sheet.result.is_balanced()) {
-        let results: Vec<DebitsAndCredits> = sheets.iter().map(|sheet| sheet.result).collect();
+    if sheets.iter().any(|sheet| !sheet.unclosed_profit_or_loss.is_balanced()) {
+        let results: Vec<DebitsAndCredits> =
+            sheets.iter().map(|sheet| sheet.unclosed_profit_or_loss).collect();
         equity.iter_mut().zip(&results).for_each(|(equity, result)| equity.add_totals(result));
         table.push(total_row(text!("cli-gl-result-not-closed-yet"), amounts(AccountKind::Equity, &results)));
     }
@@ -245,7 +249,7 @@ fn amount_json(chart: &Chart, index: usize, sum: &DebitsAndCredits) -> Value {
 fn balance_sheet_json(chart: &Chart, sheet: &BalanceSheetReport) -> Value {
     let balances: Vec<Value> =
         sheet.totals.iter().map(|(index, sum)| amount_json(chart, *index, sum)).collect();
-    let (sign, result) = normal_side_balance(AccountKind::Equity, &sheet.result);
+    let (sign, result) = normal_side_balance(AccountKind::Equity, &sheet.unclosed_profit_or_loss);
     json!({"currency": print::currency(sheet.ledger), "ledger": sheet.ledger, "figures": balances,
         "result_not_closed": format!("{sign}{result}")})
 }
@@ -300,7 +304,7 @@ pub(super) fn show_income_statement(
             all["previous"] = json!({"from": before.0.to_string(), "to": before.1.to_string(), "statements": to_json(&previous)});
         }
         print_stdout(&(all.to_string() + "\n"))?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     }
     let mut out = translate_line!("cli-gl-income-statement-from-to", from, to, chart = chart.name);
     let headings = shared
@@ -322,7 +326,7 @@ pub(super) fn show_income_statement(
         )
     };
     print_stdout(&(out + &footer))?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Returns whether the result is a loss, and its amount.
@@ -382,7 +386,7 @@ fn print_chart_account_detail(
     let from = first.map_or_else(String::new, |first| format!(" --from {first}"));
     let location_arguments = shared.charted.books.to_shell_arguments();
     let command = |source_account: &DrillDownAccount| {
-        let by_value = if source_account.has_late_entries { " --by value" } else { "" };
+        let by_value = if source_account.has_backdated_entries { " --by value" } else { "" };
         format!(
             "fen statement {}{from} --to {last}{by_value}{location_arguments}",
             print::format_id(source_account.account.id.get())
@@ -400,7 +404,7 @@ fn print_chart_account_detail(
         print_stdout(
             &(json!({"account": number, "accounts": lines, "has_more": has_more}).to_string() + "\n"),
         )?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     }
     let columns = [
         Column::Text(text!("cli-common-account")),
@@ -431,12 +435,12 @@ fn print_chart_account_detail(
     } else {
         print::render_table(&columns, found.iter().map(row))
     };
-    if found.iter().any(|source_account| source_account.was_closed) {
+    if found.iter().any(|source_account| source_account.has_year_end_postings) {
         out += &translate_line!("cli-gl-year-was-closed-in-this-period");
     }
     if has_more {
         out += &translate_line!("cli-gl-there-are-more-accounts");
     }
     print_stdout(&out)?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }

@@ -137,5 +137,5 @@ pub(super) fn list_vouchers(arguments: &ListVouchersArguments, json: bool) -> Re
     } else {
         vouchers.iter().map(format_posted_voucher).collect::<Vec<_>>().join("\n")
     })?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }

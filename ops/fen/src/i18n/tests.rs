@@ -48,7 +48,7 @@ const STAFF_MODULES: [&str; 30] = [
 
 /// A string literal in the source, with the code that precedes it.
 struct SourceStringLiteral {
-    before: String,
+    preceding_code: String,
     text: String,
 }
 
@@ -91,9 +91,10 @@ fn string_literals(source: &str) -> Vec<SourceStringLiteral> {
                 };
             }
             if attribute == 0 {
-                let before = source[..offset].trim_end().chars().rev().take(60).collect::<Vec<char>>();
-                let before = before.into_iter().rev().collect();
-                found.push(SourceStringLiteral { before, text: unescape_literal(&rest[1..end]) });
+                let preceding_code =
+                    source[..offset].trim_end().chars().rev().take(60).collect::<Vec<char>>();
+                let preceding_code = preceding_code.into_iter().rev().collect();
+                found.push(SourceStringLiteral { preceding_code, text: unescape_literal(&rest[1..end]) });
             }
             offset += end + 1;
         } else {
@@ -138,11 +139,12 @@ fn non_english_languages() -> impl Iterator<Item = Language> {
 }
 
 /// Returns whether a literal in a staff module is English text that belongs in the catalogue.
-fn needs_translation(SourceStringLiteral { before, text }: &SourceStringLiteral) -> bool {
-    let follows_call = |calls: &[&str]| calls.iter().any(|call| before.ends_with(call));
+fn needs_translation(SourceStringLiteral { preceding_code, text }: &SourceStringLiteral) -> bool {
+    let follows_call = |calls: &[&str]| calls.iter().any(|call| preceding_code.ends_with(call));
     let is_column_header = follows_call(&["Column::Text(", "Column::Number("]);
     // Commands for copy and paste are built with `format!` and not translated.
-    let is_exempt = follows_call(&["expect(", "format!(", "starts_with("]) || before.contains("plural(");
+    let is_exempt =
+        follows_call(&["expect(", "format!(", "starts_with("]) || preceding_code.contains("plural(");
     (is_column_header || is_sentence(text) && !is_exempt) && text.chars().any(char::is_alphabetic)
 }
 

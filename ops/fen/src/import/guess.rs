@@ -38,7 +38,7 @@ pub(super) fn run(file: &Path, display_path: &Path, json: bool) -> Result<Exit, 
     if is_interactive {
         offer_to_save_mapping(display_path, &text)?;
     }
-    Ok(if warnings.is_empty() { Exit::Done } else { Exit::Rejected })
+    Ok(if warnings.is_empty() { Exit::Success } else { Exit::Rejected })
 }
 
 fn format_preview(file: &Path, rows: &[[String; 5]], warnings: &[String]) -> String {

@@ -15,10 +15,10 @@ pub(super) struct MappedImportSummary<'a> {
     /// The name of the file or files.
     pub(super) file: &'a str,
     /// The ledger's location, or `None` for a dry run in memory.
-    pub(super) location: Option<&'a str>,
+    pub(super) ledger_location: Option<&'a str>,
     pub(super) outcome: &'a ImportOutcome,
     /// The time from opening the file to computing the digest.
-    pub(super) seconds: f64,
+    pub(super) elapsed_seconds: f64,
 }
 
 #[derive(Serialize)]
@@ -27,19 +27,27 @@ struct SummaryJson<'a> {
     rows: u64,
     accounts: u64,
     posted: u64,
-    present: u64,
-    late: u64,
-    repeated: u64,
-    refused: u64,
+    #[serde(rename = "present")]
+    already_present_rows: u64,
+    #[serde(rename = "late")]
+    rows_booked_late: u64,
+    #[serde(rename = "repeated")]
+    duplicate_key_rows: u64,
+    #[serde(rename = "refused")]
+    rejected_rows: u64,
     skipped: u64,
-    overlapping: u64,
-    passed_over: &'a [SkippedLine],
+    #[serde(rename = "overlapping")]
+    rows_in_several_exports: u64,
+    #[serde(rename = "passed_over")]
+    skipped_non_data_lines: &'a [SkippedLine],
     accounts_opened: u64,
     balances: BalancesJson,
     accounts_agree: u64,
     ledgers: &'a [LedgerTotals],
-    breaks: &'a [Difference],
-    not_posted: &'a [UnpostedRow],
+    #[serde(rename = "breaks")]
+    balance_mismatches: &'a [Difference],
+    #[serde(rename = "not_posted")]
+    unposted_rows: &'a [UnpostedRow],
     report: Option<String>,
     digest: Option<&'a str>,
     seconds: f64,
@@ -47,10 +55,14 @@ struct SummaryJson<'a> {
 
 #[derive(Serialize)]
 struct BalancesJson {
-    agree: u64,
-    rounding: u64,
-    breaks: u64,
-    unprinted: u64,
+    #[serde(rename = "agree")]
+    matching_rows: u64,
+    #[serde(rename = "rounding")]
+    rows_within_rounding: u64,
+    #[serde(rename = "breaks")]
+    mismatched_rows: u64,
+    #[serde(rename = "unprinted")]
+    rows_without_balance: u64,
     below_zero: u64,
 }
 
@@ -61,30 +73,30 @@ impl MappedImportSummary<'_> {
         let json = SummaryJson {
             file: self.file.to_owned(),
             rows: balance_counts.rows,
-            accounts: self.outcome.accounts,
-            posted: self.outcome.posted.created,
-            present: self.outcome.posted.present,
-            late: self.outcome.posted.late,
-            repeated: self.outcome.posted.duplicates,
-            refused: self.outcome.posted.rejected,
-            skipped: self.outcome.skipped,
-            overlapping: self.outcome.overlapping,
-            passed_over: &self.outcome.skipped_lines,
-            accounts_opened: self.outcome.posted.accounts_opened,
+            accounts: self.outcome.account_count,
+            posted: self.outcome.posting_counts.created,
+            already_present_rows: self.outcome.posting_counts.already_posted,
+            rows_booked_late: self.outcome.posting_counts.booked_late,
+            duplicate_key_rows: self.outcome.posting_counts.duplicates,
+            rejected_rows: self.outcome.posting_counts.rejected,
+            skipped: self.outcome.skipped_row_count,
+            rows_in_several_exports: self.outcome.overlapping_row_count,
+            skipped_non_data_lines: &self.outcome.skipped_lines,
+            accounts_opened: self.outcome.posting_counts.accounts_opened,
             balances: BalancesJson {
-                agree: balance_counts.agree,
-                rounding: balance_counts.rounded,
-                breaks: balance_counts.breaks,
-                unprinted: balance_counts.unprinted,
-                below_zero: balance_counts.below_zero,
+                matching_rows: balance_counts.matching_rows,
+                rows_within_rounding: balance_counts.rows_within_tolerance,
+                mismatched_rows: balance_counts.mismatched_rows,
+                rows_without_balance: balance_counts.rows_without_balance,
+                below_zero: balance_counts.negative_balance_rows,
             },
-            accounts_agree: self.outcome.accounts_agree,
+            accounts_agree: self.outcome.reconciled_account_count,
             ledgers: &self.outcome.totals,
-            breaks: &self.outcome.breaks,
-            not_posted: &self.outcome.posted.not_posted,
-            report: self.outcome.report.as_ref().map(|path| path.display().to_string()),
-            digest: self.outcome.digest.as_deref(),
-            seconds: self.seconds,
+            balance_mismatches: &self.outcome.balance_mismatches,
+            unposted_rows: &self.outcome.posting_counts.unposted_samples,
+            report: self.outcome.report_path.as_ref().map(|path| path.display().to_string()),
+            digest: self.outcome.ledger_digest.as_deref(),
+            seconds: self.elapsed_seconds,
         };
         serde_json::to_string(&json)
             .map_err(|error| Failure::rejected(format!("cannot serialize the summary as JSON: {error}")))
@@ -99,33 +111,33 @@ impl MappedImportSummary<'_> {
 
     fn write_text(&self, out: &mut String) -> std::fmt::Result {
         let balance_counts = self.outcome.balance_counts;
-        let posted = &self.outcome.posted;
-        match self.location {
+        let posted = &self.outcome.posting_counts;
+        match self.ledger_location {
             Some(location) => writeln!(out, "{} -> {location}", self.file)?,
             None => writeln!(out, "{}: dry run in memory; use --data DIR to store the ledger", self.file)?,
         }
-        let created_label = match self.outcome.records {
+        let created_label = match self.outcome.record_kind {
             ImportedKind::Transfers => "posted now",
             ImportedKind::Accounts => "opened now",
         };
         let line = |name: &str, value: u64, note: &str| vec![name.to_owned(), count(value), note.to_owned()];
         let mut rows = vec![
-            line("rows", balance_counts.rows, &format!("of {} accounts", count(self.outcome.accounts))),
+            line("rows", balance_counts.rows, &format!("of {} accounts", count(self.outcome.account_count))),
             line(created_label, posted.created, ""),
-            line("already present", posted.present, "nothing was duplicated"),
+            line("already present", posted.already_posted, "nothing was duplicated"),
         ];
-        if posted.late > 0 {
+        if posted.booked_late > 0 {
             let note = "booked after their own date, because the ledger had later entries; files imported \
                  together keep their dates";
-            rows.push(line("late", posted.late, note));
+            rows.push(line("late", posted.booked_late, note));
         }
-        if self.outcome.skipped > 0 {
-            rows.push(line("skipped", self.outcome.skipped, "by the mapping's `[[skip]]` rules"));
+        if self.outcome.skipped_row_count > 0 {
+            rows.push(line("skipped", self.outcome.skipped_row_count, "by the mapping's `[[skip]]` rules"));
         }
-        if self.outcome.overlapping > 0 {
+        if self.outcome.overlapping_row_count > 0 {
             rows.push(line(
                 "overlapping",
-                self.outcome.overlapping,
+                self.outcome.overlapping_row_count,
                 "appear in several exports and were imported once",
             ));
         }
@@ -135,16 +147,20 @@ impl MappedImportSummary<'_> {
         if posted.rejected > 0 {
             rows.push(line("refused", posted.rejected, "not posted: rejected by the ledger"));
         }
-        if balance_counts.unprinted < balance_counts.rows {
+        if balance_counts.rows_without_balance < balance_counts.rows {
             rows.push(line(
                 "balances agree",
-                balance_counts.agree,
+                balance_counts.matching_rows,
                 "balance before, plus or minus amount = balance printed",
             ));
-            rows.push(line("rounded", balance_counts.rounded, "differ within the source's own rounding"));
+            rows.push(line(
+                "rounded",
+                balance_counts.rows_within_tolerance,
+                "differ within the source's own rounding",
+            ));
             rows.push(line(
                 "break",
-                balance_counts.breaks,
+                balance_counts.mismatched_rows,
                 "differ by more: a row is missing, or the order is ambiguous",
             ));
         }
@@ -159,7 +175,7 @@ impl MappedImportSummary<'_> {
     }
 
     fn write_running_balance_mismatches(&self, out: &mut String) -> std::fmt::Result {
-        if self.outcome.breaks.is_empty() {
+        if self.outcome.balance_mismatches.is_empty() {
             return Ok(());
         }
         writeln!(out, "\nRows that break the running balance (reported, not hidden or repaired):")?;
@@ -173,20 +189,24 @@ impl MappedImportSummary<'_> {
             Column::Number("printed"),
             Column::Number("differs by"),
         ];
-        let rows = self.outcome.breaks.iter().map(|row| {
+        let rows = self.outcome.balance_mismatches.iter().map(|row| {
             let texts = [
                 &row.key as &str,
                 &row.account,
                 &row.date,
                 &row.amount,
-                &row.expected,
-                &row.printed,
+                &row.expected_balance,
+                &row.printed_balance,
                 &row.differs_by,
             ];
             std::iter::once(row.row.to_string()).chain(texts.map(str::to_owned)).collect()
         });
         out.push_str(&print::render_table(&columns, rows));
-        let more = self.outcome.balance_counts.breaks.saturating_sub(self.outcome.breaks.len() as u64);
+        let more = self
+            .outcome
+            .balance_counts
+            .mismatched_rows
+            .saturating_sub(self.outcome.balance_mismatches.len() as u64);
         if more > 0 {
             writeln!(out, "  and {} more in the report", count(more))?;
         }
@@ -194,18 +214,18 @@ impl MappedImportSummary<'_> {
     }
 
     fn write_unposted_rows(&self, out: &mut String) -> std::fmt::Result {
-        if self.outcome.posted.not_posted.is_empty() {
+        if self.outcome.posting_counts.unposted_samples.is_empty() {
             return Ok(());
         }
         writeln!(out, "\nRows that were not posted:")?;
         let columns =
             [Column::Number("row"), Column::Number("line"), Column::Text("key"), Column::Text("status")];
-        let rows = self.outcome.posted.not_posted.iter();
+        let rows = self.outcome.posting_counts.unposted_samples.iter();
         let rows = rows.map(|row| {
             vec![row.row.to_string(), row.line.to_string(), row.key.to_string(), row.status.to_owned()]
         });
         out.push_str(&print::render_table(&columns, rows));
-        if self.outcome.posted.rejected > 0 {
+        if self.outcome.posting_counts.rejected > 0 {
             writeln!(
                 out,
                 "Once the cause is fixed, the same command posts the rejected rows; nothing is \
@@ -228,72 +248,78 @@ impl MappedImportSummary<'_> {
                 print::unsigned_money(totals.ledger, totals.credits)
             )?;
         }
-        if self.outcome.records == ImportedKind::Accounts {
+        if self.outcome.record_kind == ImportedKind::Accounts {
             return self.write_summary_footer(out);
         }
         writeln!(
             out,
             "read back: the balance of {} of {} accounts equals the sum of its rows",
-            count(self.outcome.accounts_agree),
-            count(self.outcome.accounts)
+            count(self.outcome.reconciled_account_count),
+            count(self.outcome.account_count)
         )?;
-        if let Some(report) = &self.outcome.report {
+        if let Some(report) = &self.outcome.report_path {
             writeln!(out, "report: {}", report.display())?;
         }
         self.write_summary_footer(out)
     }
 
     fn write_summary_footer(&self, out: &mut String) -> std::fmt::Result {
-        match &self.outcome.digest {
-            Some(digest) => writeln!(out, "digest {digest} ({:.1} s)", self.seconds),
-            None => writeln!(out, "{:.1} s", self.seconds),
+        match &self.outcome.ledger_digest {
+            Some(digest) => writeln!(out, "digest {digest} ({:.1} s)", self.elapsed_seconds),
+            None => writeln!(out, "{:.1} s", self.elapsed_seconds),
         }
     }
 }
 
 /// Prints the outcome of replaying an export.
 pub(super) fn print_export_replay_summary(summary: &ImportSummary, json: bool) -> Result<Exit, Failure> {
-    let ImportSummary { accounts, transfers, loans, present, rejected, rejections } = summary;
+    let ImportSummary {
+        accounts_created,
+        transfers_created,
+        loan_events_applied,
+        existing_count,
+        rejected_count,
+        rejections,
+    } = summary;
     let output = if json {
-        let object = json!({ "accounts": accounts, "transfers": transfers, "loan_events": loans,
-            "present": present, "refused": rejected, "not_posted": rejections });
+        let object = json!({ "accounts": accounts_created, "transfers": transfers_created, "loan_events": loan_events_applied,
+            "present": existing_count, "refused": rejected_count, "not_posted": rejections });
         format!("{object}\n")
     } else {
         format_export_replay_summary(summary)
     };
     crate::exit::print_stdout(&output)?;
-    Ok(if *rejected == 0 { Exit::Done } else { Exit::Rejected })
+    Ok(if *rejected_count == 0 { Exit::Success } else { Exit::Rejected })
 }
 
 fn format_export_replay_summary(summary: &ImportSummary) -> String {
     let totals = [
-        (summary.accounts, "account", "accounts"),
-        (summary.transfers, "record", "records"),
-        (summary.loans, "loan event", "loan events"),
+        (summary.accounts_created, "account", "accounts"),
+        (summary.transfers_created, "record", "records"),
+        (summary.loan_events_applied, "loan event", "loan events"),
     ];
     let parts = totals.map(|(number, singular, plural_form)| {
         format!("{} {}", count(number), plural(number, singular, plural_form))
     });
     let counts = parts.join(", ");
-    let (present, rejected) = (count(summary.present), count(summary.rejected));
+    let (present, rejected) = (count(summary.existing_count), count(summary.rejected_count));
     let headline = format!("{counts} imported, {present} already present, {rejected} rejected");
     std::iter::once(headline).chain(summary.rejections.iter().cloned()).collect::<Vec<_>>().join("\n") + "\n"
 }
 
 /// Prints the outcome of a loan import.
 pub(super) fn print_loan_import_summary(summary: &LoanImportSummary, json: bool) -> Result<Exit, Failure> {
-    let LoanImportSummary { loans, present, rejected, rejected_count } = summary;
+    let LoanImportSummary { created_count, existing_count, rejected, rejected_count } = summary;
     let output = if json {
         let rejected: Vec<String> = rejected.iter().map(RejectedLoan::to_machine_readable).collect();
-        let object =
-            json!({ "loans": loans, "present": present, "refused": rejected_count, "not_posted": rejected });
+        let object = json!({ "loans": created_count, "present": existing_count, "refused": rejected_count, "not_posted": rejected });
         format!("{object}\n")
     } else {
         let headline = format!(
             "{} {} imported, {} already present, {} rejected",
-            count(*loans),
-            plural(*loans, "loan", "loans"),
-            count(*present),
+            count(*created_count),
+            plural(*created_count, "loan", "loans"),
+            count(*existing_count),
             count(*rejected_count)
         );
         let lines: Vec<String> =
@@ -301,5 +327,5 @@ pub(super) fn print_loan_import_summary(summary: &LoanImportSummary, json: bool)
         lines.join("\n") + "\n"
     };
     crate::exit::print_stdout(&output)?;
-    Ok(if *rejected_count == 0 { Exit::Done } else { Exit::Rejected })
+    Ok(if *rejected_count == 0 { Exit::Success } else { Exit::Rejected })
 }

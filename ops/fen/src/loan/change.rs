@@ -253,7 +253,7 @@ fn print_reschedule_preview(
         let table = super::format_loan(&loan, fetch_loan_currency_number(connection, &loan)?);
         print_stdout(&format!("{}\n{table}", text!("cli-loan-preview")))?;
     }
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Runs `fen loan reschedule`.

@@ -251,15 +251,16 @@ pub(crate) fn repay_loan(arguments: &RepayLoanArguments, json: bool) -> Result<E
     let connection = connection.as_ref();
     let before = fetch_loan(connection, arguments.loan)?;
     let ledger = fetch_loan_currency_number(connection, &before)?;
-    let sum = match arguments.amount.as_str() {
+    let amount = match arguments.amount.as_str() {
         "due" => RepaymentAmount::Due,
-        "all" => RepaymentAmount::All,
-        text => RepaymentAmount::Minor(parse_amount(text, ledger)?),
+        "all" => RepaymentAmount::FullBalance,
+        text => RepaymentAmount::Fixed(parse_amount(text, ledger)?),
     };
     let event = arguments.event.id.unwrap_or_else(new_id);
-    let (loan, from, on) = (arguments.loan, arguments.from, arguments.event.on);
-    let outcome = Repayment { id: event, loan, sum, from, on }.send(connection, before.payoff.0)?;
-    if sum == RepaymentAmount::Due && outcome.status == "amount_must_not_be_zero" {
+    let (loan, debit_account_id, value_date) = (arguments.loan, arguments.from, arguments.event.on);
+    let outcome = Repayment { id: event, loan, amount, debit_account_id, value_date }
+        .send(connection, before.payoff.0)?;
+    if amount == RepaymentAmount::Due && outcome.status == "amount_must_not_be_zero" {
         let name = print::format_id(arguments.loan);
         return Err(Failure::rejected(translate!("cli-loan-nothing-is-due-on-loan", loan = name))
             .with_status(&outcome.status)
@@ -285,8 +286,8 @@ pub(crate) fn repay_loan(arguments: &RepayLoanArguments, json: bool) -> Result<E
     let books = &arguments.event.books;
     let name = print::format_id(arguments.loan);
     let refund_hint = (after.overpaid.0 > 0).then(|| {
-        let sum = format_money(ledger, after.overpaid.0.unsigned_abs());
-        next_step(&translate!("cli-loan-is-owed-to-customer", sum), &format!("loan refund {name}"), books)
+        let amount = format_money(ledger, after.overpaid.0.unsigned_abs());
+        next_step(&translate!("cli-loan-is-owed-to-customer", amount), &format!("loan refund {name}"), books)
     });
     let message = translate!(
         "cli-loan-repaid-of-loan",

@@ -70,13 +70,13 @@ pub(crate) fn show_payoff_quote(arguments: &PayoffQuoteArguments, json: bool) ->
     let connection = arguments.books.open()?;
     let connection = connection.as_ref();
     let ledger = fetch_loan_currency_number(connection, &fetch_loan(connection, arguments.loan)?)?;
-    let request = PayoffQuoteRequest { loan_id: arguments.loan, on: arguments.on };
+    let request = PayoffQuoteRequest { loan_id: arguments.loan, settlement_date: arguments.on };
     let quote = connection.run_report(report_query::LoanQuote(request))?.pop().flatten();
     let quote = quote.ok_or_else(|| super::not_found(arguments.loan))?;
     require_accepted_status(&quote.status)?;
     if json {
         print_stdout(&to_json_line(&quote)?)?;
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     }
     let amounts = [
         (text!("cli-common-principal-owed"), quote.owed.principal.0),
@@ -96,18 +96,18 @@ pub(crate) fn show_payoff_quote(arguments: &PayoffQuoteArguments, json: bool) ->
         on = quote.on
     );
     print_stdout(&(head + &print::render_table(&[Column::Text(""), Column::Number("")], rows)))?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 impl RepriceLoanArguments {
     /// Returns the product's pricing rules with the new rate.
     fn apply_to(&self, pricing: ProductPricingRules) -> Result<ProductPricingRules, Failure> {
         let from = self.from;
-        match (&self.reference, pricing.floating) {
+        match (&self.reference, pricing.floating_rate) {
             (Some(reference), Some(floating)) => {
                 let reference = input::parse_percent_field("reference", reference)?;
                 Ok(ProductPricingRules {
-                    floating: Some(FloatingRate { reference, from, ..floating }),
+                    floating_rate: Some(FloatingRate { reference, from, ..floating }),
                     ..pricing
                 })
             }

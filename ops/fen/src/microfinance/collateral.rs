@@ -143,7 +143,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         }
         CollateralCommand::Policy(options) => {
             let CollateralCoverPolicyArguments { product, guarantee, collateral, group, .. } = *options;
-            let policy = ProvisionCoverPolicy { guarantee, collateral, group };
+            let policy = ProvisionCoverPolicy { guarantee_weight: guarantee, collateral, group };
             let action = MicrofinanceAction::SetCoverPolicy { product_id: product, policy };
             let outcome = send(options.books.open()?.as_ref(), 0, action)?;
             print_outcome(
@@ -189,7 +189,7 @@ fn list_collateral(target: &AccountArguments, json: bool) -> Result<Exit, Failur
             .join("\n")
     };
     print_stdout(&text)?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 fn format_collateral(ledger: u32, item: &CollateralResponse) -> String {

@@ -108,7 +108,7 @@ pub(super) fn change_loan_security(
 pub(super) fn show_loan_security(arguments: &LoanArguments, json: bool) -> Result<Exit, Failure> {
     let security = fetch_loan_security(arguments.books.open()?.as_ref(), arguments.loan)?;
     print_stdout(&if json { to_json_line(&security)? } else { describe_loan_security(&security) })?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 fn describe_loan_security(security: &LoanSecurityResponse) -> String {

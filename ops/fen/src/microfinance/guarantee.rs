@@ -176,5 +176,5 @@ fn list_guarantees(target: &AccountArguments, json: bool) -> Result<Exit, Failur
         describe_guarantee_group(&security) + "\n" + &guarantee_table(security.ledger, &security.guarantees)
     };
     print_stdout(&text)?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }

@@ -128,7 +128,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         TakingsLoanCommand::Show(target) => {
             let loan = require_loan(target.books.open()?.as_ref(), target.loan)?;
             print_stdout(&if json { to_json_line(&loan)? } else { format_takings_loan(&loan) })?;
-            Ok(Exit::Done)
+            Ok(Exit::Success)
         }
         TakingsLoanCommand::List(target) => list_takings_loans(target, json),
     }
@@ -160,12 +160,12 @@ fn disburse_takings_loan(options: &DisburseTakingsLoanArguments, json: bool) -> 
         amount: parse(Some(&options.amount))?,
         fee: parse(Some(&options.fee))?,
         share: options.share,
-        final_on: options.final_on,
+        final_due_date: options.final_on,
         minimum: parse(options.minimum.as_ref())?,
         period_days: options.period_days,
         yearly_takings: parse(options.yearly_takings.as_ref())?,
         year_days: options.year_days,
-        sale_code: options.sale_code.unwrap_or(0),
+        sale_transfer_code: options.sale_code.unwrap_or(0),
     };
     let terms = options.minimum_divisor.map_or(terms, |divisor| terms.with_minimum_payment_divisor(divisor));
     let loan_id = match options.id {
@@ -190,7 +190,7 @@ fn list_takings_loans(target: &AccountArguments, json: bool) -> Result<Exit, Fai
         format_takings_loans(&loans.into_iter().flatten().collect::<Vec<_>>())
     };
     print_stdout(&text)?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Describes loans, each in a paragraph.

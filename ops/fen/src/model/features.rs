@@ -24,28 +24,28 @@ pub(crate) struct ErrorJson<'a> {
 
 /// A row of features, with its expected score if a column provides one.
 pub(super) struct FeatureRow {
-    pub(super) line: u64,
+    pub(super) line_number: u64,
     pub(super) features: Result<FeatureValues, ApplicationLineErrors>,
-    pub(super) expected: Option<Points>,
+    pub(super) expected_score: Option<Points>,
 }
 
 /// The columns that are not features.
 pub(super) struct NonFeatureColumns<'a> {
     pub(super) ignored: &'a [String],
-    pub(super) expected: Option<&'a str>,
+    pub(super) expected_score_column: Option<&'a str>,
 }
 
 impl NonFeatureColumns<'_> {
     fn contains(&self, name: &str) -> bool {
-        let is_expected = self.expected.is_some_and(|expected| same_name(expected, name));
+        let is_expected = self.expected_score_column.is_some_and(|expected| same_name(expected, name));
         is_expected || self.ignored.iter().any(|ignored| same_name(ignored, name))
     }
 }
 
 /// A reader for the rows of a file.
 pub(super) enum FeatureRowReader<'s> {
-    Lines(Box<JsonLinesFeatureReader<'s>>),
-    Table(Box<CsvFeatureReader<'s>>),
+    JsonLines(Box<JsonLinesFeatureReader<'s>>),
+    Csv(Box<CsvFeatureReader<'s>>),
 }
 
 impl<'s> FeatureRowReader<'s> {
@@ -62,37 +62,45 @@ impl<'s> FeatureRowReader<'s> {
         let first = start.iter().find(|byte| !byte.is_ascii_whitespace());
         let reader = FeatureReader::new(schema);
         if first == Some(&b'{') {
-            let lines = JsonLinesFeatureReader { input, reader, extra_columns, line: 0, buffer: Vec::new() };
-            return Ok(Self::Lines(Box::new(lines)));
+            let lines =
+                JsonLinesFeatureReader { input, reader, extra_columns, line_number: 0, buffer: Vec::new() };
+            return Ok(Self::JsonLines(Box::new(lines)));
         }
         let rejected = |message: String| Failure::rejected(format!("{}: {message}", path.display()));
         let names = schema.features().iter().map(|feature| feature.name.clone()).collect();
         let form = TableConfig {
-            columns: names,
+            expected_column_names: names,
             allow_short_rows: true,
             row_bytes_max: LINE_SIZE_MAX,
             ..TableConfig::default()
         };
         let table =
             TableReader::open(input, &form).map_err(|error| rejected(describe_table_error(&error)))?;
-        let columns = map_columns_to_features(table.header(), schema, &extra_columns)
+        let column_feature_pairs = map_columns_to_features(table.header(), schema, &extra_columns)
             .map_err(|error| rejected(error.to_string()))?;
-        let expected = extra_columns.expected.map(|name| {
+        let expected_score_column = extra_columns.expected_score_column.map(|name| {
             let column = table.find_column(name).map_err(|error| rejected(error.to_string()))?;
             column.ok_or_else(|| rejected(format!("column '{name}' does not exist")))
         });
-        let expected = expected.transpose()?;
+        let expected_score_column = expected_score_column.transpose()?;
         // `input` is already decoded, but the sample is read from the file again.
-        let separators = detect_number_separators(path, &TableConfig { encoding, ..form }, schema, &columns)
-            .map_err(|error| rejected(error.to_string()))?;
-        Ok(Self::Table(Box::new(CsvFeatureReader { table, reader, columns, expected, separators })))
+        let number_separators =
+            detect_number_separators(path, &TableConfig { encoding, ..form }, schema, &column_feature_pairs)
+                .map_err(|error| rejected(error.to_string()))?;
+        Ok(Self::Csv(Box::new(CsvFeatureReader {
+            table,
+            reader,
+            column_feature_pairs,
+            expected_score_column,
+            number_separators,
+        })))
     }
 
     /// Returns the next row, or `None` at the end.
     pub(super) fn next(&mut self) -> Result<Option<FeatureRow>, Failure> {
         match self {
-            Self::Lines(lines) => lines.next(),
-            Self::Table(table) => Ok(table.next()),
+            Self::JsonLines(lines) => lines.next(),
+            Self::Csv(table) => Ok(table.next()),
         }
     }
 }
@@ -174,32 +182,33 @@ pub(super) struct JsonLinesFeatureReader<'s> {
     input: BufReader<TextReader<File>>,
     reader: FeatureReader<'s>,
     extra_columns: NonFeatureColumns<'s>,
-    line: u64,
+    line_number: u64,
     buffer: Vec<u8>,
 }
 
 impl JsonLinesFeatureReader<'_> {
     fn next(&mut self) -> Result<Option<FeatureRow>, Failure> {
         loop {
-            self.line += 1;
+            self.line_number += 1;
             let read = next_line(&mut self.input, &mut self.buffer, LINE_SIZE_MAX);
             let read = read.map_err(|error| read_error("the features", &error))?;
-            let line = self.line;
-            let (features, expected) = match read {
+            let line_number = self.line_number;
+            let (features, expected_score) = match read {
                 ReadLineOutcome::End => return Ok(None),
                 ReadLineOutcome::TooLong => {
                     let message = format!("the line is longer than {LINE_SIZE_MAX} bytes");
-                    (Err(ApplicationLineErrors::new(line, "", message)), None)
+                    (Err(ApplicationLineErrors::new(line_number, "", message)), None)
                 }
                 ReadLineOutcome::Read if self.buffer.trim_ascii().is_empty() => continue,
                 ReadLineOutcome::Read => self.parse_json_line(),
             };
-            return Ok(Some(FeatureRow { line, features, expected }));
+            return Ok(Some(FeatureRow { line_number, features, expected_score }));
         }
     }
 
     fn parse_json_line(&mut self) -> (Result<FeatureValues, ApplicationLineErrors>, Option<Points>) {
-        let line_error = |message: String| (Err(ApplicationLineErrors::new(self.line, "", message)), None);
+        let line_error =
+            |message: String| (Err(ApplicationLineErrors::new(self.line_number, "", message)), None);
         let text = match std::str::from_utf8(&self.buffer) {
             Ok(text) => text,
             Err(error) => return line_error(format!("invalid UTF-8 after byte {}", error.valid_up_to())),
@@ -211,7 +220,7 @@ impl JsonLinesFeatureReader<'_> {
         };
         let mut expected = None;
         for (name, value) in &fields {
-            if self.extra_columns.expected == Some(name.as_ref())
+            if self.extra_columns.expected_score_column == Some(name.as_ref())
                 && let FeatureInput::Number(digits) | FeatureInput::Text(digits) = feature_input(value)
             {
                 expected = Points::parse(digits);
@@ -223,7 +232,7 @@ impl JsonLinesFeatureReader<'_> {
         (
             self.reader
                 .finish()
-                .map_err(|errors| ApplicationLineErrors::from_invalid_features(self.line, &errors)),
+                .map_err(|errors| ApplicationLineErrors::from_invalid_features(self.line_number, &errors)),
             expected,
         )
     }
@@ -234,10 +243,10 @@ pub(super) struct CsvFeatureReader<'s> {
     table: TableReader<BufReader<TextReader<File>>>,
     reader: FeatureReader<'s>,
     /// Pairs of column index and feature index.
-    columns: Vec<(usize, usize)>,
-    expected: Option<usize>,
+    column_feature_pairs: Vec<(usize, usize)>,
+    expected_score_column: Option<usize>,
     /// The decimal and thousands separators.
-    separators: Separators,
+    number_separators: Separators,
 }
 
 /// Number of rows sampled to detect the number separators.
@@ -280,7 +289,7 @@ impl CsvFeatureReader<'_> {
             Ok(row) => row?,
             Err(error) => return Some(error_row(&error)),
         };
-        for (column, feature_index) in &self.columns {
+        for (column, feature_index) in &self.column_feature_pairs {
             let feature = &self.reader.schema().features()[*feature_index];
             let is_categorical = matches!(feature.kind, FeatureKind::OneOf(_));
             let value = match row.cell(*column) {
@@ -294,23 +303,23 @@ impl CsvFeatureReader<'_> {
                 text => FeatureInput::Text(text),
             };
             let plain = match (&feature.kind, value) {
-                (FeatureKind::Number | FeatureKind::Code, FeatureInput::Text(text)) => {
-                    self.separators.normalize_number(text)
+                (FeatureKind::Number | FeatureKind::CategoryCode, FeatureInput::Text(text)) => {
+                    self.number_separators.normalize_number(text)
                 }
                 _ => None,
             };
             self.reader.add_feature(&feature.name, plain.as_deref().map_or(value, FeatureInput::Text));
         }
-        let expected = self.expected.map(|column| row.cell(column));
-        let expected = expected.and_then(|text| {
-            Points::parse(&self.separators.normalize_number(text).unwrap_or(text.to_owned()))
+        let expected_score = self.expected_score_column.map(|column| row.cell(column));
+        let expected_score = expected_score.and_then(|text| {
+            Points::parse(&self.number_separators.normalize_number(text).unwrap_or(text.to_owned()))
         });
-        let line = row.line();
+        let line_number = row.line();
         let features = self
             .reader
             .finish()
-            .map_err(|errors| ApplicationLineErrors::from_invalid_features(line, &errors));
-        Some(FeatureRow { line, features, expected })
+            .map_err(|errors| ApplicationLineErrors::from_invalid_features(line_number, &errors));
+        Some(FeatureRow { line_number, features, expected_score })
     }
 }
 
@@ -318,8 +327,8 @@ fn error_row(error: &TableError) -> FeatureRow {
     let is_encoding = matches!(error, TableError::Encoding(_));
     let message = if is_encoding { with_encoding_remedy(error.message()) } else { error.message() };
     FeatureRow {
-        line: error.line(),
+        line_number: error.line(),
         features: Err(ApplicationLineErrors::new(error.line(), "", message)),
-        expected: None,
+        expected_score: None,
     }
 }

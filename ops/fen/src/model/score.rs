@@ -48,7 +48,8 @@ pub(crate) struct ReasonJson<'a> {
     pub(crate) value: String,
     pub(crate) points: String,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) words: Option<&'a str>,
+    #[serde(rename = "words")]
+    pub(crate) explanation: Option<&'a str>,
 }
 
 impl<'a> ReasonJson<'a> {
@@ -58,7 +59,7 @@ impl<'a> ReasonJson<'a> {
             feature,
             value: schema.format_value(features, contribution.feature),
             points: contribution.points.to_string(),
-            words: None,
+            explanation: None,
         }
     }
 
@@ -68,7 +69,7 @@ impl<'a> ReasonJson<'a> {
         // Three decimals are enough for display.
         let end = self.points.find('.').map_or(self.points.len(), |point| point + 4);
         let points = self.points.get(..end).unwrap_or(&self.points);
-        let name = self.words.unwrap_or(self.feature);
+        let name = self.explanation.unwrap_or(self.feature);
         format!("{name} {} ({sign}{points})", self.value)
     }
 }
@@ -78,10 +79,13 @@ struct ScoreJson<'a> {
     line: u64,
     score: String,
     #[serde(skip_serializing_if = "Option::is_none")]
-    expected: Option<String>,
+    #[serde(rename = "expected")]
+    expected_score: Option<String>,
     reasons: Vec<ReasonJson<'a>>,
-    unseen: Vec<&'a str>,
-    features: String,
+    #[serde(rename = "unseen")]
+    unseen_value_features: Vec<&'a str>,
+    #[serde(rename = "features")]
+    features_hash: String,
 }
 
 /// Maximum deviation from the expected score, in units of 10^-10.
@@ -91,8 +95,8 @@ const SCORE_TOLERANCE: u64 = 10_000;
 #[derive(Default)]
 struct ScoringTotals {
     rows: u64,
-    rejected: u64,
-    mismatched: u64,
+    rejected_rows: u64,
+    score_mismatches: u64,
 }
 
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
@@ -104,8 +108,10 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         .map_err(|error| schema_failure(error.to_string()))?;
     let scorer = Scorer::new(model, &schema)
         .ok_or_else(|| schema_failure("the model's features do not match the schema".to_owned()))?;
-    let extra_columns =
-        NonFeatureColumns { ignored: &arguments.ignore, expected: arguments.expected.as_deref() };
+    let extra_columns = NonFeatureColumns {
+        ignored: &arguments.ignore,
+        expected_score_column: arguments.expected.as_deref(),
+    };
     let mut source = FeatureRowReader::open(&arguments.features, arguments.encoding, &schema, extra_columns)?;
     let (mut tally, mut scratch) = (ScoringTotals::default(), ScorerScratch::default());
     let mut out = std::io::BufWriter::new(fen_export::lock_stdout());
@@ -129,7 +135,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if !json {
         print_stdout(&format_scoring_summary(&tally, arguments.expected.as_deref()))?;
     }
-    Ok(if tally.rejected + tally.mismatched == 0 { Exit::Done } else { Exit::Rejected })
+    Ok(if tally.rejected_rows + tally.score_mismatches == 0 { Exit::Success } else { Exit::Rejected })
 }
 
 fn score_row<'a>(
@@ -140,26 +146,26 @@ fn score_row<'a>(
     scratch: &mut ScorerScratch,
     tally: &mut ScoringTotals,
 ) -> Result<ScoreJson<'a>, &'a ApplicationLineErrors> {
-    let features = row.features.as_ref().inspect_err(|_| tally.rejected += 1)?;
+    let features = row.features.as_ref().inspect_err(|_| tally.rejected_rows += 1)?;
     let score = scorer.score(features, scratch);
-    let is_expected = row.expected.is_some_and(|expected| expected.abs_diff(score) <= SCORE_TOLERANCE);
+    let is_expected = row.expected_score.is_some_and(|expected| expected.abs_diff(score) <= SCORE_TOLERANCE);
     let compares = arguments.expected.is_some();
     if compares && !is_expected {
-        tally.mismatched += 1;
+        tally.score_mismatches += 1;
     }
     let reasons = scorer.strongest_contributions(scratch, None, usize::from(arguments.reasons));
-    let expected = row.expected.map_or_else(|| "no number".to_owned(), |expected| expected.to_string());
+    let expected = row.expected_score.map_or_else(|| "no number".to_owned(), |expected| expected.to_string());
     Ok(ScoreJson {
-        line: row.line,
+        line: row.line_number,
         score: score.to_string(),
-        expected: (compares && !is_expected).then_some(expected),
+        expected_score: (compares && !is_expected).then_some(expected),
         reasons: reasons.iter().map(|contribution| ReasonJson::new(schema, features, contribution)).collect(),
-        unseen: scorer
+        unseen_value_features: scorer
             .out_of_range_features(scratch)
             .iter()
             .map(|index| schema.features()[*index].name.as_str())
             .collect(),
-        features: features.hash(schema).to_string(),
+        features_hash: features.hash(schema).to_string(),
     })
 }
 
@@ -173,16 +179,16 @@ pub(crate) fn serialize_json_line(value: &impl Serialize) -> Result<String, Fail
 fn score_text(score: &ScoreJson) -> String {
     let reasons: Vec<String> = score.reasons.iter().map(ReasonJson::to_text).collect();
     let expected =
-        score.expected.as_ref().map_or(String::new(), |expected| format!("  expected {expected}!"));
+        score.expected_score.as_ref().map_or(String::new(), |expected| format!("  expected {expected}!"));
     format!("line {:<6} {:<12}{expected}  {}\n", score.line, score.score, reasons.join(", "))
 }
 
 fn format_scoring_summary(tally: &ScoringTotals, expected: Option<&str>) -> String {
-    let ScoringTotals { rows, rejected, mismatched } = tally;
+    let ScoringTotals { rows, rejected_rows, score_mismatches } = tally;
     let compared = match expected {
         None => String::new(),
-        Some(column) if *mismatched == 0 => format!("; all scores match '{column}' to within 0.000001"),
-        Some(column) => format!("; {mismatched} differ from '{column}' by more than 0.000001"),
+        Some(column) if *score_mismatches == 0 => format!("; all scores match '{column}' to within 0.000001"),
+        Some(column) => format!("; {score_mismatches} differ from '{column}' by more than 0.000001"),
     };
-    format!("\n{rows} rows, {rejected} rejected{compared}\n")
+    format!("\n{rows} rows, {rejected_rows} rejected{compared}\n")
 }

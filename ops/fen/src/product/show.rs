@@ -34,10 +34,10 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             .with_help(text!("cli-product-fen-portfolio-lists-products-in-force")));
     };
     if json {
-        print_stdout(&(found.fields.to_string() + "\n"))?;
-        return Ok(Exit::Done);
+        print_stdout(&(found.version_and_terms_json.to_string() + "\n"))?;
+        return Ok(Exit::Success);
     }
-    let version = &found.fields["product_version"];
+    let version = &found.version_and_terms_json["product_version"];
     let product = found.product.ok_or_else(|| {
         Failure::unreachable(text!("cli-product-product-has-terms-that-this-version"))
             .with_help(text!("cli-product-json-prints-it-as-it-came"))
@@ -48,7 +48,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         version,
         to_toml = render_product_toml(&product)
     ))?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Renders the product as TOML: its explicit terms, then the defaults that apply, then the terms that each
@@ -71,7 +71,7 @@ fn render_product_toml(product: &Product) -> String {
         append(format_args!("{} = {}\n", term.name, format_term_value(term)));
     }
     append(format_args!("\n# {}\n", text!("cli-product-set-by-each-loan-label")));
-    for term in terms_from(TermSource::Loan) {
+    for term in terms_from(TermSource::SetPerLoan) {
         append(format_args!("# {}\n", describe_per_loan_term(term)));
     }
     out

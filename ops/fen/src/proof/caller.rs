@@ -62,7 +62,7 @@ pub(super) fn build_history_excerpt_proof(
         record.as_bytes().try_into().map_err(|_| Failure::rejected("a record must be 128 bytes"))
     };
     let records = records.iter().map(record).collect::<Result<_, _>>()?;
-    Ok(Excerpt { first, records, path, note: stored.note }.to_text())
+    Ok(Excerpt { first, records, path, note: stored.signed_note }.to_text())
 }
 
 /// Returns the error for a transfer with no caller recorded near it.
@@ -80,9 +80,9 @@ pub(super) struct HistoryExcerptReport {
     /// The requested transfers: the last record, and the earlier postings of the same loan event.
     transfers: Vec<Transfer>,
     /// The operation instead, if it moved no money.
-    order: Option<Value>,
+    non_monetary_operation: Option<Value>,
     /// The number of the last record.
-    index: u64,
+    last_record_index: u64,
     digest: Digest,
 }
 
@@ -91,11 +91,13 @@ impl HistoryExcerptReport {
         let records: Vec<Transfer> = excerpt.records.iter().map(decode_transfer).collect();
         let requested_by = latest_recorded_caller(records.iter().rev().copied());
         let last = records.last().copied().unwrap_or_default();
-        let order = trailing_non_money_record(&records).filter(|_| !last.is_transfer()).map(|order| {
-            let mut text = String::new();
-            write_non_monetary_record(&mut text, &order);
-            serde_json::from_str(&text).unwrap_or(Value::Null)
-        });
+        let non_monetary_operation = trailing_non_money_record(&records).filter(|_| !last.is_transfer()).map(
+            |non_monetary_operation| {
+                let mut text = String::new();
+                write_non_monetary_record(&mut text, &non_monetary_operation);
+                serde_json::from_str(&text).unwrap_or(Value::Null)
+            },
+        );
         // The postings of one event are linked, up to the last one.
         let is_linked =
             |record: &&Transfer| record.is_transfer() && record.flags.contains(TransferFlags::LINKED);
@@ -103,8 +105,9 @@ impl HistoryExcerptReport {
             records.iter().rev().skip(1).take_while(is_linked).filter(|_| loan_posting(&last).is_some());
         let mut transfers: Vec<Transfer> = std::iter::once(&last).chain(same_event).copied().collect();
         transfers.reverse();
-        let index = excerpt.first + u64::try_from(records.len()).unwrap_or(u64::MAX).saturating_sub(1);
-        Self { requested_by, transfers, order, index, digest }
+        let last_record_index =
+            excerpt.first + u64::try_from(records.len()).unwrap_or(u64::MAX).saturating_sub(1);
+        Self { requested_by, transfers, non_monetary_operation, last_record_index, digest }
     }
 
     fn last_transfer(&self) -> Transfer {
@@ -112,9 +115,9 @@ impl HistoryExcerptReport {
     }
 
     pub(super) fn to_json(&self) -> Value {
-        if let Some(order) = &self.order {
+        if let Some(order) = &self.non_monetary_operation {
             return json!({
-                "proves": "order", "asked_by": self.requested_by, "record": self.index, "order": order,
+                "proves": "order", "asked_by": self.requested_by, "record": self.last_record_index, "order": order,
                 "digest": digest_json(&self.digest),
             });
         }
@@ -122,7 +125,7 @@ impl HistoryExcerptReport {
         let loan = loan_posting(&last).map(|_| last.user_data_128.to_string());
         json!({
             "proves": "caller", "asked_by": self.requested_by, "loan": loan, "event": loan_event_name(&last).filter(|_| loan.is_some()),
-            "record": self.index, "transfers": self.transfers.iter().map(transfer_json).collect::<Vec<_>>(),
+            "record": self.last_record_index, "transfers": self.transfers.iter().map(transfer_json).collect::<Vec<_>>(),
             "digest": digest_json(&self.digest),
         })
     }
@@ -137,7 +140,7 @@ impl HistoryExcerptReport {
             "{}\n{}\nThis is record {} of the signed history: the first {history}.\n\n",
             order["op"].as_str().unwrap_or("an order").replace('_', " "),
             requested_by.unwrap_or_default(),
-            self.index
+            self.last_record_index
         );
         let ledger = order["ledger"].as_u64().and_then(|ledger| ledger.try_into().ok()).unwrap_or_default();
         let money =
@@ -157,7 +160,7 @@ impl HistoryExcerptReport {
 
     /// Formats the excerpt as text. `history` describes the signed history.
     pub(super) fn to_text(&self, history: &str) -> String {
-        if let Some(order) = &self.order {
+        if let Some(order) = &self.non_monetary_operation {
             return self.describe_operation(order, history);
         }
         let last = self.last_transfer();
@@ -181,7 +184,7 @@ impl HistoryExcerptReport {
             "{subject}\nrequested by {}\n\nThis is record {} of the signed history: the first \
              {history}.\n\n{}",
             format_requester(self.requested_by.as_deref()),
-            self.index,
+            self.last_record_index,
             render_table(&columns, self.transfers.iter().map(row)),
         )
     }

@@ -43,7 +43,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         } else {
             print_stdout(&report.to_text(&history))?;
         }
-        return Ok(Exit::Done);
+        return Ok(Exit::Success);
     }
     let checked = check(&text, &key).map_err(|error| rejected_file_failure(&arguments.file, &error))?;
     match &checked {
@@ -57,7 +57,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     } else {
         print_stdout(&format_check_result(&checked))?;
     }
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 fn rejected_file_failure(path: &Path, reason: &dyn Display) -> Failure {

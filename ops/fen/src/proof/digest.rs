@@ -58,7 +58,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 };
                 print_stdout(&signed_digests.iter().map(line).collect::<String>())?;
             }
-            Ok(Exit::Done)
+            Ok(Exit::Success)
         }
     }
 }
@@ -81,7 +81,7 @@ fn sign_local_ledger_digest(
     } else {
         super::write(arguments.out.as_ref(), &note)?;
     }
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 pub(super) fn signing_key(path: &Path) -> Result<SigningKey, Failure> {

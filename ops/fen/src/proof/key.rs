@@ -41,7 +41,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     } else {
         print_stdout(&format!("{public}\n"))?;
     }
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 fn create(path: &Path, text: &str, mode: u32) -> Result<(), Failure> {

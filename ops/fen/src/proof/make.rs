@@ -92,7 +92,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             print_stdout(&format!("{}: {} bytes\n", path.display(), text.len()))?;
         }
     }
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 fn missing_proof_subject_failure() -> Failure {
@@ -113,13 +113,13 @@ impl Arguments {
         &self,
         postings: impl Fn(u128) -> Result<Vec<Transfer>, Failure>,
     ) -> Result<ProofRequest, Failure> {
-        let (id, is_order) = match (self.event.loan(), self.transfer, self.order) {
+        let (id, is_non_monetary) = match (self.event.loan(), self.transfer, self.order) {
             (Some(loan), _, _) => (self.event.transfer(loan, &postings(loan)?)?.get(), false),
             (None, Some(id), _) => (id, false),
             (None, None, Some(id)) => (id, true),
             (None, None, None) => return Err(missing_proof_subject_failure()),
         };
-        Ok(ProofRequest { id, is_order, with_caller: self.proves_caller_identity() })
+        Ok(ProofRequest { id, is_non_monetary, includes_caller: self.proves_caller_identity() })
     }
 }
 
@@ -133,7 +133,7 @@ fn prove_on_local_ledger(arguments: &Arguments, data: &Path) -> Result<String, F
         postings.map_err(|error| ledger_stopped_failure(&error))
     })?;
     let stored = load_or_sign_digest(&ledger, data, arguments)?;
-    if request.is_order {
+    if request.is_non_monetary {
         prove_non_monetary_operation(&ledger, stored, request)
     } else {
         prove_inclusion(&ledger, stored, request)
@@ -160,10 +160,10 @@ fn prove_on_cluster(arguments: &Arguments, shards: &ShardProofClient) -> Result<
 }
 
 fn read_digest(path: &Path) -> Result<StoredDigest, Failure> {
-    let note = super::read(path)?;
-    let digest = Digest::read_unchecked(&note)
+    let signed_note = super::read(path)?;
+    let digest = Digest::read_unchecked(&signed_note)
         .map_err(|error| Failure::rejected(format!("{}: {error}", path.display())))?;
-    Ok(StoredDigest { digest, note })
+    Ok(StoredDigest { digest, signed_note })
 }
 
 fn load_or_sign_digest(ledger: &Ledger, data: &Path, arguments: &Arguments) -> Result<StoredDigest, Failure> {
@@ -172,9 +172,9 @@ fn load_or_sign_digest(ledger: &Ledger, data: &Path, arguments: &Arguments) -> R
     }
     if let Some(path) = &arguments.key {
         let key = signing_key(path)?;
-        let (digest, note) =
+        let (digest, signed_note) =
             sign_and_store_digest(ledger, data, &key, arguments.shard, HistoryHeadContent::Totals)?;
-        return Ok(StoredDigest { digest, note });
+        return Ok(StoredDigest { digest, signed_note });
     }
     stored::read_newest_digest(&stored::digest_dir(data))?.ok_or_else(|| {
         Failure::rejected(
@@ -210,7 +210,7 @@ fn prove_non_monetary_operation(
     if last >= size {
         return Err(not_covered_by_digest_failure(&request.name(), last, size));
     }
-    let found_excerpt = if request.with_caller {
+    let found_excerpt = if request.includes_caller {
         tree.excerpt(RecordNumber::new(last), size)
     } else {
         tree.excerpt_of(numbers, size)
@@ -236,7 +236,7 @@ fn prove_inclusion(ledger: &Ledger, stored: StoredDigest, request: ProofRequest)
     let size = stored.digest.head.size;
     let path = tree.inclusion(number, size).map_err(|error| ledger_stopped_failure(&error))?;
     let path = path.ok_or_else(|| not_covered_by_digest_failure(&request.name(), number.get(), size))?;
-    if request.with_caller {
+    if request.includes_caller {
         let found_excerpt = tree.excerpt(number, size).map_err(|error| ledger_stopped_failure(&error))?;
         let found_excerpt =
             found_excerpt.ok_or_else(|| caller::no_caller_recorded_failure(&request.name()))?;
@@ -248,7 +248,7 @@ fn prove_inclusion(ledger: &Ledger, stored: StoredDigest, request: ProofRequest)
         );
     }
     let record = record.as_bytes().try_into().map_err(|_| Failure::rejected("a record must be 128 bytes"))?;
-    Ok(Inclusion { record, index: number.get(), path, note: stored.note }.to_text())
+    Ok(Inclusion { record, index: number.get(), path, note: stored.signed_note }.to_text())
 }
 
 /// Reads the older and the newer digest.
@@ -274,5 +274,5 @@ fn prove_consistency(ledger: &Ledger, from: &Path, to: &Path) -> Result<String, 
         tree.consistency(from_size, to_size).map_err(|error| ledger_stopped_failure(&error))?;
     let path =
         path.ok_or_else(|| Failure::rejected("the ledger has fewer records than the digests cover"))?;
-    Ok(Consistency { path, older: older.note, newer: newer.note }.to_text())
+    Ok(Consistency { path, older: older.signed_note, newer: newer.signed_note }.to_text())
 }

@@ -27,14 +27,14 @@ const PROOF_TIMEOUT: Duration = Duration::from_mins(4);
 pub(super) struct ProofRequest {
     /// The id of a transfer or of a non-monetary operation.
     pub(super) id: u128,
-    pub(super) is_order: bool,
+    pub(super) is_non_monetary: bool,
     /// Whether the caller's identity is to be proved too.
-    pub(super) with_caller: bool,
+    pub(super) includes_caller: bool,
 }
 
 impl ProofRequest {
     pub(super) fn name(self) -> String {
-        format!("{} {}", if self.is_order { "order" } else { "transfer" }, self.id)
+        format!("{} {}", if self.is_non_monetary { "order" } else { "transfer" }, self.id)
     }
 }
 
@@ -98,10 +98,10 @@ impl ShardProofClient {
         request: ProofRequest,
         size: u64,
     ) -> Result<wire::InclusionReply, Failure> {
-        let ProofRequest { id, is_order, with_caller } = request;
+        let ProofRequest { id, is_non_monetary, includes_caller } = request;
         let transfer = TransferId::new(id);
-        match (is_order, with_caller) {
-            (true, _) => self.block_on(self.client.command_inclusion_proof(shard, id, size, with_caller)),
+        match (is_non_monetary, includes_caller) {
+            (true, _) => self.block_on(self.client.command_inclusion_proof(shard, id, size, includes_caller)),
             (false, true) => self.block_on(self.client.inclusion_with_caller(shard, transfer, size)),
             (false, false) => self.block_on(self.client.inclusion(shard, transfer, size)),
         }
@@ -138,7 +138,7 @@ impl ShardProofClient {
             let Some(stored) = stored::read_newest_digest(&stored::shard_digest_dir(digests, shard))? else {
                 let reply = self.request_inclusion(
                     shard,
-                    ProofRequest { with_caller: false, ..request },
+                    ProofRequest { includes_caller: false, ..request },
                     head.head.size,
                 )?;
                 if !reply.record.is_empty() {
@@ -179,7 +179,7 @@ impl ShardProofClient {
         check_root_matches_digest(&older.digest, &reply.older_root, reply.records)?;
         check_root_matches_digest(&newer.digest, &reply.newer_root, reply.records)?;
         let path = proofs::path(&reply.path).ok_or_else(malformed_response)?;
-        Ok(Consistency { path, older: older.note, newer: newer.note }.to_text())
+        Ok(Consistency { path, older: older.signed_note, newer: newer.signed_note }.to_text())
     }
 }
 
@@ -247,7 +247,7 @@ fn build_proof(
             stored.digest.head.size,
         ));
     }
-    if request.with_caller || request.is_order {
+    if request.includes_caller || request.is_non_monetary {
         let excerpt =
             reply.excerpt.as_ref().ok_or_else(|| caller::no_caller_recorded_failure(&request.name()))?;
         let records = excerpt.records.chunks(RECORD_BYTES).map(Transfer::read_from_bytes);
@@ -257,5 +257,5 @@ fn build_proof(
     }
     let record = reply.record[..].try_into().map_err(|_| malformed_response())?;
     let path = proofs::path(&reply.path).ok_or_else(malformed_response)?;
-    Ok(Inclusion { record, index: reply.index, path, note: stored.note }.to_text())
+    Ok(Inclusion { record, index: reply.index, path, note: stored.signed_note }.to_text())
 }

@@ -16,7 +16,7 @@ const DIGEST_FILE_EXTENSION: &str = ".digest";
 /// A digest and its signed note.
 pub(super) struct StoredDigest {
     pub(super) digest: Digest,
-    pub(super) note: String,
+    pub(super) signed_note: String,
 }
 
 /// Returns the digest directory of a ledger's data directory.
@@ -64,10 +64,10 @@ fn list_digest_paths(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
 /// Returns the newest stored digest.
 pub(super) fn read_newest_digest(dir: &Path) -> Result<Option<StoredDigest>, Failure> {
     let Some(path) = list_digest_paths(dir)?.pop() else { return Ok(None) };
-    let note = super::read(&path)?;
-    let digest = Digest::read_unchecked(&note)
+    let signed_note = super::read(&path)?;
+    let digest = Digest::read_unchecked(&signed_note)
         .map_err(|error| Failure::rejected(format!("{}: {error}", path.display())))?;
-    Ok(Some(StoredDigest { digest, note }))
+    Ok(Some(StoredDigest { digest, signed_note }))
 }
 
 /// Returns a description of each mismatch between the ledger and its stored digests.

@@ -64,9 +64,9 @@ pub(super) fn run(
     let report = VerifyReport {
         audit: &audit,
         notes: &notes,
-        skipped: &skipped,
+        skipped_commands: &skipped,
         digest: &digest,
-        seconds: started_at.elapsed().as_secs_f64(),
+        elapsed_seconds: started_at.elapsed().as_secs_f64(),
     };
     print_stdout(&if json {
         report.to_json(&findings)?
@@ -76,16 +76,16 @@ pub(super) fn run(
     if !json && report.has_passed() && reply.crossed > 0 {
         print_stdout(&format!("{} cross-shard transfers, each settled once\n", print::count(reply.crossed)))?;
     }
-    Ok(if report.has_passed() { Exit::Done } else { Exit::Rejected })
+    Ok(if report.has_passed() { Exit::Success } else { Exit::Rejected })
 }
 
 fn skipped_command(command: &wire::PassedOver) -> SkippedCommandReport {
     SkippedCommandReport {
         shard: Some(command.group),
-        entry: command.entry,
+        log_index: command.entry,
         op: command.op.clone(),
         reason: command.reason.clone(),
-        set_aside: Some(command.set_aside.clone()).filter(|excluded| !excluded.is_empty()),
+        excluded_day_end_item: Some(command.set_aside.clone()).filter(|excluded| !excluded.is_empty()),
     }
 }
 

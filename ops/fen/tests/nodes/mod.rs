@@ -18,14 +18,14 @@ pub(crate) fn fen() -> Command {
 /// Node processes in a temporary directory, killed on drop.
 pub(crate) struct Nodes {
     directory: tempfile::TempDir,
-    running: Vec<(u64, Child)>,
-    clients: Vec<(u64, String)>,
+    processes: Vec<(u64, Child)>,
+    client_addresses: Vec<(u64, String)>,
 }
 
 impl Nodes {
     /// Creates an empty directory with no nodes.
     pub(crate) fn new() -> Self {
-        Self { directory: tempfile::tempdir().unwrap(), running: Vec::new(), clients: Vec::new() }
+        Self { directory: tempfile::tempdir().unwrap(), processes: Vec::new(), client_addresses: Vec::new() }
     }
 
     /// Returns the directory that holds all files.
@@ -54,7 +54,7 @@ impl Nodes {
             port + 100
         );
         std::fs::write(self.config(node), text).unwrap();
-        self.clients.push((node, client));
+        self.client_addresses.push((node, client));
     }
 
     /// Starts a node and waits until it reports that it is up.
@@ -85,27 +85,30 @@ impl Nodes {
             return false;
         }
         assert!(line.contains("is up"), "node {node} printed {line:?}");
-        self.running.push((node, child));
+        self.processes.push((node, child));
         true
     }
 
     /// Returns whether a node that came up has since exited with an error.
     pub(crate) fn has_failed(&mut self, node: u64) -> bool {
-        let (_, child) = self.running.iter_mut().find(|(id, _)| *id == node).unwrap();
+        let (_, child) = self.processes.iter_mut().find(|(id, _)| *id == node).unwrap();
         child.try_wait().unwrap().is_some_and(|status| !status.success())
     }
 
     /// Kills a node.
     pub(crate) fn kill(&mut self, node: u64) {
-        let index = self.running.iter().position(|(id, _)| *id == node).unwrap();
-        let (_, mut child) = self.running.remove(index);
+        let index = self.processes.iter().position(|(id, _)| *id == node).unwrap();
+        let (_, mut child) = self.processes.remove(index);
         child.kill().unwrap();
         child.wait().unwrap();
     }
 
     /// Returns the client addresses of these nodes.
     pub(crate) fn endpoints(&self, nodes: &[u64]) -> Vec<String> {
-        nodes.iter().map(|node| self.clients.iter().find(|(id, _)| id == node).unwrap().1.clone()).collect()
+        nodes
+            .iter()
+            .map(|node| self.client_addresses.iter().find(|(id, _)| id == node).unwrap().1.clone())
+            .collect()
     }
 
     /// Runs `fen` with these arguments to completion.
@@ -139,7 +142,7 @@ impl Nodes {
 
 impl Drop for Nodes {
     fn drop(&mut self) {
-        for (_, child) in &mut self.running {
+        for (_, child) in &mut self.processes {
             // The process may have exited already.
             let _killed = child.kill();
             let _status = child.wait();

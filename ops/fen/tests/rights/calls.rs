@@ -87,7 +87,7 @@ async fn file_call(client: &Client, operation: Operation, subject: RequestTarget
         Op::Instruct => {
             // The instruction has no payment days, so the ledger rejects it.
             let instruction = Instruction {
-                name: format!("rent-{}", subject.id),
+                name: format!("rent-{}", subject.first_unused_id),
                 debit_account_id: AccountId::new(subject.account(1).into()),
                 credit_account_id: AccountId::new(subject.account(2).into()),
                 loan_id: 0,
@@ -120,7 +120,7 @@ async fn customer_call(client: &Client, operation: Operation, subject: RequestTa
     };
     to_debug_reply(
         client
-            .access(&access_request_json(&AccessControlRequest::Customers(
+            .access(&access_request_json(&AccessControlRequest::CustomerFileRequest(
                 serde_json::to_value(request).unwrap(),
             )))
             .await,
@@ -145,16 +145,20 @@ async fn cluster_call(client: &Client, operation: Operation) -> Option<CallReply
         Op::ChangeMembers => client.remove_node(99).await,
         Op::Upgrade => client.upgrade(None).await,
         Op::ReadAccess => {
-            return to_debug_reply(client.access(&access_request_json(&AccessControlRequest::List)).await);
+            return to_debug_reply(
+                client.access(&access_request_json(&AccessControlRequest::ListGrants)).await,
+            );
         }
         Op::Grant => {
             let order = AccessCommand::Revoke { principal: "nobody-there".parse().unwrap(), role: None };
             return to_debug_reply(
-                client.access(&access_request_json(&AccessControlRequest::Order(order))).await,
+                client.access(&access_request_json(&AccessControlRequest::GrantOrRevokeRole(order))).await,
             );
         }
         Op::CloseAccess => {
-            return to_debug_reply(client.access(&access_request_json(&AccessControlRequest::Close)).await);
+            return to_debug_reply(
+                client.access(&access_request_json(&AccessControlRequest::EnforceGrants)).await,
+            );
         }
         Op::RevokeCertificates => {
             return to_debug_reply(
@@ -167,18 +171,20 @@ async fn cluster_call(client: &Client, operation: Operation) -> Option<CallReply
         }
         Op::ReadProposals => {
             return to_debug_reply(
-                client.access(&access_request_json(&AccessControlRequest::Proposals)).await,
+                client.access(&access_request_json(&AccessControlRequest::ListProposals)).await,
             );
         }
         Op::DecideProposal => {
             return to_debug_reply(
                 client
-                    .access(&access_request_json(&AccessControlRequest::Withdraw { id: 999_999_999 }))
+                    .access(&access_request_json(&AccessControlRequest::WithdrawProposal { id: 999_999_999 }))
                     .await,
             );
         }
         Op::LogIn => {
-            return to_debug_reply(client.access(&access_request_json(&AccessControlRequest::Link)).await);
+            return to_debug_reply(
+                client.access(&access_request_json(&AccessControlRequest::CreateLoginLink)).await,
+            );
         }
         // There is no such standby, and an authorised caller gets that error.
         Op::SwitchSites => client.promote("north").await,

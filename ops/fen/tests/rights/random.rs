@@ -58,10 +58,10 @@ impl Rng {
         for _ in 0..=self.below(3) {
             let ledger = self.choose(&[None, None, Some(CNY), Some(USD)]);
             let product = self.choose(&[None, None, None, Some(102), Some(103)]);
-            let up_to = ledger.and_then(|_| self.choose(&[None, Some(5_000), Some(20_000)]));
+            let amount_limit = ledger.and_then(|_| self.choose(&[None, Some(5_000), Some(20_000)]));
             let role = self.choose(&Role::ALL);
             roles.retain(|held| held.role != role);
-            roles.push(ScopedRoleGrant { role, ledger, product, up_to });
+            roles.push(ScopedRoleGrant { role, ledger, product, amount_limit });
         }
         roles
     }
@@ -103,8 +103,8 @@ impl ScopeKind {
 /// The combinations covered so far.
 #[derive(Default)]
 struct Coverage {
-    interfaces: BTreeSet<(Operation, Interface)>,
-    covered: BTreeSet<(Operation, Interface, Role, ScopeKind)>,
+    operation_interface_pairs: BTreeSet<(Operation, Interface)>,
+    covered_combinations: BTreeSet<(Operation, Interface, Role, ScopeKind)>,
 }
 
 impl Coverage {
@@ -114,19 +114,19 @@ impl Coverage {
         roles: &[ScopedRoleGrant],
         subject: RequestTargets,
     ) {
-        self.interfaces.insert((operation, interface));
+        self.operation_interface_pairs.insert((operation, interface));
         let covered =
             roles.iter().map(|held| (operation, interface, held.role, ScopeKind::of(*held, subject)));
-        self.covered.extend(covered);
+        self.covered_combinations.extend(covered);
     }
 
     fn uncovered_cases(&self) -> Vec<(Operation, Interface, Role, ScopeKind)> {
-        let all = self.interfaces.iter().flat_map(|(operation, interface)| {
+        let all = self.operation_interface_pairs.iter().flat_map(|(operation, interface)| {
             Role::ALL
                 .into_iter()
                 .flat_map(move |role| ScopeKind::ALL.map(|kind| (*operation, *interface, role, kind)))
         });
-        all.filter(|combination| !self.covered.contains(combination)).collect()
+        all.filter(|combination| !self.covered_combinations.contains(combination)).collect()
     }
 }
 
@@ -169,7 +169,8 @@ async fn random_requests_under_random_grants_match_the_docs() {
         let (operation, interface) = case;
         bank.last_id += 10;
         let amount = rng.choose(&[1, 4_999, 5_000, 5_001, 9_000, 30_000]);
-        let subject = RequestTargets { ledger: rng.choose(&[CNY, USD]), id: bank.last_id, amount };
+        let subject =
+            RequestTargets { ledger: rng.choose(&[CNY, USD]), first_unused_id: bank.last_id, amount };
         let user_index = rng.index_below(users.len());
         let (name, roles) = users[user_index].clone();
         let Some((observed, response)) = bank.send_as(&name, (operation, subject), interface).await else {
@@ -207,8 +208,8 @@ async fn random_requests_under_random_grants_match_the_docs() {
     eprintln!(
         "{requests} requests, {} operation/interface pairs, {} combinations with role and scope, {} \
          not covered",
-        coverage.interfaces.len(),
-        coverage.covered.len(),
+        coverage.operation_interface_pairs.len(),
+        coverage.covered_combinations.len(),
         missing.len()
     );
     assert_eq!(mismatches, 0, "FEN_SEED={seed}: see the mismatches above");
@@ -219,15 +220,15 @@ impl Bank {
     /// Withdraws all pending proposals, each as its proposer.
     async fn withdraw_all_proposals(&self, reader: &str) {
         let Ok(AccessReply::Proposals(all)) =
-            self.access_request(reader, &AccessControlRequest::Proposals).await
+            self.access_request(reader, &AccessControlRequest::ListProposals).await
         else {
             panic!("expected a list of proposals")
         };
         for view in all {
-            let proposer = view.proposal.by.short_name();
+            let proposer = view.proposal.requester.short_name();
             // Ignore errors for proposals that have already ended.
             let _result = self
-                .access_request(&proposer, &AccessControlRequest::Withdraw { id: view.proposal.id })
+                .access_request(&proposer, &AccessControlRequest::WithdrawProposal { id: view.proposal.id })
                 .await;
         }
     }
@@ -245,18 +246,20 @@ impl Bank {
         let mut commands = vec![AccessCommand::Revoke { principal: principal(), role: None }];
         commands.extend(roles.iter().map(grant));
         for command in commands {
-            let pending =
-                self.access_request("sun", &AccessControlRequest::Order(command)).await.unwrap_err();
+            let pending = self
+                .access_request("sun", &AccessControlRequest::GrantOrRevokeRole(command))
+                .await
+                .unwrap_err();
             let id = rejection_code(&pending, ErrorCode::InvalidRequest)
                 .proposal()
                 .unwrap_or_else(|| panic!("{pending}"));
             let Ok(AccessReply::Proposals(all)) =
-                self.access_request("wu", &AccessControlRequest::Proposals).await
+                self.access_request("wu", &AccessControlRequest::ListProposals).await
             else {
                 panic!("expected a list of proposals")
             };
             let hash = all.iter().find(|view| view.proposal.id == id).unwrap().proposal.approval_hash();
-            self.access_request("wu", &AccessControlRequest::Release { id, hash }).await.unwrap();
+            self.access_request("wu", &AccessControlRequest::ApproveProposal { id, hash }).await.unwrap();
         }
     }
 }

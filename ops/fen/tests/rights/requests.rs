@@ -10,7 +10,7 @@ use fen_access::Operation;
 pub(super) struct RequestTargets {
     pub(super) ledger: u32,
     /// An unused id. The next nine are unused too.
-    pub(super) id: u64,
+    pub(super) first_unused_id: u64,
     /// The amount in minor units, for operations that move money.
     pub(super) amount: u64,
 }
@@ -64,19 +64,19 @@ pub(super) struct ConsolePage {
 #[derive(Clone, Default, Debug)]
 pub(super) struct OperationRequest {
     /// A line for `fen exec`, which gRPC and REST also accept.
-    pub(super) line: String,
+    pub(super) exec_line: String,
     /// The command-line arguments for `fen`.
-    pub(super) command: Vec<String>,
+    pub(super) cli_arguments: Vec<String>,
     /// The path of a REST GET request.
-    pub(super) page: String,
+    pub(super) rest_get_path: String,
     /// See [`ConsolePage`].
-    pub(super) console: Option<ConsolePage>,
+    pub(super) console_page: Option<ConsolePage>,
     /// A setup command that an unrestricted teller or loan officer runs first, in the same currency.
-    pub(super) setup: String,
+    pub(super) setup_command: String,
 }
 
 fn line(text: impl Into<String>) -> OperationRequest {
-    OperationRequest { line: text.into(), ..OperationRequest::default() }
+    OperationRequest { exec_line: text.into(), ..OperationRequest::default() }
 }
 
 fn command(arguments: &str) -> OperationRequest {
@@ -85,21 +85,21 @@ fn command(arguments: &str) -> OperationRequest {
 
 impl OperationRequest {
     fn command(self, arguments: &str) -> Self {
-        Self { command: arguments.split(' ').map(str::to_owned).collect(), ..self }
+        Self { cli_arguments: arguments.split(' ').map(str::to_owned).collect(), ..self }
     }
 
     fn page(self, page: String) -> Self {
-        Self { page, ..self }
+        Self { rest_get_path: page, ..self }
     }
 
     fn console_page(self, path: String) -> Self {
-        Self { console: Some(ConsolePage { path, fields: None, is_search_page: false }), ..self }
+        Self { console_page: Some(ConsolePage { path, fields: None, is_search_page: false }), ..self }
     }
 
     /// Adds a console form, which carries an id.
     fn form(self, subject: RequestTargets, path: String, fields: &str) -> Self {
-        let fields = Some(format!("id={:032x}&{fields}", subject.id));
-        Self { console: Some(ConsolePage { path, fields, is_search_page: false }), ..self }
+        let fields = Some(format!("id={:032x}&{fields}", subject.first_unused_id));
+        Self { console_page: Some(ConsolePage { path, fields, is_search_page: false }), ..self }
     }
 }
 
@@ -112,7 +112,7 @@ fn microfinance_request(operation: Operation, subject: RequestTargets) -> Operat
         *value = match field.as_str() {
             "account_id" => subject.account(1).to_string().into(),
             "product_id" => subject.product().to_string().into(),
-            "id" | "loan_id" => subject.id.to_string().into(),
+            "id" | "loan_id" => subject.first_unused_id.to_string().into(),
             "amount" => subject.amount.to_string().into(),
             "fee" => "0".into(),
             "final_on" => "2020-01-01".into(),
@@ -127,7 +127,7 @@ fn microfinance_request(operation: Operation, subject: RequestTargets) -> Operat
 #[allow(clippy::wildcard_enum_match_arm, reason = "the caller matches exhaustively")]
 fn account_request(operation: Operation, subject: RequestTargets) -> Option<OperationRequest> {
     use Operation as Op;
-    let RequestTargets { ledger, id, amount } = subject;
+    let RequestTargets { ledger, first_unused_id: id, amount } = subject;
     let (first, second, third) = (subject.account(1), subject.account(2), subject.account(3));
     let major = subject.amount_in_major_units();
     let on_account = |op: &str, extra_fields: &str| {
@@ -157,11 +157,11 @@ fn account_request(operation: Operation, subject: RequestTargets) -> Option<Oper
             ))
             .command(&format!("void {pending}"))
             .form(subject, format!("/console/transfers/{pending}/release"), "");
-            let setup = format!(
+            let setup_command = format!(
                 "{{\"op\":\"create_transfers\",\"events\":[{{\"id\":\"{pending}\",\"debit_account_id\":\"{from}\",\"credit_account_id\":\"{to}\",\
                  \"amount\":\"1\",\"ledger\":{ledger},\"code\":1,\"flags\":[\"pending\"]}}]}}"
             );
-            OperationRequest { setup, ..void }
+            OperationRequest { setup_command, ..void }
         }
         Op::SetLimits => {
             line(format!("{{\"op\":\"set_limits\",\"events\":[{{\"account_id\":\"{second}\",\"limit\":\"{id}\"}}]}}"))
@@ -223,7 +223,7 @@ fn account_request(operation: Operation, subject: RequestTargets) -> Option<Oper
             let state = |state: &str| {
                 format!("{{\"op\":\"set_customer\",\"account_id\":\"{third}\",\"state\":\"{state}\",\"ledger\":{ledger}}}")
             };
-            OperationRequest { setup: state("blocked"), ..line(state("active")) }
+            OperationRequest { setup_command: state("blocked"), ..line(state("active")) }
         }
         Op::ConfirmReceivable => line(format!(
             "{{\"op\":\"confirm_receivable\",\"id\":\"{id}\",\"debtor_account_id\":\"{first}\",\"supplier_account_id\":\"{second}\",\
@@ -256,24 +256,24 @@ fn account_request(operation: Operation, subject: RequestTargets) -> Option<Oper
 #[allow(clippy::wildcard_enum_match_arm, reason = "the caller matches exhaustively")]
 fn loan_request(operation: Operation, subject: RequestTargets) -> Option<OperationRequest> {
     use Operation as Op;
-    let RequestTargets { id, amount, .. } = subject;
+    let RequestTargets { first_unused_id, amount, .. } = subject;
     let (loan, product, account, major) =
         (subject.loan(), subject.product(), subject.account(2), subject.amount_in_major_units());
     let loan_line = |op: &str, extra_fields: &str| {
-        line(format!("{{\"op\":\"{op}\",\"id\":\"{id}\",\"loan_id\":\"{loan}\"{extra_fields}}}"))
+        line(format!("{{\"op\":\"{op}\",\"id\":\"{first_unused_id}\",\"loan_id\":\"{loan}\"{extra_fields}}}"))
     };
     let sum = format!(",\"amount\":\"{amount}\"");
     let form = |action: &str| format!("/console/loans/{loan}/{action}");
     Some(match operation {
         Op::OpenLine => line(format!(
-            "{{\"op\":\"open_line\",\"id\":\"{id}\",\"loan_id\":\"{id}\",\"product_id\":\"{product}\",\"account_id\":\"{account}\",\"amount\":\"{amount}\"}}"
+            "{{\"op\":\"open_line\",\"id\":\"{first_unused_id}\",\"loan_id\":\"{first_unused_id}\",\"product_id\":\"{product}\",\"account_id\":\"{account}\",\"amount\":\"{amount}\"}}"
         )),
         Op::Disburse => line(format!(
-            "{{\"op\":\"disburse\",\"id\":\"{id}\",\"loan_id\":\"{id}\",\"product_id\":\"{product}\",\"account_id\":\"{account}\",\"amount\":\"{amount}\",\
+            "{{\"op\":\"disburse\",\"id\":\"{first_unused_id}\",\"loan_id\":\"{first_unused_id}\",\"product_id\":\"{product}\",\"account_id\":\"{account}\",\"amount\":\"{amount}\",\
              \"annual_rate\":\"12\",\"periods\":12}}"
         ))
         .command(&format!(
-            "loan disburse {account} {major} --product {product} --loan {id} --annual-rate 12 --periods 12"
+            "loan disburse {account} {major} --product {product} --loan {first_unused_id} --annual-rate 12 --periods 12"
         ))
         .form(
             subject,
@@ -315,7 +315,7 @@ fn loan_request(operation: Operation, subject: RequestTargets) -> Option<Operati
 #[allow(clippy::too_many_lines, reason = "a few lines for each operation")]
 pub(super) fn request_for(operation: Operation, subject: RequestTargets) -> OperationRequest {
     use Operation as Op;
-    let RequestTargets { ledger, id, .. } = subject;
+    let RequestTargets { ledger, first_unused_id, .. } = subject;
     let (account, loan, product, transfer) =
         (subject.account(1), subject.loan(), subject.product(), subject.transfer());
     match operation {
@@ -333,9 +333,9 @@ pub(super) fn request_for(operation: Operation, subject: RequestTargets) -> Oper
             .console_page(format!("/console/loans/{loan}")),
         Op::Search => {
             let path = format!("/console/search?q={account}");
-            let console = Some(ConsolePage { path, fields: None, is_search_page: true });
+            let console_page = Some(ConsolePage { path, fields: None, is_search_page: true });
             let by_name = command(&format!("search transfers --ledger {ledger}"));
-            OperationRequest { console, ..by_name.page(format!("/v1/search/transfers?ledger={ledger}")) }
+            OperationRequest { console_page, ..by_name.page(format!("/v1/search/transfers?ledger={ledger}")) }
         }
         Op::Export => command(&format!("export --ledger {ledger}"))
             .page(format!("/v1/export/transfers?ledger={ledger}")),
@@ -352,9 +352,11 @@ pub(super) fn request_for(operation: Operation, subject: RequestTargets) -> Oper
             .page("/v1/day-ends".to_owned())
             .command("day-end status")
             .console_page(format!("/console/products/{product}")),
-        Op::PutProduct => {
-            line(PRODUCT.replace("ID", &(200_000 + id).to_string()).replace("LEDGER", &ledger.to_string()))
-        }
+        Op::PutProduct => line(
+            PRODUCT
+                .replace("ID", &(200_000 + first_unused_id).to_string())
+                .replace("LEDGER", &ledger.to_string()),
+        ),
         Op::ClosePeriod => line("{\"op\":\"close_period\",\"through\":\"2025-12-31\"}"),
         Op::ReopenPeriod => line("{\"op\":\"reopen_period\",\"from\":\"2025-12-01\"}"),
         // The day is already closed. The console reports that to every user without sending a request.

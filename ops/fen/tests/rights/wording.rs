@@ -45,19 +45,21 @@ async fn outcome(
     interface: &str,
 ) -> Option<String> {
     let (request, user) = (request_for(operation, subject), &bank.users[name]);
-    if !request.setup.is_empty() {
+    if !request.setup_command.is_empty() {
         let helper = if operation == Operation::LiftCustomer { "any-lender" } else { "any-teller" };
-        bank.users[helper].client.execute(&request.setup).await.unwrap();
+        bank.users[helper].client.execute(&request.setup_command).await.unwrap();
     }
     let rest = |method: &str, path: &str, body: &str| {
         let (status, _, body) = bank.rest(name, method, path, body);
         format!("{status} {:?}", statuses(&body))
     };
     Some(match interface {
-        "grpc" if !request.line.is_empty() => match with_code(user.client.execute(&request.line)).await {
-            Ok(body) => format!("{:?}", statuses(&body)),
-            Err(error) => error.code.name().to_owned(),
-        },
+        "grpc" if !request.exec_line.is_empty() => {
+            match with_code(user.client.execute(&request.exec_line)).await {
+                Ok(body) => format!("{:?}", statuses(&body)),
+                Err(error) => error.code.name().to_owned(),
+            }
+        }
         "grpc-call" => {
             let call =
                 Box::pin(async { send_dedicated_rpc(&user.client, operation, subject).await.transpose() });
@@ -66,17 +68,17 @@ async fn outcome(
                 Err(error) => error.code.name().to_owned(),
             }
         }
-        "rest" if !request.line.is_empty() => rest("POST", "/v1/commands", &request.line),
-        "rest-page" if !request.page.is_empty() => rest("GET", &request.page, ""),
+        "rest" if !request.exec_line.is_empty() => rest("POST", "/v1/commands", &request.exec_line),
+        "rest-page" if !request.rest_get_path.is_empty() => rest("GET", &request.rest_get_path, ""),
         "console" => {
-            let page = request.console.as_ref()?;
+            let page = request.console_page.as_ref()?;
             let form = page.fields.as_ref().map(|fields| format!("form={}&{fields}", user.form_token));
             let method = if form.is_some() { "POST" } else { "GET" };
             bank.browse(name, method, &page.path, form.as_deref().unwrap_or_default()).0.to_string()
         }
         // The exit code of `fen cluster status` depends on the machine, for example on its free disk space.
-        "cli" if !request.command.is_empty() && operation != Operation::ReadStatus => {
-            let arguments: Vec<&str> = request.command.iter().map(String::as_str).collect();
+        "cli" if !request.cli_arguments.is_empty() && operation != Operation::ReadStatus => {
+            let arguments: Vec<&str> = request.cli_arguments.iter().map(String::as_str).collect();
             let output = bank.fen_command(name, &arguments).envs(variables.iter().copied()).output().unwrap();
             output.status.to_string()
         }
@@ -97,15 +99,19 @@ async fn run_all(variables: EnvironmentVariables<'_>) -> (Vec<(String, String)>,
     for role in Role::ALL {
         bank.log_in(role.name()).await;
     }
-    let write_off =
-        request_for(Operation::WriteOff, RequestTargets { ledger: CNY, id: bank.last_id, amount: 1 });
-    let rejection = bank.users[Role::Submitter.name()].client.execute(&write_off.line).await.unwrap_err();
+    let write_off = request_for(
+        Operation::WriteOff,
+        RequestTargets { ledger: CNY, first_unused_id: bank.last_id, amount: 1 },
+    );
+    let rejection =
+        bank.users[Role::PaymentFileSubmitter.name()].client.execute(&write_off.exec_line).await.unwrap_err();
 
     let mut outcomes = Vec::new();
     for operation in Operation::ALL.iter().copied() {
         for is_allowed in [true, false] {
             let is_permitted_to = |role: Role| {
-                ScopedRoleGrant { role, ledger: None, product: None, up_to: None }.is_permitted_to(operation)
+                ScopedRoleGrant { role, ledger: None, product: None, amount_limit: None }
+                    .is_permitted_to(operation)
             };
             let Some(role) = Role::ALL.into_iter().find(|role| is_permitted_to(*role) == is_allowed) else {
                 continue;
@@ -113,7 +119,8 @@ async fn run_all(variables: EnvironmentVariables<'_>) -> (Vec<(String, String)>,
             // Starting a process is slow, and the CLI reports all denials in one place.
             for interface in INTERFACES.into_iter().filter(|interface| is_allowed || *interface != "cli") {
                 bank.last_id += 10;
-                let request = (operation, RequestTargets { ledger: CNY, id: bank.last_id, amount: 1 });
+                let request =
+                    (operation, RequestTargets { ledger: CNY, first_unused_id: bank.last_id, amount: 1 });
                 if let Some(outcome) = outcome((&bank, variables), role.name(), request, interface).await {
                     outcomes
                         .push((format!("{} as {} via {interface}", operation.name(), role.name()), outcome));
@@ -135,7 +142,7 @@ async fn no_operation_depends_on_the_wording_of_messages() {
     let differences: Vec<_> =
         with_messages.iter().zip(&with_codes).filter(|(left, right)| left != right).collect();
     assert!(differences.is_empty(), "{differences:#?}");
-    let approval = ErrorCode::AwaitingApproval { proposal: 0 };
+    let approval = ErrorCode::AwaitingApproval { proposal_id: 0 };
     for expected in ["created", ErrorCode::PermissionDenied.name(), approval.name()] {
         assert!(with_codes.iter().any(|(_, outcome)| outcome.contains(expected)), "no outcome is {expected}");
     }

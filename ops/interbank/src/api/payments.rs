@@ -69,7 +69,7 @@ pub(super) async fn handle_payments_request(
         }
         ("POST", ["files"]) => {
             let (today, content) =
-                (engine.rules.profile.calendar.local_date(timestamp_from_ms(now_ms())), body.clone());
+                (engine.rules.scheme_profile.calendar.local_date(timestamp_from_ms(now_ms())), body.clone());
             let task = tokio::task::spawn_blocking(move || payment_file::read(&content, today));
             let file = task.await.map_err(|error| InterbankError::unavailable("file", error))??;
             engine.register_payment_file(&file.id, &body).await?;

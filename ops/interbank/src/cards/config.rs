@@ -12,7 +12,8 @@ const AUTH_EXPIRY_SECONDS_DEFAULT: u32 = 7 * 24 * 3_600;
 #[derive(Clone, Default, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CardsConfig {
-    expiry_seconds: Option<NonZeroU32>,
+    #[serde(rename = "expiry_seconds")]
+    auth_expiry_seconds: Option<NonZeroU32>,
     /// The rules of each programme. The first rule that lists a category applies, and other categories are declined.
     #[serde(default)]
     programmes: BTreeMap<String, Vec<CategoryRule>>,
@@ -25,7 +26,8 @@ struct CategoryRule {
     #[serde(default)]
     deny: bool,
     /// The maximum amount of one transaction, in minor units.
-    transaction_max: Option<u64>,
+    #[serde(rename = "transaction_max")]
+    transaction_amount_max: Option<u64>,
     expiry_seconds: Option<NonZeroU32>,
 }
 
@@ -70,9 +72,9 @@ impl ProgrammeId {
 /// The terms for one card in one merchant category.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CardTerms {
-    pub(super) is_allowed: bool,
-    pub(super) transaction_max: Option<u64>,
-    pub(super) expiry_seconds: u32,
+    pub(super) is_category_allowed: bool,
+    pub(super) transaction_amount_max: Option<u64>,
+    pub(super) auth_expiry_seconds: u32,
 }
 
 impl CardsConfig {
@@ -86,11 +88,11 @@ impl CardsConfig {
             category.is_some_and(|category| rule.categories.iter().any(|range| range.0.contains(&category)))
         };
         let rule = self.programme_name(programme).and_then(|name| self.programmes[name].iter().find(lists));
-        let expiry = rule.and_then(|rule| rule.expiry_seconds).or(self.expiry_seconds);
+        let expiry = rule.and_then(|rule| rule.expiry_seconds).or(self.auth_expiry_seconds);
         CardTerms {
-            is_allowed: programme == ProgrammeId::default() || rule.is_some_and(|rule| !rule.deny),
-            transaction_max: rule.and_then(|rule| rule.transaction_max),
-            expiry_seconds: expiry.map_or(AUTH_EXPIRY_SECONDS_DEFAULT, NonZeroU32::get),
+            is_category_allowed: programme == ProgrammeId::default() || rule.is_some_and(|rule| !rule.deny),
+            transaction_amount_max: rule.and_then(|rule| rule.transaction_amount_max),
+            auth_expiry_seconds: expiry.map_or(AUTH_EXPIRY_SECONDS_DEFAULT, NonZeroU32::get),
         }
     }
 }

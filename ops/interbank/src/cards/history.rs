@@ -37,33 +37,44 @@ fn swap_debit_and_credit(transfer: &Transfer) -> Transfer {
 
 fn encode(card: &CardState, step: &CardStep) -> Transfer {
     let message = step.message;
-    let [high, low] = message.category.unwrap_or(NO_MERCHANT_CATEGORY).to_be_bytes();
+    let [high, low] = message.merchant_category.unwrap_or(NO_MERCHANT_CATEGORY).to_be_bytes();
     let kind = message.kind as u8 | if message.is_final { FINAL_MESSAGE_BIT } else { 0 };
     let record = Transfer {
-        amount: Amount::new(step.suspense),
-        user_data_128: u128::from(message.key) << 64 | message.amount,
-        user_data_64: split_high_low(step.reserved).1,
-        user_data_32: u32::from_be_bytes([step.decline.map_or(0, |decline| decline as u8), kind, high, low]),
+        amount: Amount::new(step.suspense_amount),
+        user_data_128: u128::from(message.message_id_hash) << 64 | message.amount,
+        user_data_64: split_high_low(step.reserved_amount_after).1,
+        user_data_32: u32::from_be_bytes([
+            step.decline_reason.map_or(0, |decline| decline as u8),
+            kind,
+            high,
+            low,
+        ]),
         ..card.zero_amount_transfer(CARD_STEP_RECORD_CODE)
     };
     if message.kind == CardMessageKind::Refund { swap_debit_and_credit(&record) } else { record }
 }
 
 fn decode(record: &Transfer) -> Option<CardStep> {
-    let [decline, kind, high, low] = record.user_data_32.to_be_bytes();
-    let (key, amount) = split_high_low(record.user_data_128);
+    let [decline_reason, kind, high, low] = record.user_data_32.to_be_bytes();
+    let (message_id_hash, amount) = split_high_low(record.user_data_128);
     let message = CardMessage {
-        key,
+        message_id_hash,
         kind: CardMessageKind::ALL.into_iter().find(|known| *known as u8 == kind & !FINAL_MESSAGE_BIT)?,
         amount: amount.into(),
-        category: Some(u16::from_be_bytes([high, low])).filter(|category| *category != NO_MERCHANT_CATEGORY),
+        merchant_category: Some(u16::from_be_bytes([high, low]))
+            .filter(|category| *category != NO_MERCHANT_CATEGORY),
         is_final: kind & FINAL_MESSAGE_BIT != 0,
     };
-    let decline = match decline {
+    let decline_reason = match decline_reason {
         0 => None,
         number => Some(DeclineReason::ALL.into_iter().find(|known| *known as u8 == number)?),
     };
-    Some(CardStep { message, decline, reserved: record.user_data_64.into(), suspense: record.amount.get() })
+    Some(CardStep {
+        message,
+        decline_reason,
+        reserved_amount_after: record.user_data_64.into(),
+        suspense_amount: record.amount.get(),
+    })
 }
 
 /// A step and the state that it led to.
@@ -74,11 +85,11 @@ pub(super) struct CardTransactionHistory<'a> {
     ledger: &'a dyn RecordLogLedger,
     card: CardState,
     /// The hash of the card and the transaction's id. It is the `user_data_128` of the cardholder's transfers.
-    pub(super) reference: u128,
+    pub(super) transaction_hash: u128,
     log: RecordLog,
     pub(super) entries: Vec<CardStepAndState>,
     /// The id of the latest reservation.
-    pub(super) reservation: TransferId,
+    pub(super) latest_reservation_id: TransferId,
 }
 
 impl<'a> CardTransactionHistory<'a> {
@@ -88,10 +99,17 @@ impl<'a> CardTransactionHistory<'a> {
         transaction: &str,
     ) -> Result<Self, ApiError> {
         check_identifier("transaction", transaction)?;
-        let reference = hash_fields(&[b"transaction", &card.token.0.to_be_bytes(), transaction.as_bytes()]);
-        let log = RecordLog::new(reference, account_customer_number(card.account.get()));
-        let mut history =
-            Self { ledger, card, reference, log, entries: Vec::new(), reservation: TransferId::ZERO };
+        let transaction_hash =
+            hash_fields(&[b"transaction", &card.token.0.to_be_bytes(), transaction.as_bytes()]);
+        let log = RecordLog::new(transaction_hash, account_customer_number(card.account.get()));
+        let mut history = Self {
+            ledger,
+            card,
+            transaction_hash,
+            log,
+            entries: Vec::new(),
+            latest_reservation_id: TransferId::ZERO,
+        };
         history.read_new_records()?;
         Ok(history)
     }
@@ -111,8 +129,8 @@ impl<'a> CardTransactionHistory<'a> {
 
     fn push(&mut self, step: CardStep) {
         let state = self.current_state();
-        if step.reserved != state.reserved {
-            self.reservation = self.next_transfer_id(&step, b"reserve");
+        if step.reserved_amount_after != state.reserved_amount {
+            self.latest_reservation_id = self.next_transfer_id(&step, b"reserve");
         }
         self.entries.push((step, state.apply_card_step(&step)));
     }
@@ -120,45 +138,54 @@ impl<'a> CardTransactionHistory<'a> {
     /// Returns the id of a transfer of the next step. A rejection consumes the id, so each plan has ids of its own.
     fn next_transfer_id(&self, step: &CardStep, purpose: &[u8]) -> TransferId {
         let numbers = [
-            self.reference,
+            self.transaction_hash,
             self.entries.len() as u128,
-            step.message.key.into(),
-            step.reserved,
-            step.suspense,
+            step.message.message_id_hash.into(),
+            step.reserved_amount_after,
+            step.suspense_amount,
         ];
         TransferId::new(hash_fields(&[purpose, &numbers.map(u128::to_be_bytes).concat()]))
     }
 
     /// Returns the transfers on the cardholder's account. A reservation cannot change, so it is resolved and replaced.
     fn build_cardholder_transfers(&self, plan: &CardPostingPlan, expiry_seconds: u32) -> Vec<Transfer> {
-        let (step, reserved) = (&plan.step, self.current_state().reserved);
+        let (step, reserved) = (&plan.step, self.current_state().reserved_amount);
         let is_refund = step.message.kind == CardMessageKind::Refund;
         let transfer = |purpose: &[u8], amount: u128, flags: TransferFlags| Transfer {
             id: self.next_transfer_id(step, purpose),
             debit_account_id: self.card.account,
             credit_account_id: BankCardAccounts::for_currency(self.card.currency).settlement,
             amount: Amount::new(amount),
-            user_data_128: self.reference,
-            user_data_32: step.message.category.or(self.current_state().category).unwrap_or_default().into(),
+            user_data_128: self.transaction_hash,
+            user_data_32: step
+                .message
+                .merchant_category
+                .or(self.current_state().merchant_category)
+                .unwrap_or_default()
+                .into(),
             flags,
             ..self.card.zero_amount_transfer(if is_refund { REFUND_CODE } else { PURCHASE_CODE })
         };
         let mut transfers = Vec::new();
-        if step.reserved != reserved && reserved > 0 {
-            let flags = match plan.posted {
+        if step.reserved_amount_after != reserved && reserved > 0 {
+            let flags = match plan.posted_from_reservation {
                 0 => TransferFlags::VOID_PENDING_TRANSFER,
                 _ => TransferFlags::POST_PENDING_TRANSFER,
             };
-            transfers
-                .push(Transfer { pending_id: self.reservation, ..transfer(b"resolve", plan.posted, flags) });
+            transfers.push(Transfer {
+                pending_id: self.latest_reservation_id,
+                ..transfer(b"resolve", plan.posted_from_reservation, flags)
+            });
         }
-        if step.reserved != reserved && step.reserved > 0 {
+        if step.reserved_amount_after != reserved && step.reserved_amount_after > 0 {
             let timeout = TimeoutSeconds::new(expiry_seconds);
-            transfers
-                .push(Transfer { timeout, ..transfer(b"reserve", step.reserved, TransferFlags::PENDING) });
+            transfers.push(Transfer {
+                timeout,
+                ..transfer(b"reserve", step.reserved_amount_after, TransferFlags::PENDING)
+            });
         }
-        if plan.direct > 0 {
-            let debit = transfer(b"direct", plan.direct, TransferFlags::NONE);
+        if plan.posted_without_reservation > 0 {
+            let debit = transfer(b"direct", plan.posted_without_reservation, TransferFlags::NONE);
             transfers.push(if is_refund { swap_debit_and_credit(&debit) } else { debit });
         }
         transfers
@@ -167,9 +194,9 @@ impl<'a> CardTransactionHistory<'a> {
     fn append(&mut self, step: CardStep, transfers: &[Transfer]) -> Result<AppendOutcome, ApiError> {
         let appended = self.log.append(self.ledger, &encode(&self.card, &step), transfers)?;
         match appended {
-            AppendOutcome::Done(_) => self.push(step),
-            AppendOutcome::Conflict => self.read_new_records()?,
-            AppendOutcome::Rejected(_) => {}
+            AppendOutcome::Appended(_) => self.push(step),
+            AppendOutcome::PositionTaken => self.read_new_records()?,
+            AppendOutcome::LinkedTransferRejected(_) => {}
         }
         Ok(appended)
     }
@@ -177,11 +204,12 @@ impl<'a> CardTransactionHistory<'a> {
     /// Tries to add a step for a message. Returns `false` if another step was added instead.
     fn try_append_step(&mut self, message: CardMessage, config: &CardsConfig) -> Result<bool, ApiError> {
         let state = self.current_state();
-        let terms = config.terms_for_category(self.card.programme, message.category.or(state.category));
+        let terms = config
+            .terms_for_category(self.card.programme, message.merchant_category.or(state.merchant_category));
         for plan in state.candidate_posting_plans(message, terms, self.card.is_blocked) {
             let mut appended =
-                self.append(plan.step, &self.build_cardholder_transfers(&plan, terms.expiry_seconds))?;
-            if let AppendOutcome::Rejected(status) = appended {
+                self.append(plan.step, &self.build_cardholder_transfers(&plan, terms.auth_expiry_seconds))?;
+            if let AppendOutcome::LinkedTransferRejected(status) = appended {
                 if matches!(
                     status,
                     Status::PendingTransferExpired
@@ -191,9 +219,9 @@ impl<'a> CardTransactionHistory<'a> {
                     self.append(
                         CardStep {
                             message: CardMessage::RESERVATION_TIMED_OUT,
-                            decline: None,
-                            reserved: 0,
-                            suspense: 0,
+                            decline_reason: None,
+                            reserved_amount_after: 0,
+                            suspense_amount: 0,
                         },
                         &[],
                     )?;
@@ -209,7 +237,7 @@ impl<'a> CardTransactionHistory<'a> {
                     &[],
                 )?;
             }
-            return Ok(appended != AppendOutcome::Conflict);
+            return Ok(appended != AppendOutcome::PositionTaken);
         }
         Err(ApiError::Unavailable("the ledger rejected every way to book the message".to_owned()))
     }
@@ -223,7 +251,11 @@ impl<'a> CardTransactionHistory<'a> {
     ) -> Result<(CardStepAndState, bool), ApiError> {
         let mut is_new = false;
         for _ in 0..WRITE_CONFLICT_ATTEMPTS_MAX {
-            match self.entries.iter().find(|(step, _)| step.message.key == message.key) {
+            match self
+                .entries
+                .iter()
+                .find(|(step, _)| step.message.message_id_hash == message.message_id_hash)
+            {
                 Some(entry) if entry.0.message == message => return Ok((*entry, !is_new)),
                 Some(_) => {
                     return Err(ApiError::Conflict("the id belongs to a different message".to_owned()));

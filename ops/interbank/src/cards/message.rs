@@ -16,29 +16,31 @@ pub(super) const AMOUNT_MAX: u128 = 1_000_000_000_000_000;
 pub(super) enum CardMessageKind {
     #[serde(alias = "authorize")]
     Authorise = 1,
-    Increment = 2,
+    #[serde(rename = "increment")]
+    IncrementalAuth = 2,
     Capture = 3,
     Reverse = 4,
     Expire = 5,
     Refund = 6,
     /// A final capture without an authorisation.
-    Present = 7,
+    #[serde(rename = "present")]
+    CaptureWithoutAuth = 7,
 }
 
 impl CardMessageKind {
     pub(super) const ALL: [Self; 7] = [
         Self::Authorise,
-        Self::Increment,
+        Self::IncrementalAuth,
         Self::Capture,
         Self::Reverse,
         Self::Expire,
         Self::Refund,
-        Self::Present,
+        Self::CaptureWithoutAuth,
     ];
 
     /// Returns whether the bank may decline the message. The other types report what has already happened.
     pub(super) fn is_declinable(self) -> bool {
-        matches!(self, Self::Authorise | Self::Increment)
+        matches!(self, Self::Authorise | Self::IncrementalAuth)
     }
 }
 
@@ -46,18 +48,23 @@ impl CardMessageKind {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct CardMessage {
     /// The hash of the message's id, or zero for an expiry that the ledger reported.
-    pub(super) key: u64,
+    pub(super) message_id_hash: u64,
     pub(super) kind: CardMessageKind,
     pub(super) amount: u128,
-    pub(super) category: Option<u16>,
+    pub(super) merchant_category: Option<u16>,
     /// Whether the message releases the reservation for good.
     pub(super) is_final: bool,
 }
 
 impl CardMessage {
     /// Records that the reservation timed out in the ledger, or that another client resolved it.
-    pub(super) const RESERVATION_TIMED_OUT: Self =
-        Self { key: 0, kind: CardMessageKind::Expire, amount: 0, category: None, is_final: true };
+    pub(super) const RESERVATION_TIMED_OUT: Self = Self {
+        message_id_hash: 0,
+        kind: CardMessageKind::Expire,
+        amount: 0,
+        merchant_category: None,
+        is_final: true,
+    };
 }
 
 /// The body of `POST /v1/cards/messages`.
@@ -127,7 +134,7 @@ impl CardMessageRequest {
                     ))
                 })?,
         };
-        let category = match &self.mcc {
+        let merchant_category = match &self.mcc {
             Some(text) => {
                 Some(parse_merchant_category(text).ok_or_else(|| invalid("mcc must be four digits"))?)
             }
@@ -143,9 +150,9 @@ impl CardMessageRequest {
         let is_final = match (kind, self.is_final) {
             (CardMessageKind::Capture, is_final) => is_final == Some(true),
             (_, Some(_)) => return Err(invalid("only a capture can have the field final")),
-            (_, None) => kind == CardMessageKind::Present || self.amount.is_none(),
+            (_, None) => kind == CardMessageKind::CaptureWithoutAuth || self.amount.is_none(),
         };
-        let key = split_high_low(hash_fields(&[b"message", self.id.as_bytes()])).0.max(1);
-        Ok(CardMessage { key, kind, amount, category, is_final })
+        let message_id_hash = split_high_low(hash_fields(&[b"message", self.id.as_bytes()])).0.max(1);
+        Ok(CardMessage { message_id_hash, kind, amount, merchant_category, is_final })
     }
 }

@@ -21,9 +21,9 @@ impl MessageRng {
 
     fn random_faults(&mut self) -> Vec<WriteFault> {
         let fault = |choice| match choice {
-            0 => WriteFault::KillBefore,
-            1 => WriteFault::KillAfter,
-            2 => WriteFault::Repeat,
+            0 => WriteFault::KillBeforeWrite,
+            1 => WriteFault::KillAfterWrite,
+            2 => WriteFault::ResendAfterLostResponse,
             _ => WriteFault::None,
         };
         (0..3).map(|_| fault(self.random_below(8))).collect()
@@ -83,8 +83,8 @@ struct ModelPurchase {
     approved: i64,
     reversed: i64,
     captured: i64,
-    held: i64,
-    unpaid: i64,
+    reserved_amount: i64,
+    unpaid_capture_amount: i64,
     expires_at: u64,
     has_authorisation: bool,
     is_closed: bool,
@@ -94,18 +94,23 @@ struct ModelPurchase {
 #[derive(Default)]
 struct CardModel {
     balance: i64,
-    owed: i64,
+    owed_to_processor: i64,
     now: u64,
     is_blocked: bool,
     purchases: BTreeMap<String, ModelPurchase>,
     /// The situations that have occurred.
-    seen: BTreeSet<&'static str>,
+    seen_situations: BTreeSet<&'static str>,
 }
 
 impl CardModel {
     fn expected_balances(&self) -> [i64; 4] {
         let sum = |field: fn(&ModelPurchase) -> i64| self.purchases.values().map(field).sum();
-        [self.balance, sum(|purchase| purchase.held), self.owed, sum(|purchase| purchase.unpaid)]
+        [
+            self.balance,
+            sum(|purchase| purchase.reserved_amount),
+            self.owed_to_processor,
+            sum(|purchase| purchase.unpaid_capture_amount),
+        ]
     }
 
     fn wait(&mut self, seconds: u64) {
@@ -113,10 +118,10 @@ impl CardModel {
         for purchase in self
             .purchases
             .values_mut()
-            .filter(|purchase| purchase.held > 0 && purchase.expires_at <= self.now)
+            .filter(|purchase| purchase.reserved_amount > 0 && purchase.expires_at <= self.now)
         {
-            (purchase.held, purchase.is_closed) = (0, true);
-            self.seen.insert("timeout");
+            (purchase.reserved_amount, purchase.is_closed) = (0, true);
+            self.seen_situations.insert("timeout");
         }
     }
 
@@ -127,7 +132,7 @@ impl CardModel {
             return result;
         }
         let (kind, amount, held_before) =
-            (string_field(message, "type"), parse_whole_euros(&message["amount"]), purchase.held);
+            (string_field(message, "type"), parse_whole_euros(&message["amount"]), purchase.reserved_amount);
         let has_rules = message["card"] == "tok_meals";
         let is_forbidden =
             has_rules && (self.is_blocked || ["5813", "7995"].contains(&string_field(message, "mcc")));
@@ -139,51 +144,53 @@ impl CardModel {
                     || is_forbidden
                     || (kind == "authorise" && purchase.has_authorisation)
                     || (has_rules && total > 60)
-                    || total - purchase.captured - purchase.held > available;
+                    || total - purchase.captured - purchase.reserved_amount > available;
                 result = if is_declined { "declined" } else { "approved" };
                 if !is_declined {
                     purchase.approved += amount;
                     purchase.has_authorisation |= kind == "authorise";
-                    purchase.held = 0.max(total - purchase.captured);
+                    purchase.reserved_amount = 0.max(total - purchase.captured);
                 }
             }
             "capture" | "present" => {
-                let excess = 0.max(amount - purchase.held);
+                let excess = 0.max(amount - purchase.reserved_amount);
                 let unpaid =
                     if excess > available || (is_forbidden && purchase.approved == 0) { excess } else { 0 };
-                self.seen.insert(if unpaid > 0 {
+                self.seen_situations.insert(if unpaid > 0 {
                     "unpaid"
                 } else if excess > 0 {
                     "unreserved"
                 } else {
                     "reserved"
                 });
-                (self.balance, self.owed) = (self.balance - amount + unpaid, self.owed + amount);
-                purchase.unpaid += unpaid;
+                (self.balance, self.owed_to_processor) =
+                    (self.balance - amount + unpaid, self.owed_to_processor + amount);
+                purchase.unpaid_capture_amount += unpaid;
                 purchase.captured += amount;
-                purchase.held -= amount - excess;
+                purchase.reserved_amount -= amount - excess;
                 purchase.is_closed |= kind == "present" || message["final"] == true;
             }
             "refund" => {
-                let offset = amount.min(purchase.unpaid);
-                self.seen.insert(if offset > 0 { "refund to suspense" } else { "refund" });
-                (self.balance, self.owed) = (self.balance + amount - offset, self.owed - amount);
-                purchase.unpaid -= offset;
+                let offset = amount.min(purchase.unpaid_capture_amount);
+                self.seen_situations.insert(if offset > 0 { "refund to suspense" } else { "refund" });
+                (self.balance, self.owed_to_processor) =
+                    (self.balance + amount - offset, self.owed_to_processor - amount);
+                purchase.unpaid_capture_amount -= offset;
             }
             _ => {
                 purchase.reversed += amount;
-                purchase.held = 0.max(purchase.held - amount);
+                purchase.reserved_amount = 0.max(purchase.reserved_amount - amount);
                 purchase.is_closed |= amount == 0;
             }
         }
         if purchase.is_closed {
-            purchase.held = 0;
+            purchase.reserved_amount = 0;
         }
-        if purchase.held != held_before {
+        if purchase.reserved_amount != held_before {
             purchase.expires_at = self.now + 100;
         }
         purchase.results.insert(string_field(message, "id").to_owned(), result);
-        self.seen.insert(result);
+        self.seen_situations.insert(result);
         result
     }
 }
@@ -223,10 +230,10 @@ fn results_and_balances_follow_the_model() {
             let (response, overtaking) = bank.send_with_faults(message, faults);
             for response in overtaking {
                 assert_eq!(response["result"], model.apply_message(rival), "seed {seed}: {rival}");
-                model.seen.insert("overtaken");
+                model.seen_situations.insert("overtaken");
             }
             let response = response.unwrap_or_else(|| {
-                model.seen.insert("killed");
+                model.seen_situations.insert("killed");
                 bank.send_request("POST", "/messages", message).1
             });
             assert_eq!(
@@ -251,10 +258,14 @@ fn results_and_balances_follow_the_model() {
                 &model.purchases[string_field(message, "transaction")],
             );
             let totals = ["approved", "captured", "reserved"].map(|field| parse_whole_euros(&shown[field]));
-            assert_eq!(totals, [expected.approved, expected.captured, expected.held], "seed {seed}: {shown}");
+            assert_eq!(
+                totals,
+                [expected.approved, expected.captured, expected.reserved_amount],
+                "seed {seed}: {shown}"
+            );
             assert_eq!(shown["closed"], expected.is_closed, "seed {seed}: {shown}");
         }
-        seen.extend(model.seen);
+        seen.extend(model.seen_situations);
     }
     assert_eq!(seen.len(), 11, "a situation never occurred: {seen:?}");
 }

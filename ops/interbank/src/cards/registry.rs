@@ -204,7 +204,7 @@ impl CardRegistry {
             let record =
                 Transfer { user_data_32: is_blocked.into(), ..card.zero_amount_transfer(CARD_RECORD_CODE) };
             if card.is_blocked == is_blocked
-                || matches!(log.append(&*self.ledger, &record, &[])?, AppendOutcome::Done(_))
+                || matches!(log.append(&*self.ledger, &record, &[])?, AppendOutcome::Appended(_))
             {
                 return Ok(CardState { is_blocked, ..card });
             }

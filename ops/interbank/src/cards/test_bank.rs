@@ -30,11 +30,11 @@ pub(super) const CARDHOLDER_ACCOUNT: u128 = 1_001;
 pub(super) enum WriteFault {
     None,
     /// The process dies before the write reaches the ledger.
-    KillBefore,
+    KillBeforeWrite,
     /// The process dies before it receives the result.
-    KillAfter,
+    KillAfterWrite,
     /// The response is lost, and the client sends the write again.
-    Repeat,
+    ResendAfterLostResponse,
     /// Another instance serves this message first.
     ServedByOtherInstance(Value),
 }
@@ -43,7 +43,7 @@ pub(super) enum WriteFault {
 struct FaultyConnection {
     ledger: Arc<Ledger>,
     faults: Mutex<std::vec::IntoIter<WriteFault>>,
-    overtaking_responses: Mutex<Vec<Value>>,
+    other_instance_responses: Mutex<Vec<Value>>,
 }
 
 impl RecordLogLedger for FaultyConnection {
@@ -62,12 +62,12 @@ impl Connection for FaultyConnection {
         let fault = self.faults.lock().unwrap().next();
         match fault.unwrap_or(WriteFault::None) {
             WriteFault::None => {}
-            WriteFault::KillBefore => return killed,
-            WriteFault::KillAfter => return self.submit(command)?.wait().and(killed),
-            WriteFault::Repeat => drop(self.submit(command.clone())?.wait()?),
+            WriteFault::KillBeforeWrite => return killed,
+            WriteFault::KillAfterWrite => return self.submit(command)?.wait().and(killed),
+            WriteFault::ResendAfterLostResponse => drop(self.submit(command.clone())?.wait()?),
             WriteFault::ServedByOtherInstance(message) => {
                 let (_, response) = send_to_new_instance(self.ledger.clone(), "POST", "/messages", &message);
-                self.overtaking_responses.lock().unwrap().push(response);
+                self.other_instance_responses.lock().unwrap().push(response);
             }
         }
         self.submit(command)?.wait()
@@ -177,11 +177,11 @@ impl TestBank {
         let connection = Arc::new(FaultyConnection {
             ledger: self.ledger.clone(),
             faults: Mutex::new(faults.into_iter()),
-            overtaking_responses: Mutex::default(),
+            other_instance_responses: Mutex::default(),
         });
         let (status, response) = send_to_new_instance(connection.clone(), "POST", "/messages", message);
         assert!(status == 200 || response["error"]["message"] == "killed", "{message}: {response}");
-        let overtaking = connection.overtaking_responses.lock().unwrap().clone();
+        let overtaking = connection.other_instance_responses.lock().unwrap().clone();
         ((status == 200).then_some(response), overtaking)
     }
 

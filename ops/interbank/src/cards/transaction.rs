@@ -62,11 +62,11 @@ impl DeclineReason {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct CardStep {
     pub(super) message: CardMessage,
-    pub(super) decline: Option<DeclineReason>,
+    pub(super) decline_reason: Option<DeclineReason>,
     /// The amount of the reservation afterwards.
-    pub(super) reserved: u128,
+    pub(super) reserved_amount_after: u128,
     /// The part of a capture or refund that goes to the suspense account instead of the cardholder's.
-    pub(super) suspense: u128,
+    pub(super) suspense_amount: u128,
 }
 
 /// One way to execute a message.
@@ -74,19 +74,19 @@ pub(super) struct CardStep {
 pub(super) struct CardPostingPlan {
     pub(super) step: CardStep,
     /// The amount that is posted from the reservation.
-    pub(super) posted: u128,
+    pub(super) posted_from_reservation: u128,
     /// The amount that is debited without a reservation, or credited if the message is a refund.
-    pub(super) direct: u128,
+    pub(super) posted_without_reservation: u128,
 }
 
 /// The state of a transaction. Amounts are in minor units.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(super) struct CardTransaction {
-    pub(super) approved: u128,
-    pub(super) reversed: u128,
-    pub(super) captured: u128,
-    pub(super) refunded: u128,
-    pub(super) reserved: u128,
+    pub(super) approved_amount: u128,
+    pub(super) reversed_amount: u128,
+    pub(super) captured_amount: u128,
+    pub(super) refunded_amount: u128,
+    pub(super) reserved_amount: u128,
     /// The captured amount that the suspense account paid.
     pub(super) suspense_debits: u128,
     /// The refunded amount that the suspense account received.
@@ -94,49 +94,58 @@ pub(super) struct CardTransaction {
     pub(super) is_closed: bool,
     is_authorised: bool,
     /// The category of the first approved request.
-    pub(super) category: Option<u16>,
+    pub(super) merchant_category: Option<u16>,
 }
 
 impl CardTransaction {
     pub(super) fn apply_card_step(mut self, step: &CardStep) -> Self {
-        let CardMessage { kind, amount, category, is_final, .. } = step.message;
-        if step.decline.is_some() {
+        let CardMessage { kind, amount, merchant_category, is_final, .. } = step.message;
+        if step.decline_reason.is_some() {
             return self;
         }
         match kind {
-            CardMessageKind::Authorise | CardMessageKind::Increment => {
-                self.approved += amount;
+            CardMessageKind::Authorise | CardMessageKind::IncrementalAuth => {
+                self.approved_amount += amount;
                 self.is_authorised |= kind == CardMessageKind::Authorise;
-                self.category = self.category.or(category);
+                self.merchant_category = self.merchant_category.or(merchant_category);
             }
-            CardMessageKind::Capture | CardMessageKind::Present => {
-                self.captured += amount;
-                self.suspense_debits += step.suspense;
+            CardMessageKind::Capture | CardMessageKind::CaptureWithoutAuth => {
+                self.captured_amount += amount;
+                self.suspense_debits += step.suspense_amount;
             }
             CardMessageKind::Refund => {
-                self.refunded += amount;
-                self.suspense_credits += step.suspense;
+                self.refunded_amount += amount;
+                self.suspense_credits += step.suspense_amount;
             }
-            CardMessageKind::Reverse | CardMessageKind::Expire => self.reversed += amount,
+            CardMessageKind::Reverse | CardMessageKind::Expire => self.reversed_amount += amount,
         }
-        Self { reserved: step.reserved, is_closed: self.is_closed || is_final, ..self }
+        Self { reserved_amount: step.reserved_amount_after, is_closed: self.is_closed || is_final, ..self }
     }
 
     /// Returns the approved amount that can still be captured.
     fn capturable_amount(&self) -> u128 {
-        if self.is_closed { 0 } else { self.approved.saturating_sub(self.reversed + self.captured) }
+        if self.is_closed {
+            0
+        } else {
+            self.approved_amount.saturating_sub(self.reversed_amount + self.captured_amount)
+        }
     }
 
     /// Returns the plan that records a message and moves nothing.
     pub(super) fn plan_without_postings(
         &self,
         message: CardMessage,
-        decline: Option<DeclineReason>,
+        decline_reason: Option<DeclineReason>,
     ) -> CardPostingPlan {
         CardPostingPlan {
-            step: CardStep { message, decline, reserved: self.reserved, suspense: 0 },
-            posted: 0,
-            direct: 0,
+            step: CardStep {
+                message,
+                decline_reason,
+                reserved_amount_after: self.reserved_amount,
+                suspense_amount: 0,
+            },
+            posted_from_reservation: 0,
+            posted_without_reservation: 0,
         }
     }
 
@@ -151,14 +160,15 @@ impl CardTransaction {
         let amount = message.amount;
         let unchanged = self.plan_without_postings(message, None);
         let next = self.apply_card_step(&unchanged.step);
-        let plan = |reserved, posted, direct, suspense| CardPostingPlan {
-            step: CardStep { reserved, suspense, ..unchanged.step },
-            posted,
-            direct,
+        let plan = |reserved_amount_after, posted, direct, suspense_amount| CardPostingPlan {
+            step: CardStep { reserved_amount_after, suspense_amount, ..unchanged.step },
+            posted_from_reservation: posted,
+            posted_without_reservation: direct,
         };
         match message.kind {
-            CardMessageKind::Authorise | CardMessageKind::Increment => {
-                let limit = terms.transaction_max.map_or(AMOUNT_MAX, |limit| AMOUNT_MAX.min(limit.into()));
+            CardMessageKind::Authorise | CardMessageKind::IncrementalAuth => {
+                let limit =
+                    terms.transaction_amount_max.map_or(AMOUNT_MAX, |limit| AMOUNT_MAX.min(limit.into()));
                 let checks = [
                     (self.is_closed, DeclineReason::TransactionClosed),
                     (
@@ -166,32 +176,38 @@ impl CardTransaction {
                         DeclineReason::AlreadyAuthorised,
                     ),
                     (is_blocked, DeclineReason::CardBlocked),
-                    (!terms.is_allowed, DeclineReason::CategoryNotAllowed),
-                    (next.approved.saturating_sub(next.reversed) > limit, DeclineReason::ExceedsLimit),
+                    (!terms.is_category_allowed, DeclineReason::CategoryNotAllowed),
+                    (
+                        next.approved_amount.saturating_sub(next.reversed_amount) > limit,
+                        DeclineReason::ExceedsLimit,
+                    ),
                 ];
                 vec![match checks.into_iter().find(|(fails, _)| *fails) {
                     Some((_, decline)) => self.plan_without_postings(message, Some(decline)),
                     None => plan(next.capturable_amount(), 0, 0, 0),
                 }]
             }
-            CardMessageKind::Capture | CardMessageKind::Present => {
-                let posted = amount.min(self.reserved);
+            CardMessageKind::Capture | CardMessageKind::CaptureWithoutAuth => {
+                let posted = amount.min(self.reserved_amount);
                 let (excess, remainder) =
-                    (amount - posted, next.capturable_amount().min(self.reserved - posted));
+                    (amount - posted, next.capturable_amount().min(self.reserved_amount - posted));
                 // A merchant must not bypass the card's rules by presenting without an approval.
-                let may_debit = self.approved > 0 || (terms.is_allowed && !is_blocked);
+                let may_debit = self.approved_amount > 0 || (terms.is_category_allowed && !is_blocked);
                 let preferred = (may_debit || excess == 0).then(|| plan(remainder, posted, excess, 0));
                 preferred.into_iter().chain([plan(0, posted, 0, excess), plan(0, 0, 0, amount)]).collect()
             }
             // If the ledger rejects a smaller reservation, the larger one stays until the transaction ends.
             CardMessageKind::Reverse | CardMessageKind::Expire => {
-                vec![plan(next.capturable_amount().min(self.reserved), 0, 0, 0), unchanged]
+                vec![plan(next.capturable_amount().min(self.reserved_amount), 0, 0, 0), unchanged]
             }
             CardMessageKind::Refund => {
                 // The refund first repays what the suspense account paid, because the cardholder was never debited for
                 // that.
                 let unpaid = amount.min(self.suspense_debits.saturating_sub(self.suspense_credits));
-                vec![plan(self.reserved, 0, amount - unpaid, unpaid), plan(self.reserved, 0, 0, amount)]
+                vec![
+                    plan(self.reserved_amount, 0, amount - unpaid, unpaid),
+                    plan(self.reserved_amount, 0, 0, amount),
+                ]
             }
         }
     }

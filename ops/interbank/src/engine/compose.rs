@@ -14,13 +14,15 @@ pub(super) const fn posting_description(posting: PaymentPosting) -> &'static str
         PaymentPosting::Reserve => "Reserve the amount",
         PaymentPosting::Post => "Post the reservation",
         PaymentPosting::Void => "Release the reservation",
-        PaymentPosting::Cover => "Reserve the amount on the account for payments in doubt",
-        PaymentPosting::PostCover | PaymentPosting::Book => "Debit the account for payments in doubt",
-        PaymentPosting::VoidCover => "Release the reservation on the account for payments in doubt",
-        PaymentPosting::Collect(_) => "Debit the payer after late settlement",
-        PaymentPosting::Suspend => "Credit the suspense account",
-        PaymentPosting::Assign(_) => "Credit the customer from the suspense account",
-        PaymentPosting::Repay => "Repay the loan",
+        PaymentPosting::ReserveBankCover => "Reserve the amount on the account for payments in doubt",
+        PaymentPosting::PostBankCover | PaymentPosting::PayFromInDoubtAccount => {
+            "Debit the account for payments in doubt"
+        }
+        PaymentPosting::VoidBankCover => "Release the reservation on the account for payments in doubt",
+        PaymentPosting::CollectFromPayer(_) => "Debit the payer after late settlement",
+        PaymentPosting::CreditSuspense => "Credit the suspense account",
+        PaymentPosting::AssignFromSuspense(_) => "Credit the customer from the suspense account",
+        PaymentPosting::RepayLoan => "Repay the loan",
     }
 }
 
@@ -32,7 +34,7 @@ pub(super) fn record_posting_result(
 ) {
     let action = posting_description(posting);
     match result {
-        (PaymentEvent::Refused, Some(reason)) => {
+        (PaymentEvent::ActionRejected, Some(reason)) => {
             payment.add_history_line(format!("{action}: failed, {}", reason.text));
             payment.reason = Some(reason);
         }
@@ -40,19 +42,20 @@ pub(super) fn record_posting_result(
             let result = match event {
                 PaymentEvent::AlreadyPosted => "the ledger has already posted it",
                 PaymentEvent::AlreadyVoided => "the ledger has already voided it",
-                PaymentEvent::Done
-                | PaymentEvent::Refused
-                | PaymentEvent::Hold
+                PaymentEvent::ActionSucceeded
+                | PaymentEvent::ActionRejected
+                | PaymentEvent::HoldRequired
                 | PaymentEvent::Settled
-                | PaymentEvent::Rejected
+                | PaymentEvent::RejectedByClearingHouse
                 | PaymentEvent::Timeout
-                | PaymentEvent::RestoreDue
+                | PaymentEvent::PayerFundsReleaseDue
                 | PaymentEvent::Retry
-                | PaymentEvent::Assign(_) => "done",
+                | PaymentEvent::AssignFromSuspense(_) => "done",
             };
             let transfer = Uuid::from_u128(payment.transfer_id(posting).get()).to_string();
             payment.add_history_line(format!("{action}: {result}")).transfer = Some(transfer);
-            if matches!(posting, PaymentPosting::Collect(_) | PaymentPosting::Assign(_)) {
+            if matches!(posting, PaymentPosting::CollectFromPayer(_) | PaymentPosting::AssignFromSuspense(_))
+            {
                 payment.reason = None;
             }
         }
@@ -75,7 +78,7 @@ pub(super) fn build_recall_rejection(
     original: iso::OriginalReference,
     code: &str,
 ) -> IsoMessageBody {
-    IsoMessageBody::Resolutions(vec![iso::RecallResolution {
+    IsoMessageBody::RecallResolutions(vec![iso::RecallResolution {
         id: fresh_message_id(),
         recall_id: Some(recall_id.to_owned()),
         original,
@@ -89,7 +92,7 @@ impl PaymentEngine {
         iso::Party {
             name: Some(party.name.clone()),
             account: Some(iso::Account::parse(&party.account)),
-            agent: self.rules.profile.agent_from_id(&party.bank),
+            agent: self.rules.scheme_profile.agent_from_id(&party.bank),
             country: party.country.clone(),
             address: party.address.clone(),
         }
@@ -105,7 +108,7 @@ impl PaymentEngine {
             uetr: references.uetr.clone(),
             amount: payment.currency_amount(),
             settlement_date: payment.settlement_date(),
-            accepted: Some(timestamp_from_ms(payment.sent_ms)),
+            accepted_at: Some(timestamp_from_ms(payment.sent_ms)),
             debtor: self.to_iso_party(&terms.debtor),
             creditor: self.to_iso_party(&terms.creditor),
             purpose: payment.loan.map(|_| "LOAN".to_owned()),
@@ -116,7 +119,7 @@ impl PaymentEngine {
 
     /// Returns the references by which a later message names the payment.
     pub(super) fn original_reference(&self, payment: &PaymentRecord) -> iso::OriginalReference {
-        let (profile, references) = (&self.rules.profile, &payment.references);
+        let (profile, references) = (&self.rules.scheme_profile, &payment.references);
         let bank = &payment.terms.debtor.bank;
         iso::OriginalReference {
             message_id: references.message_id.clone(),
@@ -138,9 +141,9 @@ impl PaymentEngine {
     /// Stages the pacs.008 or pacs.004 of an outgoing payment.
     pub(super) fn stage_payment_message(&self, edit: &mut PaymentEdit<'_>) -> Result<(), InterbankError> {
         let payment = &mut edit.payment;
-        let date = self.rules.profile.settlement_date(timestamp_from_ms(payment.sent_ms));
+        let date = self.rules.scheme_profile.settlement_date(timestamp_from_ms(payment.sent_ms));
         payment.references.settlement_date = Some(date.to_string());
-        let body = match payment.follow_up.original {
+        let body = match payment.follow_up.original_payment_id {
             None => IsoMessageBody::Transfers(vec![self.build_credit_transfer(payment)]),
             Some(original) => IsoMessageBody::Returns(vec![iso::PaymentReturn {
                 id: payment.references.transaction_id.clone(),
@@ -151,8 +154,11 @@ impl PaymentEngine {
             }]),
         };
         let name = body.kind().name();
-        let hash =
-            self.stage_outgoing_message(&mut edit.staged, payment.references.message_id.clone(), body)?;
+        let hash = self.stage_outgoing_message(
+            &mut edit.staged_changes,
+            payment.references.message_id.clone(),
+            body,
+        )?;
         payment.add_message_to_history(format!("Sent to the clearing house ({name})"), &hash);
         Ok(())
     }
@@ -160,7 +166,7 @@ impl PaymentEngine {
     /// Stages a message that moves no money, and adds it to the history.
     pub(super) fn send(&self, edit: &mut PaymentEdit<'_>, text: &str, body: IsoMessageBody) {
         let name = body.kind().name();
-        match self.stage_outgoing_message(&mut edit.staged, fresh_message_id(), body) {
+        match self.stage_outgoing_message(&mut edit.staged_changes, fresh_message_id(), body) {
             Ok(hash) => edit.payment.add_message_to_history(format!("{text} ({name})"), &hash),
             Err(error) => {
                 tracing::error!(payment = %edit.payment.id, %error, "cannot write a {name}");
@@ -180,10 +186,10 @@ impl PaymentEngine {
 
     /// Stages this bank's answer to an incoming payment or return.
     pub(super) fn stage_status_response(&self, edit: &mut PaymentEdit<'_>) {
-        let (payment, profile) = (&edit.payment, &self.rules.profile);
+        let (payment, profile) = (&edit.payment, &self.rules.scheme_profile);
         let original = self.original_reference(payment);
         // A repeated request gets the first response, even if the clearing house has rejected the payment since.
-        if payment.state.phase == PaymentPhase::Declined {
+        if payment.state.phase == PaymentPhase::DeclinedByThisBank {
             let code = payment
                 .reason
                 .as_ref()
@@ -205,7 +211,7 @@ impl PaymentEngine {
     }
 
     pub(super) fn stage_status_request(&self, edit: &mut PaymentEdit<'_>) {
-        edit.payment.asked_ms = now_ms();
+        edit.payment.last_inquiry_at_ms = now_ms();
         let request =
             iso::StatusRequest { id: fresh_message_id(), original: self.original_reference(&edit.payment) };
         self.send(edit, "Status requested", IsoMessageBody::StatusRequests(vec![request]));
@@ -213,7 +219,7 @@ impl PaymentEngine {
 
     /// Stages the camt.056 of an outgoing payment's open recall.
     pub(super) fn stage_recall_request(&self, edit: &mut PaymentEdit<'_>) {
-        edit.payment.asked_ms = now_ms();
+        edit.payment.last_inquiry_at_ms = now_ms();
         let Some(recall) = edit.payment.unresolved_recall() else { return };
         let (id, reason) = (recall.id.clone(), iso::Reason::new(recall.reason.clone()));
         let recall = iso::RecallRequest { id, original: self.original_reference(&edit.payment), reason };

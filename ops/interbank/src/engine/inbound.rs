@@ -59,7 +59,7 @@ impl PaymentEngine {
             StoreTable::Messages.build_put(hash.as_bytes(), bytes.to_vec()),
             StoreTable::Inbox.build_put(hash.as_bytes(), Vec::new()),
         ]);
-        self.counters.received.fetch_add(1, Ordering::Relaxed);
+        self.counters.received_messages.fetch_add(1, Ordering::Relaxed);
         self.spawn_inbound_processing(hash, bytes, permit);
         commit
     }
@@ -71,7 +71,7 @@ impl PaymentEngine {
         mut permit: Option<OwnedSemaphorePermit>,
     ) {
         let engine = self.clone();
-        engine.counters.inbox.fetch_add(1, Ordering::Relaxed);
+        engine.counters.inbox_length.fetch_add(1, Ordering::Relaxed);
         tokio::spawn(async move {
             let mut delay = RETRY_DELAY_MIN;
             while let Err(error) = engine.process_inbound_message(&hash, &bytes).await {
@@ -83,7 +83,7 @@ impl PaymentEngine {
                 delay = RETRY_DELAY_MAX.min(delay * 2);
             }
             engine.store.commit(vec![StoreTable::Inbox.delete(hash.as_bytes())]);
-            engine.counters.inbox.fetch_sub(1, Ordering::Relaxed);
+            engine.counters.inbox_length.fetch_sub(1, Ordering::Relaxed);
         });
     }
 
@@ -92,12 +92,12 @@ impl PaymentEngine {
         hash: &str,
         bytes: &[u8],
     ) -> Result<(), InterbankError> {
-        let message = match self.rules.profile.read(bytes) {
+        let message = match self.rules.scheme_profile.read(bytes) {
             Ok(message) => message,
             Err(error) => return self.reject_unreadable_message(hash, &error).await,
         };
         let source =
-            InboundMessageRef { id: &message.id, hash, created_ms: message.created.as_millisecond() };
+            InboundMessageRef { id: &message.id, hash, created_ms: message.created_at.as_millisecond() };
         let work: Vec<EngineFuture<'_>> = match &message.body {
             IsoMessageBody::Transfers(items) => {
                 items.iter().map(|item| self.handle_incoming_transfer(source, item)).collect()
@@ -112,7 +112,7 @@ impl PaymentEngine {
                 items.iter().map(|item| self.on_status_request(source, item)).collect()
             }
             IsoMessageBody::Recalls(items) => items.iter().map(|item| self.on_recall(source, item)).collect(),
-            IsoMessageBody::Resolutions(items) => {
+            IsoMessageBody::RecallResolutions(items) => {
                 items.iter().map(|item| self.on_recall_resolution(source, item)).collect()
             }
             IsoMessageBody::Statements(items) => {
@@ -152,7 +152,7 @@ impl PaymentEngine {
         ) {
             return Ok(());
         }
-        self.send_standalone_message(self.rules.profile.build_rejection(error, hash)).await
+        self.send_standalone_message(self.rules.scheme_profile.build_rejection(error, hash)).await
     }
 
     /// Returns all payments with a transaction id. Different banks may use the same one.
@@ -204,7 +204,8 @@ impl PaymentEngine {
         status: &'a iso::Status,
     ) -> EngineFuture<'a> {
         use PaymentKind::{Incoming, IncomingReturn, Outgoing, OutgoingReturn};
-        let (original, outcome) = (&status.original, self.rules.profile.settlement_outcome(&status.code));
+        let (original, outcome) =
+            (&status.original, self.rules.scheme_profile.settlement_outcome(&status.code));
         let ids =
             [&original.transaction_id, &original.uetr, &original.end_to_end_id, &original.instruction_id];
         let is_about_payment = matches!(
@@ -238,14 +239,14 @@ impl PaymentEngine {
             let is_duplicate =
                 reason.as_ref().is_some_and(|reason| reason.code == reason::DUPLICATE_TRANSACTION);
             // The rejection of a second copy says nothing about the first.
-            let is_about_copy = payment.follow_up.duplicates.contains(&original.message_id)
+            let is_about_copy = payment.follow_up.duplicate_message_ids.contains(&original.message_id)
                 || (is_duplicate && payment.kind.is_outgoing());
             let (event, is_known, meaning) = match outcome {
                 Outcome::Settled if is_about_payment => {
                     (Some(PaymentEvent::Settled), payment.state.is_posted_to_settlement(), "settled")
                 }
                 Outcome::Rejected if !is_about_copy => {
-                    (Some(PaymentEvent::Rejected), payment.state.is_rejected(), "rejected")
+                    (Some(PaymentEvent::RejectedByClearingHouse), payment.state.is_rejected(), "rejected")
                 }
                 Outcome::Settled | Outcome::Rejected | Outcome::Pending => {
                     (None, payment.state.is_final(), "not final")
@@ -260,8 +261,9 @@ impl PaymentEngine {
             payment.add_message_to_history(text, source.hash);
             if let Some(event) = event {
                 if self.apply_clearing_result(&mut edit, event) {
-                    edit.payment.reason =
-                        reason.filter(|_| event == PaymentEvent::Rejected).or(edit.payment.reason);
+                    edit.payment.reason = reason
+                        .filter(|_| event == PaymentEvent::RejectedByClearingHouse)
+                        .or(edit.payment.reason);
                     let references = &mut edit.payment.references;
                     let date = status.settlement_date.map(|date| date.to_string());
                     references.settlement_date = date.or(references.settlement_date.take());
@@ -280,7 +282,7 @@ impl PaymentEngine {
         edit: &mut super::PaymentEdit<'_>,
         event: PaymentEvent,
     ) -> bool {
-        edit.payment.terms.currency == self.rules.profile.currency && self.apply(edit, event)
+        edit.payment.terms.currency == self.rules.scheme_profile.currency && self.apply(edit, event)
     }
 
     /// Notes that the clearing house could not read a message. Another copy may have settled, so the payment

@@ -45,7 +45,7 @@ impl PaymentEngine {
                     edit.payment.add_message_to_history("Received again (pacs.008)", source.hash);
                     self.stage_status_response(&mut edit);
                 } else {
-                    let duplicates = &mut edit.payment.follow_up.duplicates;
+                    let duplicates = &mut edit.payment.follow_up.duplicate_message_ids;
                     if edit.payment.references.message_id != source.id
                         && duplicates.len() < TRACKED_DUPLICATE_MESSAGES_MAX
                     {
@@ -72,11 +72,11 @@ impl PaymentEngine {
                 Err(reason) => Some(reason),
             };
             let mut edit = lock.into_edit(payment);
-            edit.staged.writes.push(transaction_index_write(&edit.payment));
+            edit.staged_changes.writes.push(transaction_index_write(&edit.payment));
             if let Some(reason) = rejection {
                 edit.payment.add_history_line(format!("Not acceptable: {}", reason.text));
                 edit.payment.reason = Some(reason);
-                self.apply(&mut edit, PaymentEvent::Refused);
+                self.apply(&mut edit, PaymentEvent::ActionRejected);
             }
             self.commit(&mut edit).await
         })
@@ -88,7 +88,7 @@ impl PaymentEngine {
         transfer: &iso::Transfer,
     ) -> PaymentRecord {
         let (clearing_house, bank) =
-            (normalize_bank_id(&self.rules.clearing_house), normalize_bank_id(transfer.debtor.agent.id()));
+            (normalize_bank_id(&self.rules.clearing_house_id), normalize_bank_id(transfer.debtor.agent.id()));
         let id = PaymentId::for_incoming_transfer(clearing_house, bank, &transfer.transaction_id);
         let terms = PaymentTerms {
             amount: transfer.amount.minor,
@@ -114,16 +114,16 @@ impl PaymentEngine {
 
     fn check_incoming_transfer(&self, transfer: &iso::Transfer) -> Result<(), PaymentReason> {
         let rules = &self.rules;
-        rules.profile.check_transfer(transfer).map_err(|reason| PaymentReason::from(&reason))?;
+        rules.scheme_profile.check_transfer(transfer).map_err(|reason| PaymentReason::from(&reason))?;
         if !rules.is_own_bank(transfer.creditor.agent.id()) || rules.is_own_bank(transfer.debtor.agent.id()) {
             return Err(PaymentReason::new(
                 reason::INCORRECT_BANK,
                 "it is not from another bank to this one",
             ));
         }
-        let age_ms = transfer.accepted.and_then(|at| u128::try_from(now_ms() - at.as_millisecond()).ok());
+        let age_ms = transfer.accepted_at.and_then(|at| u128::try_from(now_ms() - at.as_millisecond()).ok());
         if age_ms
-            .zip(rules.profile.clock.incoming_payment_age_max())
+            .zip(rules.scheme_profile.timeouts.incoming_payment_age_max())
             .is_some_and(|(age, limit)| age > limit.as_millis())
         {
             return Err(PaymentReason::new(
@@ -149,24 +149,24 @@ impl PaymentEngine {
             if let Some(facts) =
                 facts.filter(|facts| facts.is_repayable && [facts.account, suspense].contains(&account))
             {
-                (account, payment.loan, payment.state.target) =
+                (account, payment.loan, payment.state.credit_target) =
                     (facts.account, Some(loan), CreditTarget::Loan);
             }
         }
         payment.account = account.get();
         let (verdict, reason) = self.screen_parties(payment)?;
         // A scheme that screens only customers expects the payee to have the money at once.
-        let may_hold = self.rules.profile.is_batch_scheme()
-            || self.rules.profile.screening == scheme::Screening::Payments;
-        if verdict == PaymentEvent::Refused || (verdict == PaymentEvent::Hold && !may_hold) {
+        let may_hold = self.rules.scheme_profile.is_batch_scheme()
+            || self.rules.scheme_profile.screening == scheme::Screening::Payments;
+        if verdict == PaymentEvent::ActionRejected || (verdict == PaymentEvent::HoldRequired && !may_hold) {
             return Ok(reason);
         }
-        payment.follow_up.awaits_screening = verdict == PaymentEvent::Hold && account != suspense;
+        payment.follow_up.awaits_screening = verdict == PaymentEvent::HoldRequired && account != suspense;
         let unmatched =
             || PaymentReason::new(reason::REASON_NOT_SPECIFIED, "it quotes no loan that can be repaid");
         if let Some(reason) = reason.or_else(|| (account == suspense).then(unmatched)) {
             payment.add_history_line(format!("Goes to the suspense account: {}", reason.text));
-            (payment.state.target, payment.reason) = (CreditTarget::Suspense, Some(reason));
+            (payment.state.credit_target, payment.reason) = (CreditTarget::Suspense, Some(reason));
         }
         Ok(None)
     }

@@ -114,7 +114,7 @@ impl PaymentEngine {
             payment.reason =
                 Some(PaymentReason::new(reason::CUSTOMER_DECISION, format!("cancelled by {user}")));
             payment.add_history_line(format!("Cancelled by {user}"));
-            self.apply(edit, PaymentEvent::Refused);
+            self.apply(edit, PaymentEvent::ActionRejected);
         }
         Ok(())
     }
@@ -130,7 +130,7 @@ impl PaymentEngine {
         let outcome = request.outcome.as_deref().unwrap_or_default();
         let (is_settled, event) = match outcome {
             "settled" => (true, PaymentEvent::Settled),
-            "rejected" => (false, PaymentEvent::Rejected),
+            "rejected" => (false, PaymentEvent::RejectedByClearingHouse),
             _ => return Err(InterbankError::invalid("outcome", "expected settled or rejected")),
         };
         let evidence = request
@@ -146,8 +146,9 @@ impl PaymentEngine {
             return Ok(());
         }
         ensure_or_conflict(payment.state.is_in_doubt(), "the payment is not in doubt")?;
-        let proposal = payment.follow_up.proposal.take();
-        if proposal.is_some_and(|proposal| proposal.is_settled == is_settled && proposal.by != user) {
+        let proposal = payment.follow_up.proposed_outcome.take();
+        if proposal.is_some_and(|proposal| proposal.is_settled == is_settled && proposal.proposed_by != user)
+        {
             payment.add_history_line(format!("{user} confirms the outcome '{outcome}': {}", evidence.trim()));
             self.apply_clearing_result(edit, event);
         } else {
@@ -155,7 +156,8 @@ impl PaymentEngine {
                 "{user} proposes the outcome '{outcome}', for a second user to confirm: {}",
                 evidence.trim()
             ));
-            payment.follow_up.proposal = Some(ProposedInDoubtOutcome { is_settled, by: user.to_owned() });
+            payment.follow_up.proposed_outcome =
+                Some(ProposedInDoubtOutcome { is_settled, proposed_by: user.to_owned() });
         }
         Ok(())
     }
@@ -206,6 +208,6 @@ impl PaymentEngine {
     pub(super) fn release_from_suspense(&self, edit: &mut PaymentEdit<'_>) {
         edit.payment.follow_up.awaits_screening = false;
         let target = if edit.payment.loan.is_some() { CreditTarget::Loan } else { CreditTarget::Account };
-        self.apply(edit, PaymentEvent::Assign(target));
+        self.apply(edit, PaymentEvent::AssignFromSuspense(target));
     }
 }

@@ -86,14 +86,14 @@ impl PaymentEngine {
     ) -> Result<(), InterbankError> {
         let Some(limit) = self.rules.position_limit else { return Ok(()) };
         if !self
-            .position
+            .position_limit
             .try_admit_payment(&self.ledger, edit.payment.id, edit.payment.terms.amount, limit)
             .await?
         {
             let text = "the settlement position would exceed its limit";
             edit.payment.reason = Some(PaymentReason::new(reason::SETTLEMENT_LIMIT_EXCEEDED, text));
             edit.payment.add_history_line(format!("Rejected: {text}"));
-            self.apply(edit, PaymentEvent::Refused);
+            self.apply(edit, PaymentEvent::ActionRejected);
         }
         Ok(())
     }
@@ -112,7 +112,7 @@ impl PaymentEngine {
         if !order.debtor.bank.is_empty() && !rules.is_own_bank(&order.debtor.bank) {
             return Err(invalid("debtor.bank", "the debtor must be a customer of this bank"));
         }
-        order.debtor.bank.clone_from(&rules.bank);
+        order.debtor.bank.clone_from(&rules.own_bank_id);
         if rules.is_own_bank(&order.creditor.bank) {
             return Err(invalid("creditor.bank", "this is the bank itself; use `fen pay`"));
         }
@@ -129,7 +129,7 @@ impl PaymentEngine {
                 self.ledger.fetch_loan_payment_details(loan).await?.filter(|facts| facts.account == account);
             let facts =
                 facts.ok_or_else(|| invalid("loan", "no such loan was disbursed to the debtor's account"))?;
-            if *amount.get_or_insert(facts.drawn) > facts.drawn {
+            if *amount.get_or_insert(facts.disbursed_amount) > facts.disbursed_amount {
                 return Err(invalid("amount", "it exceeds the amount disbursed"));
             }
         }
@@ -138,7 +138,7 @@ impl PaymentEngine {
         let order_id = order_id.ok_or_else(|| invalid("id", "an order needs an id of 1 to 256 bytes"))?;
         let terms = PaymentTerms {
             amount: amount.ok_or_else(|| invalid("amount", "it is missing"))?,
-            currency: order.currency.unwrap_or_else(|| rules.profile.currency.clone()),
+            currency: order.currency.unwrap_or_else(|| rules.scheme_profile.currency.clone()),
             debtor: order.debtor,
             creditor: order.creditor,
             end_to_end_id: order.end_to_end_id.unwrap_or_else(|| "NOTPROVIDED".to_owned()),
@@ -151,7 +151,7 @@ impl PaymentEngine {
         (payment.account, payment.loan) = (account.get(), loan);
         (payment.order_id, payment.ordered_by) = (Some(order_id), Some(user.to_owned()));
         payment.add_history_line(format!("Ordered by {user}"));
-        match rules.profile.check_transfer(&self.build_credit_transfer(&payment)) {
+        match rules.scheme_profile.check_transfer(&self.build_credit_transfer(&payment)) {
             Ok(()) => Ok(payment),
             Err(reason) => Err(invalid(&reason.code, &reason.text.unwrap_or_default())),
         }

@@ -27,7 +27,7 @@ enum StatementEntryMatch {
     Payment(PaymentId),
     Difference(&'static str, Option<PaymentId>),
     /// Not booked, or not a payment: for example a liquidity transfer, which the balance covers.
-    Other,
+    UnbookedOrNotPayment,
 }
 
 impl PaymentEngine {
@@ -63,7 +63,7 @@ impl PaymentEngine {
     ) -> EngineFuture<'a, StatementEntryMatch> {
         Box::pin(async move {
             if !entry.is_booked || (entry.transaction_id.is_none() && entry.message_id.is_none()) {
-                return Ok(StatementEntryMatch::Other);
+                return Ok(StatementEntryMatch::UnbookedOrNotPayment);
             }
             let original = iso::OriginalReference {
                 message_id: entry.message_id.clone().unwrap_or_default(),
@@ -95,17 +95,19 @@ impl PaymentEngine {
             if !edit.payment.state.is_posted_to_settlement() {
                 return difference("not_posted");
             }
-            match (statement, &edit.payment.statement) {
+            match (statement, &edit.payment.settlement_statement_id) {
                 (Some(statement), Some(earlier)) if statement != earlier => {
                     return difference("listed_twice");
                 }
                 (Some(statement), None) => {
-                    edit.payment.statement = Some(statement.to_owned());
+                    edit.payment.settlement_statement_id = Some(statement.to_owned());
                     edit.payment.add_message_to_history(
                         format!("Reconciled with statement {statement} (camt.053)"),
                         source.hash,
                     );
-                    edit.staged.writes.push(StoreTable::Unreconciled.delete(&payment.id.to_bytes()));
+                    edit.staged_changes
+                        .writes
+                        .push(StoreTable::UnreconciledPaymentIds.delete(&payment.id.to_bytes()));
                     self.commit(&mut edit).await?;
                 }
                 (Some(_) | None, _) => {}
@@ -130,7 +132,7 @@ impl PaymentEngine {
                     StatementEntryMatch::Payment(id) if matched.insert(id) => continue,
                     StatementEntryMatch::Payment(id) => ("listed_twice", Some(id)),
                     StatementEntryMatch::Difference(kind, payment) => (kind, payment),
-                    StatementEntryMatch::Other => {
+                    StatementEntryMatch::UnbookedOrNotPayment => {
                         other += 1;
                         continue;
                     }
@@ -139,7 +141,7 @@ impl PaymentEngine {
                 differences
                     .push(json!({"kind": kind, "payment": payment, "transaction_id": id, "amount": amount}));
             }
-            let closing = statement.closing.as_ref().map(|balance| {
+            let closing = statement.closing_balance.as_ref().map(|balance| {
                 if balance.is_credit {
                     saturating_to_i128(balance.amount.minor)
                 } else {
@@ -192,17 +194,18 @@ impl PaymentEngine {
         statement: &iso::Statement,
     ) -> Result<(i128, Vec<Value>), InterbankError> {
         let (mut position, unlisted) = {
-            let _no_postings = self.postings.write().await;
+            let _no_postings = self.reconciliation_lock.write().await;
             (
-                self.ledger.fetch_settlement_position().await?.posted,
-                self.store.all_keys(StoreTable::Unreconciled)?,
+                self.ledger.fetch_settlement_position().await?.posted_balance,
+                self.store.all_keys(StoreTable::UnreconciledPaymentIds)?,
             )
         };
-        let (last_day, mut missing) = (statement.closing.as_ref().map(|balance| balance.date), Vec::new());
+        let (last_day, mut missing) =
+            (statement.closing_balance.as_ref().map(|balance| balance.date), Vec::new());
         for id in unlisted.iter().filter_map(|key| PaymentId::from_store_key(key)) {
             let payment = self.require_payment(id)?;
             let is_later_day = payment.settlement_date().zip(last_day).is_some_and(|(day, last)| day > last);
-            if is_later_day || payment.changed_ms >= source.created_ms {
+            if is_later_day || payment.phase_changed_at_ms >= source.created_ms {
                 position -= payment.settlement_position_change();
             } else {
                 let (transaction_id, amount) =

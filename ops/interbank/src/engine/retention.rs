@@ -41,13 +41,14 @@ impl PaymentEngine {
                 needed.extend([(queue, hash.clone()), (StoreTable::Messages, hash)]);
             }
         }
-        for key in self.store.all_keys(StoreTable::Watched)? {
+        for key in self.store.all_keys(StoreTable::TrackedPaymentIds)? {
             let Some(id) = PaymentId::from_store_key(&key) else { continue };
             let payment = self.require_payment(id)?;
-            let hashes = payment.history.iter().filter_map(|line| line.message.clone());
+            let hashes = payment.history.iter().filter_map(|line| line.message_hash.clone());
             needed.extend(hashes.map(|hash| (StoreTable::Messages, hash.into_bytes())));
             needed.push((StoreTable::TransactionIds, transaction_key(&payment)));
-            let tables = [StoreTable::Watched, StoreTable::Unreconciled, StoreTable::Payments];
+            let tables =
+                [StoreTable::TrackedPaymentIds, StoreTable::UnreconciledPaymentIds, StoreTable::Payments];
             needed.extend(tables.map(|table| (table, key.clone())));
         }
         Ok(self.store.delete_expired_values(end, &needed)?)

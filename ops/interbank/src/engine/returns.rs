@@ -29,24 +29,32 @@ fn close_recall(payment: &mut PaymentRecord, status: RecallStatus, answer: Optio
     if let Some(recall) =
         payment.follow_up.recall.as_mut().filter(|recall| recall.status == RecallStatus::Open)
     {
-        (recall.status, recall.answer) = (status, answer.map(str::to_owned));
+        (recall.status, recall.rejection_reason_code) = (status, answer.map(str::to_owned));
     }
 }
 
 impl PaymentEngine {
     fn current_scheme_date(&self) -> Date {
-        self.rules.profile.calendar.local_date(timestamp_from_ms(now_ms()))
+        self.rules.scheme_profile.calendar.local_date(timestamp_from_ms(now_ms()))
     }
 
     fn new_recall(&self, id: String, code: &str) -> PaymentRecall {
-        let answer_by = self.rules.profile.recall_response_deadline(self.current_scheme_date()).to_string();
+        let response_deadline =
+            self.rules.scheme_profile.recall_response_deadline(self.current_scheme_date()).to_string();
         let (reason, status) = (code.to_owned(), RecallStatus::Open);
-        PaymentRecall { id, reason, status, answer: None, answer_by, requested_ms: now_ms() }
+        PaymentRecall {
+            id,
+            reason,
+            status,
+            rejection_reason_code: None,
+            response_deadline,
+            requested_ms: now_ms(),
+        }
     }
 
     /// Returns the last day for a recall, if it has passed.
     fn missed_recall_deadline(&self, payment: &PaymentRecord, code: &str) -> Option<Date> {
-        let deadline = self.rules.profile.recall_deadline(payment.settlement_date()?, code)?;
+        let deadline = self.rules.scheme_profile.recall_deadline(payment.settlement_date()?, code)?;
         Some(deadline).filter(|deadline| *deadline < self.current_scheme_date())
     }
 
@@ -63,7 +71,7 @@ impl PaymentEngine {
             if original.kind != PaymentKind::Incoming || !original.state.is_posted_to_settlement() {
                 return Err(conflict_error("only an incoming payment that has settled can be returned"));
             }
-            if original.follow_up.returned_by.is_some() {
+            if original.follow_up.latest_return_id.is_some() {
                 return self.commit(edit).await;
             }
             let id = original.id.for_return_attempt(original.follow_up.returns_rejected);
@@ -73,14 +81,14 @@ impl PaymentEngine {
             payment.account =
                 if is_in_suspense { self.rules.accounts.suspense.get() } else { original.account };
             payment.references.uetr.clone_from(&original.references.uetr);
-            (payment.follow_up.original, payment.follow_up.return_reason) =
+            (payment.follow_up.original_payment_id, payment.follow_up.return_reason) =
                 (Some(original.id), Some(code.to_owned()));
             payment.ordered_by = Some(user.to_owned());
             payment.add_history_line(format!(
                 "Ordered by {user} as the return of payment {} with {code}",
                 original.id
             ));
-            original.follow_up.returned_by = Some(id);
+            original.follow_up.latest_return_id = Some(id);
             original.add_history_line(format!("Return {id} ordered by {user} with {code}"));
 
             let mut sending = self.lock_payment(id).await.into_edit(payment);
@@ -98,10 +106,11 @@ impl PaymentEngine {
         original: &mut PaymentEdit<'_>,
         new: &mut PaymentEdit<'_>,
     ) -> Result<(), InterbankError> {
-        let watched = crate::store::StoreTable::Watched.build_put(&new.payment.id.to_bytes(), Vec::new());
-        original.staged.writes.append(&mut new.staged.writes);
-        original.staged.writes.push(encode(&new.payment)?);
-        original.staged.writes.extend((!new.payment.state.is_final()).then_some(watched));
+        let watched =
+            crate::store::StoreTable::TrackedPaymentIds.build_put(&new.payment.id.to_bytes(), Vec::new());
+        original.staged_changes.writes.append(&mut new.staged_changes.writes);
+        original.staged_changes.writes.push(encode(&new.payment)?);
+        original.staged_changes.writes.extend((!new.payment.state.is_final()).then_some(watched));
         self.save(original).await?;
         self.update_payment_tracker(&new.payment);
         Ok(())
@@ -112,15 +121,16 @@ impl PaymentEngine {
         let Some(id) = edit.payment.pending_return() else { return Ok(false) };
         let (sent, payment) = (self.require_payment(id)?, &mut edit.payment);
         if sent.state.is_posted_to_settlement() {
-            payment.follow_up.returned = sent.terms.amount;
+            payment.follow_up.returned_amount = sent.terms.amount;
             payment.add_history_line(format!("Return {id} has settled"));
             close_recall(payment, RecallStatus::Accepted, None);
         } else if sent.state.is_rejected() {
             let code = sent.reason.map(|reason| reason.code).unwrap_or_default();
-            payment.follow_up.returned_by = None;
+            payment.follow_up.latest_return_id = None;
             payment.follow_up.returns_rejected = payment.follow_up.returns_rejected.saturating_add(1);
             payment.add_history_line(format!("Return {id} was rejected with {code}"));
-            if !sent.state.is_known && [reason::INSUFFICIENT_FUNDS, reason::CLOSED_ACCOUNT].contains(&&*code)
+            if !sent.state.may_have_been_sent
+                && [reason::INSUFFICIENT_FUNDS, reason::CLOSED_ACCOUNT].contains(&&*code)
             {
                 self.reject_recall(edit, &code);
             }
@@ -152,7 +162,7 @@ impl PaymentEngine {
         if payment.follow_up.recall.as_ref().is_some_and(|recall| recall.status != RecallStatus::Rejected) {
             return Ok(());
         }
-        if payment.follow_up.returned >= payment.terms.amount {
+        if payment.follow_up.returned_amount >= payment.terms.amount {
             return Err(conflict_error("the payment has been returned"));
         }
         if let Some(deadline) = self.missed_recall_deadline(payment, code) {
@@ -181,8 +191,9 @@ impl PaymentEngine {
             let is_new = earlier.is_none();
             let mut edit = lock.into_edit(earlier.unwrap_or(payment));
             if is_new {
-                edit.staged.writes.push(transaction_index_write(&edit.payment));
-                let is_valid = item.amount.currency == self.rules.profile.currency && item.amount.minor > 0;
+                edit.staged_changes.writes.push(transaction_index_write(&edit.payment));
+                let is_valid =
+                    item.amount.currency == self.rules.scheme_profile.currency && item.amount.minor > 0;
                 let is_linked = match original.as_mut().filter(|_| is_valid) {
                     Some(original) => {
                         self.link_return_to_original_payment(source, original, &mut edit).await?
@@ -192,7 +203,7 @@ impl PaymentEngine {
                 if !is_valid {
                     let text = "the amount is zero or not in the scheme's currency";
                     edit.payment.reason = Some(PaymentReason::new(reason::CURRENCY_NOT_ALLOWED, text));
-                    edit.payment.state = edit.payment.state.with_phase(PaymentPhase::Declined);
+                    edit.payment.state = edit.payment.state.with_phase(PaymentPhase::DeclinedByThisBank);
                 } else if !is_linked {
                     let text = "it matches no payment that can still be returned";
                     edit.payment.reason = Some(PaymentReason::new(reason::ORIGINAL_NOT_RECEIVED, text));
@@ -204,7 +215,7 @@ impl PaymentEngine {
             self.commit(&mut edit).await?;
             // If the payer still owes the original payment, the return has provided the funds, so retry the collection.
             match original.as_mut() {
-                Some(original) if original.payment.state.phase == PaymentPhase::Owed => {
+                Some(original) if original.payment.state.phase == PaymentPhase::OwedByPayer => {
                     self.apply(original, PaymentEvent::Retry);
                     self.commit(original).await
                 }
@@ -219,8 +230,11 @@ impl PaymentEngine {
         item: &iso::PaymentReturn,
     ) -> PaymentRecord {
         let original = item.original.transaction_id.as_ref().unwrap_or(&item.original.message_id);
-        let id =
-            PaymentId::for_incoming_return(normalize_bank_id(&self.rules.clearing_house), original, &item.id);
+        let id = PaymentId::for_incoming_return(
+            normalize_bank_id(&self.rules.clearing_house_id),
+            original,
+            &item.id,
+        );
         let terms = PaymentTerms {
             amount: item.amount.minor,
             currency: item.amount.currency.clone(),
@@ -251,7 +265,7 @@ impl PaymentEngine {
         original: &mut PaymentEdit<'_>,
         edit: &mut PaymentEdit<'_>,
     ) -> Result<bool, InterbankError> {
-        let (new, total) = (&mut edit.payment, original.payment.follow_up.returned);
+        let (new, total) = (&mut edit.payment, original.payment.follow_up.returned_amount);
         let total = total.saturating_add(new.terms.amount);
         if total > original.payment.terms.amount {
             return Ok(false);
@@ -268,9 +282,9 @@ impl PaymentEngine {
             return Ok(false);
         }
         new.terms = PaymentTerms { amount: new.terms.amount, ..swap_debtor_and_creditor(&payment.terms) };
-        (new.account, new.state.target) = (payment.account, CreditTarget::Account);
-        new.follow_up.original = Some(payment.id);
-        (payment.follow_up.returned, payment.follow_up.returned_by) = (total, Some(new.id));
+        (new.account, new.state.credit_target) = (payment.account, CreditTarget::Account);
+        new.follow_up.original_payment_id = Some(payment.id);
+        (payment.follow_up.returned_amount, payment.follow_up.latest_return_id) = (total, Some(new.id));
         let code = new.follow_up.return_reason.as_deref().unwrap_or_default();
         payment.add_message_to_history(
             format!("{} returned with {code} (pacs.004)", new.currency_amount()),
@@ -306,10 +320,12 @@ impl PaymentEngine {
             let (payment, code) = (&mut edit.payment, &recall.reason.code);
             let rejection = match payment.follow_up.recall.as_ref().filter(|earlier| earlier.id == recall.id)
             {
-                Some(earlier) if earlier.status == RecallStatus::Rejected => earlier.answer.clone(),
+                Some(earlier) if earlier.status == RecallStatus::Rejected => {
+                    earlier.rejection_reason_code.clone()
+                }
                 Some(_) => return self.commit(&mut edit).await,
                 None if payment.state.is_rejected() => Some(reason::ORIGINAL_NOT_RECEIVED.to_owned()),
-                None if payment.follow_up.returned > 0 => Some(reason::ALREADY_RETURNED.to_owned()),
+                None if payment.follow_up.returned_amount > 0 => Some(reason::ALREADY_RETURNED.to_owned()),
                 None => self.missed_recall_deadline(payment, code).map(|_| reason::LEGAL_DECISION.to_owned()),
             };
             payment.follow_up.recall = Some(self.new_recall(recall.id.clone(), code));

@@ -74,17 +74,20 @@ impl PaymentEngine {
     }
 
     pub(crate) fn status_json(&self) -> Result<Value, InterbankError> {
-        let (rules, position, counters) = (&self.rules, self.position.latest_position(), &self.counters);
+        let (rules, position, counters) =
+            (&self.rules, self.position_limit.latest_position(), &self.counters);
         let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
-        let available =
-            |limit| (position.posted - position.reserved).saturating_add(saturating_to_i128(limit));
+        let available = |limit| {
+            (position.posted_balance - position.reserved_for_outgoing)
+                .saturating_add(saturating_to_i128(limit))
+        };
         let last = self.newest_records(StoreTable::Reconciliations, 1)?.pop().unwrap_or_default();
         let mut status = json!({
-            "active": true, "scheme": rules.profile.name, "currency": rules.profile.currency, "bank": rules.bank,
-            "position": rules.format_amount(position.posted), "reserved": rules.format_amount(position.reserved),
+            "active": true, "scheme": rules.scheme_profile.name, "currency": rules.scheme_profile.currency, "bank": rules.own_bank_id,
+            "position": rules.format_amount(position.posted_balance), "reserved": rules.format_amount(position.reserved_for_outgoing),
             "available": rules.position_limit.map(|limit| rules.format_amount(available(limit))),
-            "inbox": count(&counters.inbox), "outbox": count(&counters.outbox),
-            "messages_received": count(&counters.received), "messages_sent": count(&counters.sent),
+            "inbox": count(&counters.inbox_length), "outbox": count(&counters.outbox_length),
+            "messages_received": count(&counters.received_messages), "messages_sent": count(&counters.sent_messages),
             "messages_rejected": count(&counters.rejected_messages),
             "transport_error": lock_ignoring_poison(&self.transport_error).clone(),
             "last_statement": last["statement"], "differences": last["difference_count"].as_u64().unwrap_or(0),

@@ -70,7 +70,7 @@ async fn run_all_posting_scenarios(failure: Option<WriteFailure>) -> usize {
     }
     bank.perform_operation("T2", "assign", json!({"loan": "5"}), "ann").await.unwrap();
     let returned = bank.perform_operation("T1", "return", json!({}), "ann").await.unwrap();
-    bank.receive_status_report(&returned.follow_up.returned_by.unwrap().to_string(), None).await;
+    bank.receive_status_report(&returned.follow_up.latest_return_id.unwrap().to_string(), None).await;
 
     let paid = 10_000 + 1_000 + 20_000 - 4_000;
     let expected = [(150_000 - paid, 0), (paid - 3_000, 0), (0, 0), (0, 0)];
@@ -177,7 +177,8 @@ async fn payment_stalls_while_an_account_of_the_bank_is_closed_and_then_posts_on
     let mut bank = TestSchemeBank::new("", None).await;
     bank.submit_sample_order("rent", "100.00").await;
     bank.expire_deadlines("rent").await;
-    apply_with_closed_account(&mut bank, "rent", PaymentEvent::RestoreDue, (10, IN_DOUBT_ACCOUNT)).await;
+    apply_with_closed_account(&mut bank, "rent", PaymentEvent::PayerFundsReleaseDue, (10, IN_DOUBT_ACCOUNT))
+        .await;
     assert_eq!(bank.payment_after_action("rent").await.status_name(), "in_doubt");
     apply_with_closed_account(&mut bank, "rent", PaymentEvent::Settled, (20, SETTLEMENT_ACCOUNT)).await;
     assert_eq!(bank.payment_after_action("rent").await.status_name(), "settled");
@@ -202,7 +203,7 @@ async fn retention_deletes_finished_payments_and_keeps_open_ones() {
     let mut bank = TestSchemeBank::new("", None).await;
     bank.submit_sample_order("finished", "100.00").await;
     let finished = bank.receive_status_report("finished", None).await;
-    let finished_message = finished.history.iter().find_map(|line| line.message.clone()).unwrap();
+    let finished_message = finished.history.iter().find_map(|line| line.message_hash.clone()).unwrap();
     let open = bank.receive_incoming_payment("T1", ANN_ACCOUNT, 500, "gift").await;
     bank.sent_messages();
     bank.restart_engine().await;
@@ -217,7 +218,7 @@ async fn retention_deletes_finished_payments_and_keeps_open_ones() {
     }
     assert!(!bank.journal_bytes().windows(16).any(|bytes| bytes == finished.id.to_bytes()));
     bank.restart_engine().await;
-    bank.engine().load_message(open.history.last().unwrap().message.as_ref().unwrap()).unwrap();
+    bank.engine().load_message(open.history.last().unwrap().message_hash.as_ref().unwrap()).unwrap();
     assert_eq!(bank.receive_status_report("T1", None).await.status_name(), "credited");
     assert_eq!(bank.submit_sample_order("finished", "100.00").await.status_name(), "settled");
     assert_eq!(
@@ -393,7 +394,7 @@ async fn returns_and_recalls_move_money_back_once() {
     for rejection in [Some("NOOR"), None] {
         bank.perform_operation("T1", "accept-recall", json!({}), "ann").await.unwrap();
         let payment = bank.perform_operation("T1", "accept-recall", json!({}), "ann").await.unwrap();
-        bank.receive_status_report(&payment.follow_up.returned_by.unwrap().to_string(), rejection).await;
+        bank.receive_status_report(&payment.follow_up.latest_return_id.unwrap().to_string(), rejection).await;
     }
     let payment = bank.perform_operation("T1", "return", json!({}), "ann").await.unwrap();
     assert_eq!(payment.follow_up.recall.unwrap().status, RecallStatus::Accepted);
@@ -404,8 +405,8 @@ async fn returns_and_recalls_move_money_back_once() {
 
     bank.post_transfer(2, ANN_ACCOUNT, CASH_ACCOUNT, 105_000);
     let payment = bank.perform_operation("T2", "accept-recall", json!({}), "ann").await.unwrap();
-    assert_eq!(payment.follow_up.recall.unwrap().answer.as_deref(), Some("AM04"));
-    assert_eq!(count_distinct_sent_messages(&mut bank, Kind::Resolution), 1);
+    assert_eq!(payment.follow_up.recall.unwrap().rejection_reason_code.as_deref(), Some("AM04"));
+    assert_eq!(count_distinct_sent_messages(&mut bank, Kind::RecallResolution), 1);
 }
 
 #[tokio::test]
@@ -428,8 +429,12 @@ async fn statement_resolves_in_doubt_payments_and_reports_differences() {
     let statement = iso::Statement {
         id: "S1".to_owned(),
         account: "bank".to_owned(),
-        opening: None,
-        closing: Some(iso::StatementBalance { amount: money_from_euro_cents(3_004), is_credit: false, date }),
+        opening_balance: None,
+        closing_balance: Some(iso::StatementBalance {
+            amount: money_from_euro_cents(3_004),
+            is_credit: false,
+            date,
+        }),
         entries: entries.into_iter().map(entry).collect(),
     };
     bank.receive("statement", IsoMessageBody::Statements(vec![statement])).await;

@@ -55,13 +55,13 @@ impl PaymentEngine {
         loop {
             tokio::time::sleep(POSITION_REFRESH_INTERVAL).await;
             // The previous reading stays valid as a lower bound.
-            let _unavailable = self.position.read(&self.ledger).await;
+            let _unavailable = self.position_limit.read(&self.ledger).await;
         }
     }
 
     /// Returns the time from which the scheme's timeouts count.
     fn scheme_timeouts_start_ms(&self, payment: &PaymentRecord) -> i64 {
-        let cycle = self.rules.profile.next_cycle(timestamp_from_ms(payment.sent_ms));
+        let cycle = self.rules.scheme_profile.next_cycle(timestamp_from_ms(payment.sent_ms));
         cycle.map_or(payment.sent_ms, |cycle| cycle.cut_off.as_millisecond())
     }
 
@@ -69,13 +69,13 @@ impl PaymentEngine {
         let is_waiting = matches!(payment.state.phase, PaymentPhase::Sent | PaymentPhase::Accepted);
         is_waiting.then(|| {
             self.scheme_timeouts_start_ms(payment)
-                + duration_to_ms(self.rules.profile.clock.first_status_request_delay())
+                + duration_to_ms(self.rules.scheme_profile.timeouts.first_status_request_delay())
         })
     }
 
     fn payer_refund_deadline_ms(&self, payment: &PaymentRecord) -> Option<i64> {
         let is_reserved = matches!(payment.state.phase, PaymentPhase::Sent | PaymentPhase::InDoubt);
-        let after = self.rules.profile.clock.payer_refund_delay();
+        let after = self.rules.scheme_profile.timeouts.payer_refund_delay();
         let after = after.filter(|_| is_reserved && payment.kind == PaymentKind::Outgoing)?;
         Some(self.scheme_timeouts_start_ms(payment) + duration_to_ms(after))
     }
@@ -83,27 +83,27 @@ impl PaymentEngine {
     /// Returns when the status request or the recall is sent again.
     fn resend_deadline_ms(&self, payment: &PaymentRecord) -> Option<i64> {
         let grown_ms = if payment.state.is_in_doubt() {
-            ((payment.asked_ms - payment.changed_ms) / 10).min(HOUR_MS)
+            ((payment.last_inquiry_at_ms - payment.phase_changed_at_ms) / 10).min(HOUR_MS)
         } else {
             let recall = payment.unresolved_recall().filter(|_| payment.kind.is_outgoing())?;
-            ((payment.asked_ms - recall.requested_ms) / 2).min(24 * HOUR_MS)
+            ((payment.last_inquiry_at_ms - recall.requested_ms) / 2).min(24 * HOUR_MS)
         };
         Some(
-            payment.asked_ms
-                + grown_ms.max(duration_to_ms(self.rules.profile.clock.status_request_interval())),
+            payment.last_inquiry_at_ms
+                + grown_ms.max(duration_to_ms(self.rules.scheme_profile.timeouts.status_request_interval())),
         )
     }
 
     fn next_debit_retry_at_ms(payment: &PaymentRecord) -> Option<i64> {
-        let delay_ms = ((payment.changed_ms - payment.sent_ms) / 10).clamp(SECOND_MS, HOUR_MS);
-        (payment.state.phase == PaymentPhase::Owed).then_some(payment.changed_ms + delay_ms)
+        let delay_ms = ((payment.phase_changed_at_ms - payment.sent_ms) / 10).clamp(SECOND_MS, HOUR_MS);
+        (payment.state.phase == PaymentPhase::OwedByPayer).then_some(payment.phase_changed_at_ms + delay_ms)
     }
 
     /// Returns whether the other bank's open recall can be answered without a clerk.
     fn can_auto_resolve_recall(&self, payment: &PaymentRecord) -> bool {
-        let accepts = self.rules.recalls == RecallPolicy::Accept
+        let accepts = self.rules.recall_policy == RecallPolicy::Accept
             && payment.state.is_posted_to_settlement()
-            && payment.follow_up.returned_by.is_none()
+            && payment.follow_up.latest_return_id.is_none()
             && payment.follow_up.returns_rejected < AUTOMATIC_RETURNS_MAX;
         payment.kind == PaymentKind::Incoming
             && payment.unresolved_recall().is_some()
@@ -127,7 +127,9 @@ impl PaymentEngine {
             Self::next_debit_retry_at_ms(payment),
             self.can_auto_resolve_recall(payment)
                 .then(|| now + 100 * i64::from(payment.follow_up.returns_rejected).pow(2)),
-            polls.then(|| now + ((now - payment.changed_ms) / 100).clamp(SECOND_MS / 2, 30 * SECOND_MS)),
+            polls.then(|| {
+                now + ((now - payment.phase_changed_at_ms) / 100).clamp(SECOND_MS / 2, 30 * SECOND_MS)
+            }),
         ];
         deadlines.into_iter().flatten().min()
     }
@@ -164,11 +166,11 @@ impl PaymentEngine {
             self.stage_status_request(edit);
         } else if must_restore {
             edit.payment.add_history_line("The scheme's time is up: the bank takes over the reservation");
-            self.apply(edit, PaymentEvent::RestoreDue);
+            self.apply(edit, PaymentEvent::PayerFundsReleaseDue);
         } else if is_due(self.resend_deadline_ms(payment)) {
             if lock_ignoring_poison(&self.transport_error).is_some() {
                 // The previous request is probably still in the outbox.
-                edit.payment.asked_ms = now;
+                edit.payment.last_inquiry_at_ms = now;
             } else if payment.state.is_in_doubt() {
                 self.stage_status_request(edit);
             } else {
@@ -176,12 +178,12 @@ impl PaymentEngine {
             }
         } else if is_due(Self::next_debit_retry_at_ms(payment))
             || (payment.state.phase == PaymentPhase::Held
-                && self.check_approval_and_screening(payment)?.0 != PaymentEvent::Hold)
+                && self.check_approval_and_screening(payment)?.0 != PaymentEvent::HoldRequired)
         {
             self.apply(edit, PaymentEvent::Retry);
         } else if awaits_screening(payment) {
             match self.screen_parties(payment)? {
-                (PaymentEvent::Hold, _) => return Ok(false),
+                (PaymentEvent::HoldRequired, _) => return Ok(false),
                 (_, None) => {
                     edit.payment.add_history_line("Screening is clear");
                     self.release_from_suspense(edit);

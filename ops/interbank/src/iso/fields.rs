@@ -129,7 +129,7 @@ impl<'a> ElementRef<'a> {
         let system = agent.read_text("FinInstnId/ClrSysMmbId/ClrSysId/Cd", 5)?;
         Ok(agent
             .read_text("FinInstnId/ClrSysMmbId/MmbId", ID_LENGTH_MAX)?
-            .map_or(Agent::Unknown, |id| Agent::Member { system, id }))
+            .map_or(Agent::Unknown, |id| Agent::ClearingSystemMember { system, id }))
     }
 
     pub(super) fn read_account(self, path: &'a str) -> ReadResult<Option<AccountNumber>> {

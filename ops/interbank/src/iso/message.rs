@@ -11,7 +11,7 @@ pub struct IsoMessage {
     /// The sender's id for the message.
     pub id: String,
     /// The creation time. It is written in milliseconds.
-    pub created: Timestamp,
+    pub created_at: Timestamp,
     /// The sender.
     pub from: Agent,
     /// The receiver.
@@ -34,7 +34,7 @@ pub enum IsoMessageBody {
     /// camt.056.
     Recalls(Vec<RecallRequest>),
     /// camt.029.
-    Resolutions(Vec<RecallResolution>),
+    RecallResolutions(Vec<RecallResolution>),
     /// camt.053.
     Statements(Vec<SettlementStatement>),
     /// camt.054, which has no balances.
@@ -52,9 +52,9 @@ impl IsoMessageBody {
             Self::Returns(_) => IsoMessageKind::Return,
             Self::StatusRequests(_) => IsoMessageKind::StatusRequest,
             Self::Recalls(_) => IsoMessageKind::Recall,
-            Self::Resolutions(_) => IsoMessageKind::Resolution,
+            Self::RecallResolutions(_) => IsoMessageKind::RecallResolution,
             Self::Statements(_) => IsoMessageKind::Statement,
-            Self::Notifications(_) => IsoMessageKind::Notification,
+            Self::Notifications(_) => IsoMessageKind::DebitCreditNotification,
             Self::Rejection(_) => IsoMessageKind::Rejection,
         }
     }
@@ -74,11 +74,11 @@ pub enum IsoMessageKind {
     /// camt.056.
     Recall,
     /// camt.029.
-    Resolution,
+    RecallResolution,
     /// camt.053.
     Statement,
     /// camt.054.
-    Notification,
+    DebitCreditNotification,
     /// admi.002.
     Rejection,
 }
@@ -91,9 +91,9 @@ impl IsoMessageKind {
         Self::Return,
         Self::StatusRequest,
         Self::Recall,
-        Self::Resolution,
+        Self::RecallResolution,
         Self::Statement,
-        Self::Notification,
+        Self::DebitCreditNotification,
         Self::Rejection,
     ];
 
@@ -115,9 +115,9 @@ impl IsoMessageKind {
             Self::Return => &["pacs.004.001.09", "pacs.004.001.10"],
             Self::StatusRequest => &["pacs.028.001.03"],
             Self::Recall => &["camt.056.001.08"],
-            Self::Resolution => &["camt.029.001.09"],
+            Self::RecallResolution => &["camt.029.001.09"],
             Self::Statement => &["camt.053.001.08"],
-            Self::Notification => &["camt.054.001.08"],
+            Self::DebitCreditNotification => &["camt.054.001.08"],
             Self::Rejection => &["admi.002.001.01"],
         }
     }
@@ -130,9 +130,9 @@ impl IsoMessageKind {
             Self::Return => "PmtRtr",
             Self::StatusRequest => "FIToFIPmtStsReq",
             Self::Recall => "FIToFIPmtCxlReq",
-            Self::Resolution => "RsltnOfInvstgtn",
+            Self::RecallResolution => "RsltnOfInvstgtn",
             Self::Statement => "BkToCstmrStmt",
-            Self::Notification => "BkToCstmrDbtCdtNtfctn",
+            Self::DebitCreditNotification => "BkToCstmrDbtCdtNtfctn",
             Self::Rejection => "admi.002.001.01",
         }
     }
@@ -155,7 +155,7 @@ pub struct CreditTransfer {
     /// The settlement date.
     pub settlement_date: Option<Date>,
     /// The time at which the debtor's bank accepted the order. An instant scheme's timeouts start here.
-    pub accepted: Option<Timestamp>,
+    pub accepted_at: Option<Timestamp>,
     /// The payer.
     pub debtor: Party,
     /// The payee.
@@ -349,9 +349,9 @@ pub struct SettlementStatement {
     /// The account number, up to 34 characters.
     pub account: String,
     /// The booked balance before the entries.
-    pub opening: Option<StatementBalance>,
+    pub opening_balance: Option<StatementBalance>,
     /// The booked balance after the entries.
-    pub closing: Option<StatementBalance>,
+    pub closing_balance: Option<StatementBalance>,
     /// One entry for each transaction.
     pub entries: Vec<SettlementEntry>,
 }

@@ -102,7 +102,7 @@ fn read_message(
             let created = root.read_timestamp("Rsn/RjctnDtTm")?.unwrap_or(Timestamp::UNIX_EPOCH);
             (id.unwrap_or(root.id("RltdRef/Ref")?), created, Agent::Unknown, Agent::Unknown)
         }
-        IsoMessageKind::Recall | IsoMessageKind::Resolution => {
+        IsoMessageKind::Recall | IsoMessageKind::RecallResolution => {
             let case = root.required_element("Assgnmt")?;
             case.required_element("Assgnr")?;
             case.required_element("Assgne")?;
@@ -114,7 +114,7 @@ fn read_message(
         | IsoMessageKind::Return
         | IsoMessageKind::StatusRequest
         | IsoMessageKind::Statement
-        | IsoMessageKind::Notification => {
+        | IsoMessageKind::DebitCreditNotification => {
             let group = root.required_element("GrpHdr")?;
             let first =
                 ["CdtTrfTxInf", "TxInfAndSts", "TxInf"].into_iter().find_map(|name| root.find_by_path(name));
@@ -140,15 +140,19 @@ fn read_message(
         IsoMessageKind::Return => IsoMessageBody::Returns(read_returns(root, &id, limits)?),
         IsoMessageKind::StatusRequest => IsoMessageBody::StatusRequests(read_status_requests(root, &id)?),
         IsoMessageKind::Recall => IsoMessageBody::Recalls(read_recalls(root, &id)?),
-        IsoMessageKind::Resolution => IsoMessageBody::Resolutions(read_recall_resolutions(root, &id)?),
+        IsoMessageKind::RecallResolution => {
+            IsoMessageBody::RecallResolutions(read_recall_resolutions(root, &id)?)
+        }
         IsoMessageKind::Statement => IsoMessageBody::Statements(read_statements(root, "Stmt")?),
-        IsoMessageKind::Notification => IsoMessageBody::Notifications(read_statements(root, "Ntfctn")?),
+        IsoMessageKind::DebitCreditNotification => {
+            IsoMessageBody::Notifications(read_statements(root, "Ntfctn")?)
+        }
         IsoMessageKind::Rejection => IsoMessageBody::Rejection(MessageRejection {
             reference: root.id("RltdRef/Ref")?,
             reason: Reason { code: root.id("Rsn/RjctgPtyRsn")?, text: root.read_text("Rsn/RsnDesc", 350)? },
         }),
     };
-    Ok(IsoMessage { id, created, from, to, body })
+    Ok(IsoMessage { id, created_at: created, from, to, body })
 }
 
 /// Returns the transactions of a message that moves money, after checking their number.
@@ -203,7 +207,7 @@ fn read_transfers(root: ElementRef<'_>, limits: &IsoLimits) -> ReadResult<Vec<Cr
             uetr,
             amount: node.require_present("IntrBkSttlmAmt", node.read_amount("IntrBkSttlmAmt")?)?,
             settlement_date: node.read_date("IntrBkSttlmDt")?.or(date),
-            accepted: node.read_timestamp("AccptncDtTm")?,
+            accepted_at: node.read_timestamp("AccptncDtTm")?,
             debtor: node.read_party(["Dbtr", "DbtrAcct", "DbtrAgt"])?,
             creditor: node.read_party(["Cdtr", "CdtrAcct", "CdtrAgt"])?,
             purpose: node.read_first_id(&["Purp/Cd", "Purp/Prtry"])?,
@@ -372,8 +376,8 @@ fn read_statements<'a>(root: ElementRef<'a>, name: &'a str) -> ReadResult<Vec<Se
         statements.push(SettlementStatement {
             id: node.id("Id")?,
             account: node.require_present("Acct", node.read_account("Acct")?)?.id().to_owned(),
-            opening: read_balance(node, &["OPBD", "PRCD"])?,
-            closing: read_balance(node, &["CLBD"])?,
+            opening_balance: read_balance(node, &["OPBD", "PRCD"])?,
+            closing_balance: read_balance(node, &["CLBD"])?,
             entries,
         });
     }

@@ -15,11 +15,11 @@ struct XmlElement {
     name: BufferRange,
     prefix: BufferRange,
     text: BufferRange,
-    currency: BufferRange,
+    currency_attribute: BufferRange,
     /// The default namespace in scope.
     namespace: BufferRange,
     /// The index after the last descendant. It is `u32::MAX` while the element is open.
-    end: u32,
+    descendants_end_index: u32,
 }
 
 /// A parsed document, or the part of one that precedes an error.
@@ -52,7 +52,7 @@ impl XmlTree {
         let mut open: Vec<usize> = Vec::new();
         loop {
             match xml.next()? {
-                XmlToken::Open => {
+                XmlToken::StartTag => {
                     let (prefix, name) = xml.name().split_once(':').unwrap_or(("", xml.name()));
                     let inherited = open.last().map(|parent| self.elements[*parent].namespace);
                     let declared = xml.attribute("xmlns").map(|namespace| self.append_to_buffer(namespace));
@@ -60,21 +60,21 @@ impl XmlTree {
                         name: self.append_to_buffer(name),
                         prefix: self.append_to_buffer(prefix),
                         text: BufferRange::default(),
-                        currency: self.append_to_buffer(xml.attribute("Ccy").unwrap_or_default()),
+                        currency_attribute: self.append_to_buffer(xml.attribute("Ccy").unwrap_or_default()),
                         namespace: declared.or(inherited).unwrap_or_default(),
-                        end: u32::MAX,
+                        descendants_end_index: u32::MAX,
                     };
                     open.push(self.elements.len());
                     self.elements.push(element);
                 }
-                XmlToken::Close => {
+                XmlToken::EndTag => {
                     let Some(index) = open.pop() else { continue };
                     if index + 1 == self.elements.len() {
                         self.elements[index].text = self.append_to_buffer(xml.text());
                     }
-                    self.elements[index].end = to_u32_offset(self.elements.len());
+                    self.elements[index].descendants_end_index = to_u32_offset(self.elements.len());
                 }
-                XmlToken::End => return Ok(()),
+                XmlToken::EndOfDocument => return Ok(()),
             }
         }
     }
@@ -95,7 +95,7 @@ impl XmlTree {
         while let Some(element) = self.elements.get(index) {
             if is_wanted(self.text_in_range(element.name)) {
                 found.push(ElementRef { tree: self, index });
-                index = element.end as usize;
+                index = element.descendants_end_index as usize;
             } else {
                 index += 1;
             }
@@ -128,16 +128,18 @@ impl<'a> ElementRef<'a> {
 
     /// Returns the `Ccy` attribute.
     pub(super) fn currency_attribute(self) -> &'a str {
-        self.tree.text_in_range(self.element().currency)
+        self.tree.text_in_range(self.element().currency_attribute)
     }
 
     /// Returns the children with the given name.
     pub(super) fn children_named(self, name: &'a str) -> impl Iterator<Item = ElementRef<'a>> {
         let tree = self.tree;
-        let end = tree.elements.len().min(self.element().end as usize);
+        let end = tree.elements.len().min(self.element().descendants_end_index as usize);
         let at = move |index: usize| (index < end).then_some(ElementRef { tree, index });
-        std::iter::successors(at(self.index + 1), move |child| at(child.element().end as usize))
-            .filter(move |child| child.name() == name)
+        std::iter::successors(at(self.index + 1), move |child| {
+            at(child.element().descendants_end_index as usize)
+        })
+        .filter(move |child| child.name() == name)
     }
 
     /// Follows a path such as `PmtId/TxId`, taking the first match at each step.
@@ -155,12 +157,12 @@ impl<'a> ElementRef<'a> {
         let (mut xml, mut scopes, mut opened) = (XmlReader::new(bytes), Vec::new(), 0);
         while opened <= self.index {
             match xml.next().ok()? {
-                XmlToken::Open => {
+                XmlToken::StartTag => {
                     scopes.push(xml.attribute(&attribute).map(str::to_owned));
                     opened += 1;
                 }
-                XmlToken::Close => drop(scopes.pop()),
-                XmlToken::End => return None,
+                XmlToken::EndTag => drop(scopes.pop()),
+                XmlToken::EndOfDocument => return None,
             }
         }
         scopes.into_iter().flatten().next_back()

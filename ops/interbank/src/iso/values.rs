@@ -61,7 +61,7 @@ pub enum Agent {
     /// A business identifier code (ISO 9362).
     Bic(String),
     /// A member of a clearing system.
-    Member {
+    ClearingSystemMember {
         /// The clearing system's code, such as `USABA`.
         system: Option<String>,
         /// The member's id, such as a routing number.
@@ -76,7 +76,7 @@ impl Agent {
     /// Returns the BIC or member id, or an empty string.
     pub fn id(&self) -> &str {
         match self {
-            Self::Bic(id) | Self::Member { id, .. } => id,
+            Self::Bic(id) | Self::ClearingSystemMember { id, .. } => id,
             Self::Unknown => "",
         }
     }

@@ -17,7 +17,8 @@ pub struct WireFormat {
     /// Message versions, such as `pacs.004.001.10`. A type that is not listed has its oldest supported version.
     pub versions: Vec<String>,
     /// Whether the document is wrapped in an `Envelope`, after a business application header (head.001.001.02).
-    pub header: bool,
+    #[serde(rename = "header")]
+    pub has_application_header: bool,
     /// The clearing system's code in the settlement information.
     pub clearing_system: Option<String>,
     /// The service level of transfers, such as `SEPA`.
@@ -41,14 +42,14 @@ impl WireFormat {
 pub fn write(message: &IsoMessage, format: &WireFormat) -> Result<Vec<u8>, WriteError> {
     let kind = message.body.kind();
     let mut xml = ElementWriter::new();
-    if format.header {
+    if format.has_application_header {
         xml.open("Envelope");
         xml.open_in_namespace("AppHdr", "head.001.001.02");
         xml.write_agent("Fr/FIId", &message.from);
         xml.write_agent("To/FIId", &message.to);
         xml.write_text("BizMsgIdr", &message.id, ID_LENGTH_MAX);
         xml.write_text("MsgDefIdr", format.message_name(kind), ID_LENGTH_MAX);
-        xml.write_timestamp("CreDt", message.created);
+        xml.write_timestamp("CreDt", message.created_at);
         xml.close();
     }
     xml.open_in_namespace("Document", format.message_name(kind));
@@ -60,7 +61,7 @@ pub fn write(message: &IsoMessage, format: &WireFormat) -> Result<Vec<u8>, Write
         IsoMessageBody::Returns(returns) => document.write_returns(returns),
         IsoMessageBody::StatusRequests(requests) => document.write_status_requests(requests),
         IsoMessageBody::Recalls(recalls) => document.write_recalls(recalls),
-        IsoMessageBody::Resolutions(resolutions) => document.write_recall_resolutions(resolutions),
+        IsoMessageBody::RecallResolutions(resolutions) => document.write_recall_resolutions(resolutions),
         IsoMessageBody::Statements(statements) => document.write_statements("Stmt", statements),
         IsoMessageBody::Notifications(notifications) => document.write_statements("Ntfctn", notifications),
         IsoMessageBody::Rejection(rejection) => {
@@ -68,7 +69,7 @@ pub fn write(message: &IsoMessage, format: &WireFormat) -> Result<Vec<u8>, Write
             xml.write_text("RltdRef/Ref", &rejection.reference, ID_LENGTH_MAX);
             xml.open("Rsn");
             xml.write_text("RjctgPtyRsn", &rejection.reason.code, ID_LENGTH_MAX);
-            xml.write_timestamp("RjctnDtTm", message.created);
+            xml.write_timestamp("RjctnDtTm", message.created_at);
             xml.write_free_text("RsnDesc", rejection.reason.text.as_deref(), 350);
         }
     }
@@ -86,7 +87,7 @@ impl DocumentWriter<'_> {
         self.xml.record_error_unless(count > 0, "GrpHdr", "has no transactions");
         self.xml.open("GrpHdr");
         self.xml.write_text("MsgId", &self.message.id, ID_LENGTH_MAX);
-        self.xml.write_timestamp("CreDtTm", self.message.created);
+        self.xml.write_timestamp("CreDtTm", self.message.created_at);
     }
 
     fn close_group_header(&mut self) {
@@ -122,7 +123,7 @@ impl DocumentWriter<'_> {
         self.xml.write_text("Id", &self.message.id, ID_LENGTH_MAX);
         self.xml.write_agent("Assgnr/Agt", &self.message.from);
         self.xml.write_agent("Assgne/Agt", &self.message.to);
-        self.xml.write_timestamp("CreDtTm", self.message.created);
+        self.xml.write_timestamp("CreDtTm", self.message.created_at);
         self.xml.close();
     }
 
@@ -248,13 +249,15 @@ impl DocumentWriter<'_> {
             xml.open(name);
             xml.write_text("Id", &statement.id, ID_LENGTH_MAX);
             xml.write_account("Acct", Some(&AccountNumber::parse(&statement.account)));
-            let has_any = statement.opening.is_some() || statement.closing.is_some();
+            let has_any = statement.opening_balance.is_some() || statement.closing_balance.is_some();
             xml.record_error_unless(
                 has_any == has_balances,
                 "Bal",
                 "is required in a statement and not allowed in a notification",
             );
-            for (code, balance) in [("OPBD", &statement.opening), ("CLBD", &statement.closing)] {
+            for (code, balance) in
+                [("OPBD", &statement.opening_balance), ("CLBD", &statement.closing_balance)]
+            {
                 let Some(balance) = balance else { continue };
                 xml.open("Bal");
                 xml.write_text("Tp/CdOrPrtry/Cd", code, 4);
@@ -290,7 +293,7 @@ fn write_transfer(xml: &mut ElementWriter, transfer: &CreditTransfer, format: &W
     }
     xml.write_amount("IntrBkSttlmAmt", &transfer.amount);
     xml.write_date("IntrBkSttlmDt", transfer.settlement_date);
-    if let Some(accepted) = transfer.accepted {
+    if let Some(accepted) = transfer.accepted_at {
         xml.write_timestamp("AccptncDtTm", accepted);
     }
     xml.write_text("ChrgBr", "SLEV", 4);

@@ -11,25 +11,25 @@ pub(super) const ID_LENGTH_MAX: usize = 35;
 
 /// An XML document under construction. It keeps the first error, so callers check once at the end.
 pub(super) struct ElementWriter {
-    out: String,
-    open: Vec<&'static str>,
+    xml: String,
+    open_elements: Vec<&'static str>,
     error: Option<WriteError>,
 }
 
 impl ElementWriter {
     pub(super) fn new() -> Self {
-        let mut out = String::with_capacity(2048);
-        out.push_str("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n");
-        Self { out, open: Vec::new(), error: None }
+        let mut xml = String::with_capacity(2048);
+        xml.push_str("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n");
+        Self { xml, open_elements: Vec::new(), error: None }
     }
 
     /// Closes all open elements and returns the document.
     pub(super) fn finish(mut self) -> Result<Vec<u8>, WriteError> {
-        while !self.open.is_empty() {
+        while !self.open_elements.is_empty() {
             self.close();
         }
-        self.out.push('\n');
-        self.error.map_or(Ok(self.out.into_bytes()), Err)
+        self.xml.push('\n');
+        self.error.map_or(Ok(self.xml.into_bytes()), Err)
     }
 
     pub(super) fn record_error_unless(
@@ -46,20 +46,20 @@ impl ElementWriter {
     /// Opens the nested elements of a path such as `Id/Othr`. One [`ElementWriter::close`] closes them all.
     pub(super) fn open(&mut self, path: &'static str) {
         for name in path.split('/') {
-            self.out.extend(["<", name, ">"]);
+            self.xml.extend(["<", name, ">"]);
         }
-        self.open.push(path);
+        self.open_elements.push(path);
     }
 
     /// Opens an element in the namespace of a message, such as `pacs.008.001.08`.
     pub(super) fn open_in_namespace(&mut self, name: &'static str, message_name: &str) {
-        self.out.extend(["<", name, " xmlns=\"urn:iso:std:iso:20022:tech:xsd:", message_name, "\">"]);
-        self.open.push(name);
+        self.xml.extend(["<", name, " xmlns=\"urn:iso:std:iso:20022:tech:xsd:", message_name, "\">"]);
+        self.open_elements.push(name);
     }
 
     pub(super) fn close(&mut self) {
-        for name in self.open.pop().into_iter().flat_map(|path| path.rsplit('/')) {
-            self.out.extend(["</", name, ">"]);
+        for name in self.open_elements.pop().into_iter().flat_map(|path| path.rsplit('/')) {
+            self.xml.extend(["</", name, ">"]);
         }
     }
 
@@ -72,12 +72,12 @@ impl ElementWriter {
         self.open(path);
         for character in text.chars() {
             match character {
-                '&' => self.out.push_str("&amp;"),
-                '<' => self.out.push_str("&lt;"),
-                '>' => self.out.push_str("&gt;"),
+                '&' => self.xml.push_str("&amp;"),
+                '<' => self.xml.push_str("&lt;"),
+                '>' => self.xml.push_str("&gt;"),
                 // A parser would turn a literal carriage return into a line feed.
-                '\r' => self.out.push_str("&#13;"),
-                _ => self.out.push(character),
+                '\r' => self.xml.push_str("&#13;"),
+                _ => self.xml.push(character),
             }
         }
         self.close();
@@ -122,7 +122,7 @@ impl ElementWriter {
     pub(super) fn write_amount(&mut self, name: &'static str, money: &CurrencyAmount) {
         self.record_error_unless(values::is_currency_code(&money.currency), name, "has an invalid currency");
         self.record_error_unless(money.minor <= AMOUNT_MINOR_UNITS_MAX, name, "has more than 18 digits");
-        self.out.extend([
+        self.xml.extend([
             "<",
             name,
             " Ccy=\"",
@@ -152,7 +152,7 @@ impl ElementWriter {
         self.open("FinInstnId");
         match agent {
             Agent::Bic(bic) => self.write_validated_text("BICFI", Some(bic), values::is_bic),
-            Agent::Member { system, id } => {
+            Agent::ClearingSystemMember { system, id } => {
                 self.open("ClrSysMmbId");
                 self.write_optional_text("ClrSysId/Cd", system.as_deref(), 5);
                 self.write_text("MmbId", id, ID_LENGTH_MAX);

@@ -11,14 +11,15 @@ use serde::Deserialize;
 #[serde(try_from = "CalendarFile")]
 pub struct SchemeCalendar {
     pub(super) time_zone: TimeZone,
-    closed: Vec<NonBankingDayRule>,
+    non_banking_days: Vec<NonBankingDayRule>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct CalendarFile {
     time_zone: String,
-    closed: Vec<String>,
+    #[serde(rename = "closed")]
+    non_banking_days: Vec<String>,
 }
 
 /// A rule for days that are not banking days.
@@ -30,7 +31,7 @@ enum NonBankingDayRule {
         day: i8,
     },
     /// Days after Western Easter Sunday.
-    Easter(i8),
+    DaysAfterEaster(i8),
     Once(Date),
 }
 
@@ -45,7 +46,7 @@ impl NonBankingDayRule {
             return Some(Self::Weekly(weekday));
         }
         if let Some(offset) = text.strip_prefix("easter") {
-            return offset.parse().ok().map(Self::Easter);
+            return offset.parse().ok().map(Self::DaysAfterEaster);
         }
         // A leap year, so that 02-29 is valid.
         let yearly = format!("2000-{text}").parse::<Date>().ok().filter(|_| text.len() == "12-25".len());
@@ -58,7 +59,7 @@ impl NonBankingDayRule {
         match self {
             Self::Weekly(weekday) => date.weekday() == weekday,
             Self::Yearly { month, day } => (date.month(), date.day()) == (month, day),
-            Self::Easter(days) => {
+            Self::DaysAfterEaster(days) => {
                 easter_sunday(date.year()).is_some_and(|easter| easter.saturating_add(days.days()) == date)
             }
             Self::Once(day) => date == day,
@@ -85,14 +86,18 @@ impl TryFrom<CalendarFile> for SchemeCalendar {
         let time_zone =
             TimeZone::get(&file.time_zone).map_err(|_| ScheduleError::TimeZone(file.time_zone))?;
         let parse = |text: &String| {
-            NonBankingDayRule::parse(text).ok_or_else(|| ScheduleError::NonBankingDay(text.clone()))
+            NonBankingDayRule::parse(text)
+                .ok_or_else(|| ScheduleError::InvalidNonBankingDayRule(text.clone()))
         };
-        let closed = file.closed.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
-        if Weekday::Monday.cycle_forward().take(7).all(|day| closed.contains(&NonBankingDayRule::Weekly(day)))
+        let non_banking_days = file.non_banking_days.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
+        if Weekday::Monday
+            .cycle_forward()
+            .take(7)
+            .all(|day| non_banking_days.contains(&NonBankingDayRule::Weekly(day)))
         {
             return Err(ScheduleError::NoBankingDays);
         }
-        Ok(Self { time_zone, closed })
+        Ok(Self { time_zone, non_banking_days })
     }
 }
 
@@ -104,7 +109,7 @@ impl SchemeCalendar {
 
     /// Returns whether the scheme's banks are open on a date.
     pub fn is_banking_day(&self, date: Date) -> bool {
-        !self.closed.iter().any(|closure| closure.contains(date))
+        !self.non_banking_days.iter().any(|closure| closure.contains(date))
     }
 
     /// Returns the banking days from `first` on.

@@ -8,13 +8,13 @@ pub enum ScheduleError {
     TimeZone(String),
     /// The text is not a rule for non-banking days.
     #[error("'{0}' is not a weekday, MM-DD, YYYY-MM-DD or easter+N")]
-    NonBankingDay(String),
+    InvalidNonBankingDayRule(String),
     /// Every day of the week is closed.
     #[error("the calendar has no banking days")]
     NoBankingDays,
     /// The text is not a time of day.
     #[error("'{0}' is not a time such as 14:30")]
-    CutOff(String),
+    InvalidCutOffTime(String),
     /// The schedule has neither cut-off times nor an interval.
     #[error("cycles need cut_offs or every_ms")]
     NoCycles,

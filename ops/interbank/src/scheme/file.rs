@@ -79,17 +79,17 @@ impl SchemeProfile {
     }
 
     fn validate(&self) -> Result<(), ProfileError> {
-        let Self { messages, statuses, limits, clock, .. } = self;
+        let Self { wire_format, status_codes, message_limits, timeouts, .. } = self;
         let is_supported = |name: &String| {
             IsoMessageKind::from_message_name(name).is_some_and(|kind| self.message_name(kind) == name)
         };
         let is_status = |code: &String| iso::is_valid_xml_text(code, 4) && code != "RJCT";
-        let codes = [&messages.clearing_system, &messages.service_level, &messages.local_instrument];
+        let codes = [&wire_format.clearing_system, &wire_format.service_level, &wire_format.local_instrument];
         let rules = [
             (Currency::from_code(&self.currency).is_some(), "currency", "must be an ISO 4217 code"),
             ((1..=140).contains(&self.name_length_max), "name_length_max", "must be 1 to 140"),
             (
-                messages.versions.iter().all(is_supported),
+                wire_format.versions.iter().all(is_supported),
                 "messages.versions",
                 "must have one supported version of a type",
             ),
@@ -98,22 +98,26 @@ impl SchemeProfile {
                 "messages",
                 "codes must be 1 to 35 characters",
             ),
-            (is_status(&statuses.acceptance), "statuses.acceptance", "must be a status code other than RJCT"),
             (
-                !statuses.settled.is_empty() && statuses.settled.iter().all(is_status),
+                is_status(&status_codes.acceptance),
+                "statuses.acceptance",
+                "must be a status code other than RJCT",
+            ),
+            (
+                !status_codes.settled.is_empty() && status_codes.settled.iter().all(is_status),
                 "statuses.settled",
                 "must list status codes other than RJCT",
             ),
             (
-                (4 << 10..=1 << 30).contains(&limits.message_bytes_max),
+                (4 << 10..=1 << 30).contains(&message_limits.message_bytes_max),
                 "limits.message_bytes_max",
                 "must be 4 KiB to 1 GiB",
             ),
-            (limits.transactions_max > 0, "limits.transactions_max", "must be positive"),
+            (message_limits.transactions_max > 0, "limits.transactions_max", "must be positive"),
             (
-                clock
+                timeouts
                     .payer_refund_delay()
-                    .is_none_or(|restore| restore >= clock.first_status_request_delay()),
+                    .is_none_or(|restore| restore >= timeouts.first_status_request_delay()),
                 "clock.restore_payer_after_ms",
                 "must not be less than status_request_after_ms",
             ),

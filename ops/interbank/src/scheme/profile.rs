@@ -25,25 +25,33 @@ pub struct SchemeProfile {
     /// The maximum number of characters in a party's name.
     pub name_length_max: usize,
     /// How banks are identified.
-    pub agents: AgentFormat,
+    #[serde(rename = "agents")]
+    pub bank_id_format: AgentFormat,
     /// How accounts are identified.
-    pub accounts: AccountFormat,
+    #[serde(rename = "accounts")]
+    pub account_format: AccountFormat,
     /// The subject of sanctions screening.
     pub screening: Screening,
     /// The response to an unreadable message.
-    pub rejection: RejectionFormat,
+    #[serde(rename = "rejection")]
+    pub rejection_format: RejectionFormat,
     /// Message versions and fixed codes.
-    pub messages: WireFormat,
+    #[serde(rename = "messages")]
+    pub wire_format: WireFormat,
     /// The meaning of status codes.
-    pub statuses: SchemeStatusCodes,
+    #[serde(rename = "statuses")]
+    pub status_codes: SchemeStatusCodes,
     /// Size limits for received messages.
-    pub limits: IsoLimits,
+    #[serde(rename = "limits")]
+    pub message_limits: IsoLimits,
     /// Timeouts.
-    pub clock: SchemeTimeouts,
+    #[serde(rename = "clock")]
+    pub timeouts: SchemeTimeouts,
     /// The time zone and banking days.
     pub calendar: SchemeCalendar,
     /// Settlement cycles. An instant scheme has none.
-    pub cycles: Option<CycleSchedule>,
+    #[serde(rename = "cycles")]
+    pub settlement_cycles: Option<CycleSchedule>,
     /// Deadlines for recalls.
     pub recall: RecallRules,
 }
@@ -113,32 +121,34 @@ pub enum SettlementOutcome {
 impl SchemeProfile {
     /// Reads a message in one of the scheme's versions.
     pub fn read(&self, bytes: &[u8]) -> Result<IsoMessage, ReadError> {
-        iso::read_supported_message(bytes, &self.limits, &|kind, name| self.message_name(kind) == name)
+        iso::read_supported_message(bytes, &self.message_limits, &|kind, name| {
+            self.message_name(kind) == name
+        })
     }
 
     /// Writes a message in the scheme's format.
     pub fn write(&self, message: &IsoMessage) -> Result<Vec<u8>, WriteError> {
-        iso::write(message, &self.messages)
+        iso::write(message, &self.wire_format)
     }
 
     /// Returns the full name of a message type in this scheme, such as `pacs.004.001.09`.
     pub fn message_name(&self, kind: IsoMessageKind) -> &'static str {
-        self.messages.message_name(kind)
+        self.wire_format.message_name(kind)
     }
 
     /// Returns the bank with the given BIC or routing number. See [`SchemeProfile::is_valid_bank_id`] for its validity.
     pub fn agent_from_id(&self, id: &str) -> Agent {
-        match self.agents {
+        match self.bank_id_format {
             AgentFormat::Bic => Agent::Bic(id.to_owned()),
             AgentFormat::RoutingNumber => {
-                Agent::Member { system: Some("USABA".to_owned()), id: id.to_owned() }
+                Agent::ClearingSystemMember { system: Some("USABA".to_owned()), id: id.to_owned() }
             }
         }
     }
 
     /// Returns whether the text has the form of a bank identifier in this scheme.
     pub fn is_valid_bank_id(&self, id: &str) -> bool {
-        match self.agents {
+        match self.bank_id_format {
             AgentFormat::Bic => iso::is_bic(id),
             AgentFormat::RoutingNumber => id.len() == 9 && id.bytes().all(|byte| byte.is_ascii_digit()),
         }
@@ -211,7 +221,7 @@ impl SchemeProfile {
         match &party.account {
             Some(AccountNumber::Iban(iban)) => iso::is_iban(iban),
             Some(AccountNumber::Other(id)) => {
-                self.accounts == AccountFormat::Any && iso::is_valid_xml_text(id, 34)
+                self.account_format == AccountFormat::Any && iso::is_valid_xml_text(id, 34)
             }
             None => false,
         }
@@ -229,7 +239,7 @@ impl SchemeProfile {
     pub fn build_rejection(&self, error: &ReadError, fallback_reference: &str) -> IsoMessageBody {
         let reference =
             error.message_id.clone().unwrap_or_else(|| fallback_reference.chars().take(35).collect());
-        match self.rejection {
+        match self.rejection_format {
             RejectionFormat::MessageReject => {
                 IsoMessageBody::Rejection(MessageRejection { reference, reason: error.rejection_reason() })
             }
@@ -248,14 +258,14 @@ impl SchemeProfile {
 
     /// Returns the status with which the bank accepts an incoming payment.
     pub fn acceptance_status(&self) -> StatusCode {
-        StatusCode::parse(&self.statuses.acceptance)
+        StatusCode::parse(&self.status_codes.acceptance)
     }
 
     /// Returns the meaning of a transaction status from the clearing house. Unknown codes are not final.
     pub fn settlement_outcome(&self, code: &StatusCode) -> SettlementOutcome {
         if *code == StatusCode::Rejected {
             SettlementOutcome::Rejected
-        } else if self.statuses.settled.iter().any(|settled| settled == code.as_str()) {
+        } else if self.status_codes.settled.iter().any(|settled| settled == code.as_str()) {
             SettlementOutcome::Settled
         } else {
             SettlementOutcome::Pending
@@ -264,12 +274,12 @@ impl SchemeProfile {
 
     /// Returns whether the scheme settles in cycles.
     pub fn is_batch_scheme(&self) -> bool {
-        self.cycles.is_some()
+        self.settlement_cycles.is_some()
     }
 
     /// Returns the first cycle whose cut-off is later than `after`, or `None` in an instant scheme.
     pub fn next_cycle(&self, after: Timestamp) -> Option<SettlementCycle> {
-        self.cycles.as_ref()?.next(&self.calendar, after)
+        self.settlement_cycles.as_ref()?.next(&self.calendar, after)
     }
 
     /// Returns the settlement date of a payment that is sent at the given time.
@@ -279,13 +289,14 @@ impl SchemeProfile {
 
     /// Returns the last day on which a payment can be recalled for a reason, or `None` if there is no limit.
     pub fn recall_deadline(&self, settled: Date, reason: &str) -> Option<Date> {
-        let period = self.recall.by_reason.get(reason).copied().or(self.recall.within)?;
+        let period =
+            self.recall.recall_period_by_reason.get(reason).copied().or(self.recall.recall_period)?;
         Some(period.last_day(&self.calendar, settled))
     }
 
     /// Returns the last day on which a received recall can be answered.
     pub fn recall_response_deadline(&self, received: Date) -> Date {
-        self.recall.answer_within.last_day(&self.calendar, received)
+        self.recall.response_period.last_day(&self.calendar, received)
     }
 }
 

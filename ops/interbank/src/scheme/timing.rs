@@ -15,10 +15,12 @@ use std::time::Duration;
 #[serde(deny_unknown_fields)]
 #[allow(clippy::struct_field_names, reason = "the fields are TOML keys, which end with their unit")]
 pub struct SchemeTimeouts {
-    answer_within_ms: Option<NonZeroU32>,
+    #[serde(rename = "answer_within_ms")]
+    response_timeout_ms: Option<NonZeroU32>,
     status_request_after_ms: NonZeroU32,
     status_request_every_ms: NonZeroU32,
-    restore_payer_after_ms: Option<NonZeroU32>,
+    #[serde(rename = "restore_payer_after_ms")]
+    release_funds_after_ms: Option<NonZeroU32>,
 }
 
 fn duration_from_ms(ms: NonZeroU32) -> Duration {
@@ -28,7 +30,7 @@ fn duration_from_ms(ms: NonZeroU32) -> Duration {
 impl SchemeTimeouts {
     /// Returns the age above which an incoming payment is rejected.
     pub fn incoming_payment_age_max(&self) -> Option<Duration> {
-        self.answer_within_ms.map(duration_from_ms)
+        self.response_timeout_ms.map(duration_from_ms)
     }
 
     /// Returns the age at which a payment without a final status is in doubt.
@@ -43,7 +45,7 @@ impl SchemeTimeouts {
 
     /// Returns the age at which the payer of a payment in doubt must get the money back.
     pub fn payer_refund_delay(&self) -> Option<Duration> {
-        self.restore_payer_after_ms.map(duration_from_ms)
+        self.release_funds_after_ms.map(duration_from_ms)
     }
 }
 
@@ -63,7 +65,7 @@ pub enum CycleSchedule {
     /// At these local times, in ascending order, on each banking day.
     Daily(Vec<Time>),
     /// At each multiple of this many milliseconds since 1970, on all days. Meant for trials.
-    Every(NonZeroU32),
+    IntervalMs(NonZeroU32),
 }
 
 #[derive(Deserialize)]
@@ -79,9 +81,9 @@ impl TryFrom<CyclesFile> for CycleSchedule {
 
     fn try_from(file: CyclesFile) -> Result<Self, ScheduleError> {
         if let Some(interval) = file.every_ms {
-            return Ok(Self::Every(interval));
+            return Ok(Self::IntervalMs(interval));
         }
-        let parse = |text: &String| text.parse().map_err(|_| ScheduleError::CutOff(text.clone()));
+        let parse = |text: &String| text.parse().map_err(|_| ScheduleError::InvalidCutOffTime(text.clone()));
         let mut times = file.cut_offs.iter().map(parse).collect::<Result<Vec<Time>, _>>()?;
         times.sort_unstable();
         if times.is_empty() { Err(ScheduleError::NoCycles) } else { Ok(Self::Daily(times)) }
@@ -92,7 +94,7 @@ impl CycleSchedule {
     /// Returns the first cycle whose cut-off is later than `after`.
     pub(super) fn next(&self, calendar: &SchemeCalendar, after: Timestamp) -> Option<SettlementCycle> {
         match self {
-            Self::Every(interval) => {
+            Self::IntervalMs(interval) => {
                 let interval = i64::from(interval.get());
                 let cut_off = (after.as_millisecond().div_euclid(interval) + 1) * interval;
                 let cut_off = Timestamp::from_millisecond(cut_off).ok()?;
@@ -148,10 +150,13 @@ impl RecallPeriod {
 #[serde(deny_unknown_fields)]
 pub struct RecallRules {
     /// The period after settlement in which a payment can be recalled. Without one there is no limit.
-    pub within: Option<RecallPeriod>,
+    #[serde(rename = "within")]
+    pub recall_period: Option<RecallPeriod>,
     /// Periods that replace `within` for particular reason codes.
     #[serde(default)]
-    pub by_reason: BTreeMap<String, RecallPeriod>,
+    #[serde(rename = "by_reason")]
+    pub recall_period_by_reason: BTreeMap<String, RecallPeriod>,
     /// The period in which a received recall must be answered.
-    pub answer_within: RecallPeriod,
+    #[serde(rename = "answer_within")]
+    pub response_period: RecallPeriod,
 }

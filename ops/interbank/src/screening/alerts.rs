@@ -16,7 +16,7 @@ const RESCREENING_THREADS_MAX: usize = 4;
 pub(super) struct AlertSubject<'a> {
     pub(super) customer: Option<u64>,
     /// The payment and the other side's account number, unless the name is from the customer file.
-    pub(super) payment: Option<(&'a str, &'a str)>,
+    pub(super) payment_and_counterparty: Option<(&'a str, &'a str)>,
 }
 
 /// Returns the alert for a result, unless the result is clear. The alert's id stays the same as long as the name
@@ -33,11 +33,12 @@ pub(super) fn alert_unless_clear(
     let hashes = lists.manifest.list_hashes();
     let list_name =
         |hash: &str| hashes.iter().find(|(_, known)| *known == hash).map_or("", |(name, _)| name.as_str());
-    let mut entries: Vec<[&str; 3]> =
-        result.hits.iter().map(|hit| [list_name(&hit.list), &hit.entry, &hit.name]).collect();
-    entries.sort_unstable();
-    let entries = format!("{:032x}", hash_fields(&[json!(entries).to_string().as_bytes()]));
-    let scope = match subject.payment {
+    let mut matched_entries_hash: Vec<[&str; 3]> =
+        result.hits.iter().map(|hit| [list_name(&hit.list_hash), &hit.entry_id, &hit.name]).collect();
+    matched_entries_hash.sort_unstable();
+    let matched_entries_hash =
+        format!("{:032x}", hash_fields(&[json!(matched_entries_hash).to_string().as_bytes()]));
+    let scope = match subject.payment_and_counterparty {
         None => json!(["customer", subject.customer]),
         Some((payment, counterparty)) if counterparty.is_empty() || subject.customer.is_none() => {
             json!(["payment", payment])
@@ -45,21 +46,21 @@ pub(super) fn alert_unless_clear(
         Some((_, counterparty)) => json!(["counterparty", subject.customer, counterparty]),
     };
     let hits = result.hits.iter().map(
-        |hit| json!({"list": list_name(&hit.list), "entry": hit.entry, "name": hit.name, "score": hit.score}),
+        |hit| json!({"list": list_name(&hit.list_hash), "entry": hit.entry_id, "name": hit.name, "score": hit.score}),
     );
     Some(Alert {
         id: format!(
             "{:032x}",
-            hash_fields(&[scope.to_string().as_bytes(), name.as_bytes(), entries.as_bytes()])
+            hash_fields(&[scope.to_string().as_bytes(), name.as_bytes(), matched_entries_hash.as_bytes()])
         ),
         name: name.to_owned(),
         customer: subject.customer.map(|customer| customer.to_string()),
-        payment: subject.payment.map(|(payment, _)| payment.to_owned()),
-        is_equal: result.outcome == ScreeningOutcome::Block,
+        payment: subject.payment_and_counterparty.map(|(payment, _)| payment.to_owned()),
+        is_exact_name_match: result.outcome == ScreeningOutcome::Block,
         hits: hits.collect(),
-        entries,
-        lists: hashes,
-        release: env!("CARGO_PKG_VERSION").to_owned(),
+        matched_entries_hash,
+        sanctions_list_hashes: hashes,
+        software_version: env!("CARGO_PKG_VERSION").to_owned(),
         opened_at: now_rfc3339(),
     })
 }
@@ -67,7 +68,7 @@ pub(super) fn alert_unless_clear(
 /// The result of screening the customer file.
 pub(super) struct CustomerAlerts {
     /// The numbers of the customers who have a name, sorted.
-    pub(super) customers: Vec<u64>,
+    pub(super) screened_customers: Vec<u64>,
     pub(super) alerts: Vec<(u64, Alert)>,
 }
 
@@ -92,7 +93,7 @@ pub(super) fn screen_customers(
                 *customer,
                 alert_unless_clear(
                     lists,
-                    AlertSubject { customer: Some(*customer), payment: None },
+                    AlertSubject { customer: Some(*customer), payment_and_counterparty: None },
                     name,
                     &result,
                 )?,
@@ -108,7 +109,7 @@ pub(super) fn screen_customers(
         workers.into_iter().map(std::thread::ScopedJoinHandle::join).collect()
     });
     let parts = parts.map_err(|_| ApiError::Unavailable("a screening thread panicked".to_owned()))?;
-    let mut customers: Vec<u64> = names.iter().map(|(customer, _)| *customer).collect();
-    customers.dedup();
-    Ok(CustomerAlerts { customers, alerts: parts.into_iter().flatten().collect() })
+    let mut screened_customers: Vec<u64> = names.iter().map(|(customer, _)| *customer).collect();
+    screened_customers.dedup();
+    Ok(CustomerAlerts { screened_customers, alerts: parts.into_iter().flatten().collect() })
 }

@@ -49,12 +49,16 @@ pub(super) struct Alert {
     /// The first payment with this name, or `None` if the name is from the customer file.
     pub(super) payment: Option<String>,
     /// Whether the name equals a listed one.
-    pub(super) is_equal: bool,
+    #[serde(rename = "is_equal")]
+    pub(super) is_exact_name_match: bool,
     pub(super) hits: Value,
     /// The hash of the matched entries alone, which does not depend on the version of their list.
-    pub(super) entries: String,
-    pub(super) lists: BTreeMap<String, String>,
-    pub(super) release: String,
+    #[serde(rename = "entries")]
+    pub(super) matched_entries_hash: String,
+    #[serde(rename = "lists")]
+    pub(super) sanctions_list_hashes: BTreeMap<String, String>,
+    #[serde(rename = "release")]
+    pub(super) software_version: String,
     pub(super) opened_at: String,
 }
 
@@ -72,7 +76,8 @@ enum CaseEvent {
         at: String,
     },
     /// The cases of all customers, as of the latest rescreening.
-    Standing(BTreeMap<u64, Vec<String>>),
+    #[serde(rename = "standing")]
+    CurrentCustomerCases(BTreeMap<u64, Vec<String>>),
 }
 
 /// An alert and its review.
@@ -88,7 +93,7 @@ impl ScreeningCase {
         let case = self.alert.id.clone();
         match self.decisions.last().map(|(proposal, ..)| proposal.decision) {
             Some(CaseDecision::Clear) => ScreeningVerdict::Clear,
-            None if !self.alert.is_equal => ScreeningVerdict::Review { case },
+            None if !self.alert.is_exact_name_match => ScreeningVerdict::Review { case },
             Some(CaseDecision::Block) | None => ScreeningVerdict::Block { case },
         }
     }
@@ -100,9 +105,9 @@ pub(super) struct CaseStore {
     file: File,
     cipher: Arc<StateCipher>,
     /// The length of the complete events in the file.
-    length: u64,
-    by_id: BTreeMap<String, ScreeningCase>,
-    standing: BTreeMap<u64, Vec<String>>,
+    valid_length_bytes: u64,
+    cases_by_id: BTreeMap<String, ScreeningCase>,
+    case_ids_by_customer: BTreeMap<u64, Vec<String>>,
 }
 
 impl CaseStore {
@@ -115,14 +120,21 @@ impl CaseStore {
             Ok(file)
         };
         let file = open().map_err(|error: std::io::Error| storage_error(&path, &error))?;
-        let mut cases =
-            Self { path, file, cipher, length: 0, by_id: BTreeMap::new(), standing: BTreeMap::new() };
+        let mut cases = Self {
+            path,
+            file,
+            cipher,
+            valid_length_bytes: 0,
+            cases_by_id: BTreeMap::new(),
+            case_ids_by_customer: BTreeMap::new(),
+        };
         for line in content.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n")) {
-            let corrupt =
-                |error| storage_error(&cases.path, &format!("corrupt at byte {}: {error}", cases.length));
+            let corrupt = |error| {
+                storage_error(&cases.path, &format!("corrupt at byte {}: {error}", cases.valid_length_bytes))
+            };
             let event = cases.decode(line).map_err(corrupt)?;
             cases.apply(event);
-            cases.length += line.len() as u64;
+            cases.valid_length_bytes += line.len() as u64;
         }
         Ok(cases)
     }
@@ -136,7 +148,7 @@ impl CaseStore {
         match event {
             CaseEvent::Opened(alerts) => {
                 for alert in alerts {
-                    self.by_id.entry(alert.id.clone()).or_insert(ScreeningCase {
+                    self.cases_by_id.entry(alert.id.clone()).or_insert(ScreeningCase {
                         alert,
                         proposal: None,
                         decisions: Vec::new(),
@@ -144,14 +156,14 @@ impl CaseStore {
                 }
             }
             CaseEvent::Proposed { case, proposal } => {
-                self.by_id.entry(case).and_modify(|case| case.proposal = Some(proposal));
+                self.cases_by_id.entry(case).and_modify(|case| case.proposal = Some(proposal));
             }
             CaseEvent::Approved { case, by, at } => {
-                self.by_id.entry(case).and_modify(|case| {
+                self.cases_by_id.entry(case).and_modify(|case| {
                     case.decisions.extend(case.proposal.take().map(|proposal| (proposal, by, at)));
                 });
             }
-            CaseEvent::Standing(standing) => self.standing = standing,
+            CaseEvent::CurrentCustomerCases(standing) => self.case_ids_by_customer = standing,
         }
     }
 
@@ -160,32 +172,36 @@ impl CaseStore {
         let record = record.and_then(|json| self.cipher.encrypt(EVENT_ENCRYPTION_LABEL, &json));
         let line = STANDARD.encode(record.map_err(|error| storage_error(&self.path, &error))?) + "\n";
         // Truncating first removes what a crash or a failed write left behind.
-        (self.file.set_len(self.length))
-            .and_then(|()| self.file.write_all_at(line.as_bytes(), self.length))
+        (self.file.set_len(self.valid_length_bytes))
+            .and_then(|()| self.file.write_all_at(line.as_bytes(), self.valid_length_bytes))
             .and_then(|()| self.file.sync_data())
             .map_err(|error| storage_error(&self.path, &error))?;
-        self.length += line.len() as u64;
+        self.valid_length_bytes += line.len() as u64;
         self.apply(event);
         Ok(())
     }
 
     pub(super) fn get(&self, id: &str) -> Result<&ScreeningCase, ApiError> {
-        self.by_id.get(id).ok_or_else(|| ApiError::NotFound("there is no such case".to_owned()))
+        self.cases_by_id.get(id).ok_or_else(|| ApiError::NotFound("there is no such case".to_owned()))
     }
 
     /// Returns all cases in the order of their ids.
     pub(super) fn all(&self) -> impl Iterator<Item = &ScreeningCase> {
-        self.by_id.values()
+        self.cases_by_id.values()
     }
 
     /// Returns the cases that the latest rescreening found for a customer.
     pub(super) fn cases_for_customer(&self, customer: u64) -> impl Iterator<Item = &ScreeningCase> {
-        self.standing.get(&customer).into_iter().flatten().filter_map(|id| self.by_id.get(id))
+        self.case_ids_by_customer
+            .get(&customer)
+            .into_iter()
+            .flatten()
+            .filter_map(|id| self.cases_by_id.get(id))
     }
 
     /// Opens a case for each alert that has none.
     pub(super) fn open_cases_for_alerts(&mut self, mut alerts: Vec<Alert>) -> Result<(), ApiError> {
-        alerts.retain(|alert| !self.by_id.contains_key(&alert.id));
+        alerts.retain(|alert| !self.cases_by_id.contains_key(&alert.id));
         if alerts.is_empty() { Ok(()) } else { self.record_event(CaseEvent::Opened(alerts)) }
     }
 
@@ -196,7 +212,11 @@ impl CaseStore {
             standing.entry(*customer).or_default().push(alert.id.clone());
         }
         self.open_cases_for_alerts(alerts.into_iter().map(|(_, alert)| alert).collect())?;
-        if standing == self.standing { Ok(()) } else { self.record_event(CaseEvent::Standing(standing)) }
+        if standing == self.case_ids_by_customer {
+            Ok(())
+        } else {
+            self.record_event(CaseEvent::CurrentCustomerCases(standing))
+        }
     }
 
     /// Proposes a decision. It replaces an earlier proposal, and an earlier decision once it is approved.
@@ -270,11 +290,21 @@ impl CaseStore {
             (decision["approved_by"], decision["approved_at"]) = (json!(by), json!(at));
             decision
         };
-        let Alert { id, name, customer, payment, hits, lists, release, opened_at, .. } = &case.alert;
+        let Alert {
+            id,
+            name,
+            customer,
+            payment,
+            hits,
+            sanctions_list_hashes,
+            software_version,
+            opened_at,
+            ..
+        } = &case.alert;
         json!({
             "id": id, "status": self.case_status(case), "outcome": case.verdict().name(),
             "name": name, "customer": customer, "payment": payment,
-            "hits": hits, "lists": lists, "release": release, "opened_at": opened_at,
+            "hits": hits, "lists": sanctions_list_hashes, "release": software_version, "opened_at": opened_at,
             "proposal": case.proposal,
             "decisions": case.decisions.iter().map(describe_decision).collect::<Value>(),
         })

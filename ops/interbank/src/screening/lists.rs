@@ -66,7 +66,7 @@ fn manifest_file_name(hash: u128) -> String {
 }
 
 fn sanctions_list_history_log(bank: &ScreenedBank) -> RecordLog {
-    RecordLog::new(hash_fields(&[b"screening", &bank.registry[0].get().to_be_bytes()]), 0)
+    RecordLog::new(hash_fields(&[b"screening", &bank.list_registry_accounts[0].get().to_be_bytes()]), 0)
 }
 
 impl SanctionsListRegistry {
@@ -144,7 +144,7 @@ impl SanctionsListRegistry {
         };
         change.caller.clone_into(&mut manifest.changed_by);
         manifest.changed_at = now_rfc3339();
-        if let Some(file) = change.file {
+        if let Some(file) = change.file_contents {
             let list = SanctionsList::parse(file).map_err(|error| ApiError::Invalid(error.to_string()))?;
             write(&list.hash, file)?;
             let registration = RegisteredSanctionsList {
@@ -152,14 +152,14 @@ impl SanctionsListRegistry {
                 hash: list.hash,
                 registered_at: now_rfc3339(),
             };
-            manifest.lists.insert(change.name.to_owned(), registration);
-        } else if manifest.lists.remove(change.name).is_none() {
-            return Err(ApiError::NotFound(format!("there is no list {}", change.name)));
+            manifest.lists.insert(change.list_name.to_owned(), registration);
+        } else if manifest.lists.remove(change.list_name).is_none() {
+            return Err(ApiError::NotFound(format!("there is no list {}", change.list_name)));
         }
         let file = json!(manifest).to_string().into_bytes();
         let hash = hash_fields(&[&file]);
         write(&manifest_file_name(hash), &file)?;
-        let [debit_account_id, credit_account_id] = bank.registry;
+        let [debit_account_id, credit_account_id] = bank.list_registry_accounts;
         let account = bank.ledger.account(debit_account_id)?;
         let missing = || ApiError::Unavailable(format!("account {debit_account_id} does not exist"));
         let record = Transfer {
@@ -171,7 +171,7 @@ impl SanctionsListRegistry {
             ..Transfer::default()
         };
         // After a lost response, the client's own retry conflicts with the record that it wrote.
-        let is_registered = matches!(log.append(&*bank.ledger, &record, &[])?, AppendOutcome::Done(_))
+        let is_registered = matches!(log.append(&*bank.ledger, &record, &[])?, AppendOutcome::Appended(_))
             || log.read(&*bank.ledger)?.first().is_some_and(|found| found.user_data_128 == hash);
         is_registered
             .then_some(())
@@ -181,8 +181,8 @@ impl SanctionsListRegistry {
 
 /// A change to the lists in force.
 pub(super) struct SanctionsListChange<'a> {
-    pub(super) name: &'a str,
-    pub(super) file: Option<&'a [u8]>,
+    pub(super) list_name: &'a str,
+    pub(super) file_contents: Option<&'a [u8]>,
     pub(super) caller: &'a str,
     /// Whether a lost manifest may be replaced by an empty one. This requires `required_lists` to be configured, which
     /// prevents payments while only some of the lists are registered.

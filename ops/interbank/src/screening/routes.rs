@@ -79,7 +79,7 @@ impl ScreeningService {
             ("GET", ["lists"]) => {}
             ("GET", ["history"]) => {
                 return Ok(
-                    json!({"history": lock_ignoring_poison(&self.registry).manifest_history(&self.bank)?}),
+                    json!({"history": lock_ignoring_poison(&self.sanctions_list_registry).manifest_history(&self.bank)?}),
                 );
             }
             ("POST", ["lists", name]) => {
@@ -151,8 +151,9 @@ impl ScreeningService {
         if entered.is_empty() {
             return Err(ApiError::Invalid("name must contain letters or digits".to_owned()));
         }
-        let account =
-            (self.bank.account_of)(&request.account).map(|id| self.bank.ledger.account(id)).transpose()?;
+        let account = (self.bank.account_resolver)(&request.account)
+            .map(|id| self.bank.ledger.account(id))
+            .transpose()?;
         let account = account.flatten().filter(|account| !account.flags.contains(AccountFlags::CLOSED));
         let details = account
             .map(|account| self.bank.customers.lookup_details(account_customer_number(account.id.get())));

@@ -50,8 +50,8 @@ impl ScreeningFixture {
         let bank = ScreenedBank {
             ledger: self.ledger.clone(),
             customers: self.customers.clone(),
-            registry: [1, 2].map(AccountId::new),
-            account_of: Box::new(|text| text.parse().ok()),
+            list_registry_accounts: [1, 2].map(AccountId::new),
+            account_resolver: Box::new(|text| text.parse().ok()),
         };
         let cipher = Arc::new(StateCipher::open(self.directory.path(), None, true).unwrap());
         ScreeningService::open(&toml::from_str(config).unwrap(), &self.path(""), cipher, bank)
@@ -87,8 +87,14 @@ fn send_get(screening: &ScreeningService, route: &str) -> Value {
 }
 
 fn sample_parties<'a>(customer: u64, names: &'a [&'a str]) -> PaymentParties<'a> {
-    let account = Some(AccountId::new(customer.into()));
-    PaymentParties { payment: "P-1", names, account, counterparty: "DE01", screen_names: true }
+    let customer_account = Some(AccountId::new(customer.into()));
+    PaymentParties {
+        payment_id: "P-1",
+        names,
+        customer_account,
+        counterparty_account: "DE01",
+        always_screens_names: true,
+    }
 }
 
 fn verdict_name(screening: &ScreeningService, parties: &PaymentParties<'_>) -> &'static str {
@@ -131,7 +137,10 @@ fn no_payment_passes_screening_without_valid_sanctions_lists() {
     let screening = fixture.start_with_list("list_age_days_max = 3");
     assert_eq!(send_post(&screening, "ann", "lists/watch", "<sdnList>").0, 422);
     assert_eq!(verdict_name(&screening, &payment), "clear");
-    assert_eq!(screening.screen_payment_at(&payment, days_from_now(4)).unwrap(), ScreeningVerdict::NoList);
+    assert_eq!(
+        screening.screen_payment_at(&payment, days_from_now(4)).unwrap(),
+        ScreeningVerdict::SanctionsListUnavailable
+    );
     assert_eq!(verdict_name(&fixture.start("required_lists = [\"watch\", \"un\"]"), &payment), "no_list");
 
     let file =
@@ -192,8 +201,11 @@ fn closing_a_screening_case_needs_maker_checker_approval() {
         (&json!("W-1"), &json!("ben"))
     );
     assert_eq!(shown["lists"]["watch"], screening.status_json()["lists"]["watch"]["hash"]);
-    assert_eq!(verdict_name(&screening, &PaymentParties { payment: "P-2", ..payment }), "clear");
-    assert_eq!(verdict_name(&screening, &PaymentParties { counterparty: "DE02", ..payment }), "review");
+    assert_eq!(verdict_name(&screening, &PaymentParties { payment_id: "P-2", ..payment }), "clear");
+    assert_eq!(
+        verdict_name(&screening, &PaymentParties { counterparty_account: "DE02", ..payment }),
+        "review"
+    );
     assert_eq!(send_get(&screening, "cases")["cases"].as_array().unwrap().len(), 1);
     propose_and_approve(&screening, &case, "block");
     assert_eq!(verdict_name(&screening, &payment), "block");
@@ -204,7 +216,7 @@ fn new_sanctions_list_triggers_customer_rescreening() {
     let fixture = ScreeningFixture::new();
     let screening = fixture.start_with_list("");
     let instant = |customer| PaymentParties {
-        screen_names: false,
+        always_screens_names: false,
         ..sample_parties(customer, &["Notos Shipping Ltd"])
     };
     // Until the customer has been screened, the names in the payment are screened instead.

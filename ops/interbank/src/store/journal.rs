@@ -22,7 +22,7 @@ const FRAME_SCAN_CHUNK_BYTES: usize = 1 << 20;
 pub(super) struct JournalSegment {
     pub(super) file: File,
     /// The position in the journal of the file's first byte.
-    pub(super) start: u64,
+    pub(super) start_position: u64,
     pub(super) created_ms: i64,
 }
 
@@ -51,7 +51,7 @@ impl ValueLocation {
     /// Reads the value and verifies its checksum.
     pub(super) fn read(self, segment: &JournalSegment) -> io::Result<Vec<u8>> {
         let mut value = vec![0; self.length as usize];
-        segment.file.read_exact_at(&mut value, self.position - segment.start)?;
+        segment.file.read_exact_at(&mut value, self.position - segment.start_position)?;
         if crc32c::crc32c(&value) == self.crc { Ok(value) } else { Err(corrupt_journal_error(self.position)) }
     }
 }
@@ -105,7 +105,7 @@ pub(super) fn append(segment: &JournalSegment, end: &mut u64, entries: &[u8]) ->
     let length = u32::try_from(entries.len()).map_err(io::Error::other)?;
     let crc = crc32c::crc32c(entries);
     let frame = [&MAGIC[..], &end.to_le_bytes(), &length.to_le_bytes(), &crc.to_le_bytes(), entries].concat();
-    segment.file.write_all_at(&frame, *end - segment.start)?;
+    segment.file.write_all_at(&frame, *end - segment.start_position)?;
     segment.file.sync_data()?;
     let changes = decode(entries, *end).ok_or_else(|| corrupt_journal_error(*end))?;
     *end += frame.len() as u64;
@@ -118,7 +118,7 @@ fn read_frame(segment: &JournalSegment, position: u64, size: u64) -> io::Result<
     if start > size {
         return Ok(None);
     }
-    segment.file.read_exact_at(&mut header, position - segment.start)?;
+    segment.file.read_exact_at(&mut header, position - segment.start_position)?;
     let mut rest = &header[..];
     if take_bytes(&mut rest) != Some(*MAGIC) || take_bytes(&mut rest) != Some(position.to_le_bytes()) {
         return Ok(None);
@@ -129,7 +129,7 @@ fn read_frame(segment: &JournalSegment, position: u64, size: u64) -> io::Result<
         return Ok(None);
     }
     let mut entries = vec![0; length as usize];
-    segment.file.read_exact_at(&mut entries, start - segment.start)?;
+    segment.file.read_exact_at(&mut entries, start - segment.start_position)?;
     Ok(Some(entries).filter(|entries| crc32c::crc32c(entries) == crc))
 }
 
@@ -138,7 +138,7 @@ fn has_frame_after(segment: &JournalSegment, position: u64, size: u64) -> io::Re
     for start in (position + 1..size).step_by(FRAME_SCAN_CHUNK_BYTES) {
         let length =
             usize::try_from(size - start).unwrap_or(FRAME_SCAN_CHUNK_BYTES).min(FRAME_SCAN_CHUNK_BYTES);
-        segment.file.read_exact_at(&mut chunk[..length], start - segment.start)?;
+        segment.file.read_exact_at(&mut chunk[..length], start - segment.start_position)?;
         for (offset, byte) in chunk[..length].iter().enumerate() {
             if *byte == MAGIC[0] && read_frame(segment, start + offset as u64, size)?.is_some() {
                 return Ok(true);
@@ -154,7 +154,7 @@ pub(super) fn scan_valid_frames(
     mut position: u64,
     visit: FrameVisitor<'_>,
 ) -> io::Result<u64> {
-    let size = segment.start + segment.file.metadata()?.len();
+    let size = segment.start_position + segment.file.metadata()?.len();
     while let Some(entries) = read_frame(segment, position, size)? {
         visit(decode(&entries, position).ok_or_else(|| corrupt_journal_error(position))?)?;
         position += (HEADER_BYTES + entries.len()) as u64;
@@ -164,11 +164,11 @@ pub(super) fn scan_valid_frames(
 
 /// Removes what follows the last valid frame, which ends at `end`.
 pub(super) fn truncate_torn_frame(segment: &JournalSegment, end: u64) -> io::Result<()> {
-    let size = segment.start + segment.file.metadata()?.len();
+    let size = segment.start_position + segment.file.metadata()?.len();
     if end > size || has_frame_after(segment, end, size)? {
         return Err(corrupt_journal_error(end.min(size)));
     }
-    segment.file.set_len(end - segment.start)?;
+    segment.file.set_len(end - segment.start_position)?;
     // The last frame may have been written but not flushed before a kill.
     segment.file.sync_all()
 }

@@ -19,18 +19,22 @@ const SEGMENT_AGE_MS_MAX: i64 = 24 * 3_600_000;
 pub(super) struct JournalSegments {
     directory: PathBuf,
     /// The time of creation of each segment, by its start.
-    created_ms: Mutex<BTreeMap<u64, i64>>,
-    last: Mutex<Arc<JournalSegment>>,
+    created_ms_by_start: Mutex<BTreeMap<u64, i64>>,
+    last_segment: Mutex<Arc<JournalSegment>>,
 }
 
 fn segment_path(directory: &Path, start: u64, created_ms: i64) -> PathBuf {
     directory.join(format!("{start:020}-{created_ms}"))
 }
 
-fn open_for_writing(directory: &Path, start: u64, created_ms: i64) -> io::Result<Arc<JournalSegment>> {
-    let file = open_file(&segment_path(directory, start, created_ms))?;
+fn open_for_writing(
+    directory: &Path,
+    start_position: u64,
+    created_ms: i64,
+) -> io::Result<Arc<JournalSegment>> {
+    let file = open_file(&segment_path(directory, start_position, created_ms))?;
     File::open(directory)?.sync_all()?;
-    Ok(Arc::new(JournalSegment { file, start, created_ms }))
+    Ok(Arc::new(JournalSegment { file, start_position, created_ms }))
 }
 
 impl JournalSegments {
@@ -52,20 +56,20 @@ impl JournalSegments {
         }
         let (start, created_ms) = segments.pop_last().unwrap_or((0, now_ms));
         segments.insert(start, created_ms);
-        let last = Mutex::new(open_for_writing(&directory, start, created_ms)?);
-        Ok(Self { directory, created_ms: Mutex::new(segments), last })
+        let last_segment = Mutex::new(open_for_writing(&directory, start, created_ms)?);
+        Ok(Self { directory, created_ms_by_start: Mutex::new(segments), last_segment })
     }
 
     fn segment_containing(&self, position: u64) -> io::Result<Arc<JournalSegment>> {
-        let last = lock_ignoring_poison(&self.last).clone();
-        if position >= last.start {
+        let last = lock_ignoring_poison(&self.last_segment).clone();
+        if position >= last.start_position {
             return Ok(last);
         }
-        let segments = lock_ignoring_poison(&self.created_ms);
-        let (&start, &created_ms) =
+        let segments = lock_ignoring_poison(&self.created_ms_by_start);
+        let (&start_position, &created_ms) =
             segments.range(..=position).next_back().ok_or_else(|| corrupt_journal_error(position))?;
-        let file = File::open(segment_path(&self.directory, start, created_ms))?;
-        Ok(Arc::new(JournalSegment { file, start, created_ms }))
+        let file = File::open(segment_path(&self.directory, start_position, created_ms))?;
+        Ok(Arc::new(JournalSegment { file, start_position, created_ms }))
     }
 
     pub(super) fn read(&self, location: ValueLocation) -> io::Result<Vec<u8>> {
@@ -74,25 +78,25 @@ impl JournalSegments {
 
     /// Returns the segment for a frame at `end`, which is a new one if the last is full or old.
     pub(super) fn writable_segment(&self, end: u64, now_ms: i64) -> io::Result<Arc<JournalSegment>> {
-        let last = lock_ignoring_poison(&self.last).clone();
-        let (bytes, age_ms) = (end - last.start, now_ms.saturating_sub(last.created_ms));
+        let last = lock_ignoring_poison(&self.last_segment).clone();
+        let (bytes, age_ms) = (end - last.start_position, now_ms.saturating_sub(last.created_ms));
         if bytes == 0 || (bytes < SEGMENT_BYTES_MAX && age_ms < SEGMENT_AGE_MS_MAX) {
             return Ok(last);
         }
         let next = open_for_writing(&self.directory, end, now_ms)?;
-        lock_ignoring_poison(&self.created_ms).insert(end, now_ms);
-        *lock_ignoring_poison(&self.last) = next.clone();
+        lock_ignoring_poison(&self.created_ms_by_start).insert(end, now_ms);
+        *lock_ignoring_poison(&self.last_segment) = next.clone();
         Ok(next)
     }
 
     /// Visits all frames from `position`, cuts off a torn last frame, and returns the end.
     pub(super) fn replay(&self, position: u64, visit: FrameVisitor<'_>) -> io::Result<u64> {
-        let starts: Vec<u64> = lock_ignoring_poison(&self.created_ms).keys().copied().collect();
+        let starts: Vec<u64> = lock_ignoring_poison(&self.created_ms_by_start).keys().copied().collect();
         for (&start, &next) in starts.iter().zip(&starts[1..]).filter(|(_, next)| **next > position) {
             self.scan_range(position.max(start), next, visit)?;
         }
-        let last = lock_ignoring_poison(&self.last).clone();
-        let end = journal::scan_valid_frames(&last, position.max(last.start), visit)?;
+        let last = lock_ignoring_poison(&self.last_segment).clone();
+        let end = journal::scan_valid_frames(&last, position.max(last.start_position), visit)?;
         journal::truncate_torn_frame(&last, end)?;
         Ok(end)
     }
@@ -105,7 +109,7 @@ impl JournalSegments {
 
     /// Returns the end of the leading segments that were complete at `before_ms`, if there are any.
     pub(super) fn expired_segments_end(&self, before_ms: i64) -> Option<u64> {
-        let segments = lock_ignoring_poison(&self.created_ms);
+        let segments = lock_ignoring_poison(&self.created_ms_by_start);
         let successors = segments.iter().skip(1).take_while(|(_, created_ms)| **created_ms <= before_ms);
         successors.last().map(|(start, _)| *start)
     }
@@ -116,15 +120,18 @@ impl JournalSegments {
         visit: FrameVisitor<'_>,
         finish: &dyn Fn() -> io::Result<()>,
     ) -> io::Result<u64> {
-        let first_two: Vec<_> =
-            lock_ignoring_poison(&self.created_ms).iter().take(2).map(|(start, ms)| (*start, *ms)).collect();
+        let first_two: Vec<_> = lock_ignoring_poison(&self.created_ms_by_start)
+            .iter()
+            .take(2)
+            .map(|(start, ms)| (*start, *ms))
+            .collect();
         let [(start, created_ms), (next, _)] = first_two[..] else {
             return Err(io::Error::other("the last segment cannot be deleted"));
         };
         self.scan_range(start, next, visit)?;
         finish()?;
         fs::remove_file(segment_path(&self.directory, start, created_ms))?;
-        lock_ignoring_poison(&self.created_ms).remove(&start);
+        lock_ignoring_poison(&self.created_ms_by_start).remove(&start);
         File::open(&self.directory)?.sync_all()?;
         Ok(next)
     }

@@ -92,7 +92,7 @@ async fn import_inbox_files(inbox: &Path, engine: &Arc<PaymentEngine>) -> io::Re
     files.sort_unstable();
     // A listing can repeat a name while files are renamed.
     files.dedup();
-    let bytes_max = engine.rules.profile.limits.message_bytes_max as u64;
+    let bytes_max = engine.rules.scheme_profile.message_limits.message_bytes_max as u64;
     for batch in files.chunks(BATCH_FILES_MAX) {
         let mut commits = Vec::with_capacity(batch.len());
         for (_, path) in batch {

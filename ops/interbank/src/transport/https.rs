@@ -102,7 +102,7 @@ impl HttpsTransport {
 
 async fn receive(engine: Arc<PaymentEngine>, mut body: Body) -> StatusCode {
     let (bytes_max, mut bytes) =
-        (engine.rules.profile.limits.message_bytes_max.saturating_add(1), Vec::new());
+        (engine.rules.scheme_profile.message_limits.message_bytes_max.saturating_add(1), Vec::new());
     while let Some(frame) = body.frame().await {
         let Ok(frame) = frame else { return StatusCode::BAD_REQUEST };
         // The rest of an oversized message is read and dropped, so that the sender gets the response.

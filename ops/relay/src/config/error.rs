@@ -11,9 +11,9 @@ pub(super) enum RelayConfigError {
     #[error("{}{redacted}", line.map(|line| format!("line {line}: ")).unwrap_or_default())]
     Toml { line: Option<usize>, redacted: String },
     #[error("token: specify the file that contains the token, not the token")]
-    InlineToken,
+    TokenInsteadOfPath,
     #[error("secret: specify the file that contains the key, not the key")]
-    InlineKey,
+    KeyInsteadOfPath,
     #[error("cluster: specify the client address of at least one node")]
     NoNodes,
     #[error("no targets are configured: add a [[webhook]] or [kafka] section")]
@@ -30,7 +30,7 @@ pub(super) enum RelayConfigError {
     #[error("kafka: {0}")]
     Kafka(#[source] SettingError),
     #[error("mark '{name}': {source}")]
-    Threshold { name: String, source: SettingError },
+    InvalidBalanceThreshold { name: String, source: SettingError },
     #[error("mark '{name}': the name is already in use")]
     DuplicateThreshold { name: String },
 }
@@ -47,9 +47,9 @@ pub(crate) enum SettingError {
     #[error("url: expected a URL such as https://shop.example/fen")]
     UrlScheme,
     #[error("parallel: must be from 1 to {max}")]
-    Parallel { max: usize },
+    ConcurrencyOutOfRange { max: usize },
     #[error("tries: must be from 1 to {max}")]
-    Tries { max: u32 },
+    AttemptsOutOfRange { max: u32 },
     #[error("pause_seconds_max and answer_seconds_max: must be at least 1")]
     ZeroDuration,
     #[error("secret: {0}")]
@@ -57,7 +57,7 @@ pub(crate) enum SettingError {
     #[error("brokers: specify at least one, as host:port")]
     NoBrokers,
     #[error("positions: must differ from the events topic")]
-    SharedTopic,
+    PositionsTopicSameAsEvents,
     #[error("client: {setting} is set by the relay and cannot be overridden")]
     ReservedClientSetting { setting: &'static str },
     #[error("{key}: {source}")]
@@ -65,11 +65,11 @@ pub(crate) enum SettingError {
     #[error("events.types: '{pattern}' is invalid: types begin with 'fen.'")]
     EventType { pattern: String },
     #[error("account: internal product accounts are split across all shards and cannot have a mark")]
-    InternalAccount,
+    ThresholdOnInternalAccount,
     #[error("currency: '{code}' is not a currency code; use one such as CNY")]
     Currency { code: String },
     #[error("specify either above or below, with an amount such as \"100.00\"")]
-    ThresholdSide,
+    NeedsEitherAboveOrBelow,
     #[error(transparent)]
     Amount(#[from] AmountError),
 }

@@ -22,10 +22,12 @@ const INITIAL_TAIL_SCAN_RECORDS: i64 = 100;
 #[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
 pub(super) struct PositionRecord {
     pub(super) position: String,
-    pub(super) relay: String,
+    #[serde(rename = "relay")]
+    pub(super) relay_instance_id: String,
     /// Whether the relay has shut down, so that another one can take over without waiting.
     #[serde(default)]
-    pub(super) has_left: bool,
+    #[serde(rename = "has_left")]
+    pub(super) has_shut_down: bool,
 }
 
 impl PositionRecord {

@@ -50,7 +50,7 @@ impl DeadLetters {
             .as_str()
             .ok_or_else(|| io::Error::other("dead-letter file has no body"))?
             .to_owned();
-        Ok(RelayEvent { id: id.to_owned(), shard: 0, customer: 0, time: 0, body })
+        Ok(RelayEvent { id: id.to_owned(), shard: 0, customer: 0, timestamp_ns: 0, body })
     }
 
     /// Removes an event after the endpoint has accepted it.
@@ -76,7 +76,7 @@ mod tests {
             id: id.to_owned(),
             shard: 0,
             customer: 0,
-            time: 0,
+            timestamp_ns: 0,
             body: format!("{{\"id\": \"{id}\"}}"),
         };
         for id in ["1-10-2-7", "1-9-2-6", "1-9-2-6-low"] {

@@ -82,7 +82,7 @@ impl WebhookEndpoint {
     /// Creates an endpoint from its configuration. It connects when the first event is sent.
     pub(crate) fn new(config: &WebhookConfig) -> Result<Self, RelayError> {
         let config_error = |reason: String| RelayError::usage(format!("webhook '{}': {reason}", config.name));
-        let roots = root_certificates(config.authority.as_deref())?;
+        let roots = root_certificates(config.ca_certificates_file.as_deref())?;
         let tls = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
             .with_safe_default_protocol_versions()
             .map_err(|error| config_error(error.to_string()))?
@@ -93,8 +93,9 @@ impl WebhookEndpoint {
         Ok(Self {
             client: Client::builder(TokioExecutor::new()).build(connector),
             url: config.url.parse().map_err(|error| config_error(format!("url: {error}")))?,
-            keys: SigningKeys::read(&config.secret).map_err(|error| config_error(error.to_string()))?,
-            timeout: Duration::from_secs(config.answer_seconds_max),
+            keys: SigningKeys::read(&config.signing_keys_file)
+                .map_err(|error| config_error(error.to_string()))?,
+            timeout: Duration::from_secs(config.response_timeout_seconds),
         })
     }
 

@@ -50,20 +50,24 @@ pub(super) fn is_overload(status: StatusCode) -> bool {
 
 /// The pace of all requests to one endpoint.
 pub(crate) struct RequestPacer {
-    parallel_max: usize,
+    concurrency_max: usize,
     state: Mutex<PacingState>,
 }
 
 struct PacingState {
-    parallel: usize,
+    concurrency_limit: usize,
     paused_until: Instant,
-    is_disabled: bool,
+    is_endpoint_disabled: bool,
 }
 
 impl RequestPacer {
-    pub(crate) fn new(parallel_max: usize) -> Self {
-        let state = PacingState { parallel: parallel_max, paused_until: Instant::now(), is_disabled: false };
-        Self { parallel_max, state: Mutex::new(state) }
+    pub(crate) fn new(concurrency_max: usize) -> Self {
+        let state = PacingState {
+            concurrency_limit: concurrency_max,
+            paused_until: Instant::now(),
+            is_endpoint_disabled: false,
+        };
+        Self { concurrency_max, state: Mutex::new(state) }
     }
 
     fn lock_state(&self) -> MutexGuard<'_, PacingState> {
@@ -72,11 +76,11 @@ impl RequestPacer {
 
     /// Returns how many events may be in flight.
     pub(super) fn concurrency_limit(&self) -> usize {
-        self.lock_state().parallel
+        self.lock_state().concurrency_limit
     }
 
     pub(super) fn is_disabled(&self) -> bool {
-        self.lock_state().is_disabled
+        self.lock_state().is_endpoint_disabled
     }
 
     /// Waits until a request may be sent, which for a disabled endpoint is never.
@@ -94,7 +98,7 @@ impl RequestPacer {
     }
 
     pub(super) fn disable(&self) {
-        self.lock_state().is_disabled = true;
+        self.lock_state().is_endpoint_disabled = true;
     }
 
     /// Pauses all requests.
@@ -106,12 +110,12 @@ impl RequestPacer {
 
     pub(super) fn halve_concurrency(&self) {
         let mut state = self.lock_state();
-        state.parallel = state.parallel.div_ceil(2);
+        state.concurrency_limit = state.concurrency_limit.div_ceil(2);
     }
 
     pub(super) fn increment_concurrency(&self) {
         let mut state = self.lock_state();
-        state.parallel = self.parallel_max.min(state.parallel + 1);
+        state.concurrency_limit = self.concurrency_max.min(state.concurrency_limit + 1);
     }
 }
 

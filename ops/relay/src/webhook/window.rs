@@ -15,7 +15,7 @@ const IN_FLIGHT_EVENTS_MAX: usize = 1_024;
 
 /// A page with events still in flight.
 struct InFlightPage {
-    remaining: usize,
+    remaining_events: usize,
     position: String,
     /// When the page was received from the cluster, if it reached the end of the feed.
     caught_up_at: Option<SystemTime>,
@@ -26,9 +26,9 @@ struct InFlightPage {
 pub(crate) struct DeliveryWindow {
     pages: VecDeque<InFlightPage>,
     /// The number of the first page.
-    first: usize,
-    waiting: VecDeque<(usize, Arc<RelayEvent>)>,
-    in_flight: usize,
+    first_page_number: usize,
+    queued_events: VecDeque<(usize, Arc<RelayEvent>)>,
+    in_flight_count: usize,
 }
 
 /// The position up to which all events have been handled.
@@ -41,41 +41,41 @@ pub(crate) struct DeliveryPosition {
 impl DeliveryWindow {
     /// Returns whether the window can accept another page.
     pub(crate) fn has_capacity(&self) -> bool {
-        self.waiting.is_empty() && self.in_flight < IN_FLIGHT_EVENTS_MAX
+        self.queued_events.is_empty() && self.in_flight_count < IN_FLIGHT_EVENTS_MAX
     }
 
     /// Adds a page to the window.
     pub(crate) fn push_page(&mut self, page: EventPage) {
-        let number = self.first + self.pages.len();
-        let caught_up_at = page.is_end.then_some(page.received_at);
+        let number = self.first_page_number + self.pages.len();
+        let caught_up_at = page.is_end_of_feed.then_some(page.received_at);
         self.pages.push_back(InFlightPage {
-            remaining: page.events.len(),
-            position: page.position,
+            remaining_events: page.events.len(),
+            position: page.end_position,
             caught_up_at,
         });
-        self.waiting.extend(page.events.into_iter().map(|event| (number, Arc::new(event))));
+        self.queued_events.extend(page.events.into_iter().map(|event| (number, Arc::new(event))));
     }
 
     /// Returns the next event to send and the number of its page.
     pub(crate) fn next(&mut self) -> Option<(usize, Arc<RelayEvent>)> {
-        let next = self.waiting.pop_front();
-        self.in_flight += usize::from(next.is_some());
+        let next = self.queued_events.pop_front();
+        self.in_flight_count += usize::from(next.is_some());
         next
     }
 
     /// Records that an event of this page was delivered or dead-lettered.
     pub(crate) fn mark_done(&mut self, page: usize) {
-        self.in_flight -= 1;
-        if let Some(page) = self.pages.get_mut(page - self.first) {
-            page.remaining -= 1;
+        self.in_flight_count -= 1;
+        if let Some(page) = self.pages.get_mut(page - self.first_page_number) {
+            page.remaining_events -= 1;
         }
     }
 
     /// Drops the leading completed pages and returns the new position, if it advanced.
     pub(crate) fn drain_completed_pages(&mut self) -> Option<DeliveryPosition> {
         let mut done = None;
-        while let Some(page) = self.pages.pop_front_if(|page| page.remaining == 0) {
-            self.first += 1;
+        while let Some(page) = self.pages.pop_front_if(|page| page.remaining_events == 0) {
+            self.first_page_number += 1;
             done = Some(DeliveryPosition { position: page.position, caught_up_at: page.caught_up_at });
         }
         done
@@ -91,11 +91,16 @@ mod tests {
             id: (*id).to_owned(),
             shard: 1,
             customer: 0,
-            time: 0,
+            timestamp_ns: 0,
             body: String::new(),
         };
         let events = ids.iter().map(event).collect();
-        EventPage { events, position: position.to_owned(), is_end: false, received_at: SystemTime::now() }
+        EventPage {
+            events,
+            end_position: position.to_owned(),
+            is_end_of_feed: false,
+            received_at: SystemTime::now(),
+        }
     }
 
     #[test]

@@ -5,7 +5,7 @@ use crate::error::Error;
 use crate::i18n::MessageCatalog;
 use crate::layout::{self, MessageSeverity, TableColumn, render_key_metrics, render_scrolling_table};
 use crate::session::Session;
-use crate::staff::forms::{FieldKind, FormInput, PageResult};
+use crate::staff::forms::{FormFieldKind, FormInput, PageResult};
 use crate::staff::show::{self, PageQuery};
 use crate::sum_cache::FreshnessPolicy;
 use axum::response::IntoResponse;
@@ -34,15 +34,15 @@ async fn report_page<T: Send + Sync + 'static>(
         Err(notice) => return Ok(layout::render_page(session, title, &notice).into_response()),
     };
     // The result is cached with the chart that it refers to, because the file may change in the meantime.
-    let key = format!("{} {dates:?}", session.path);
+    let key = format!("{} {dates:?}", session.request_path);
     let found = session.cached_aggregate(key, FreshnessPolicy::UntilChanged, move |books| {
         Ok((chart.clone(), propagate_connection_error(load(books, &chart))?))
     });
     let found = found.await?;
     let body = html! {
-        form method="get" action=(session.path) {
-            @for (label, name, day) in dates { (FormInput::default().render_required_field(label, name, FieldKind::Date, &day.to_string())) }
-            button { (session.messages().staff.show) }
+        form method="get" action=(session.request_path) {
+            @for (label, name, day) in dates { (FormInput::default().render_required_field(label, name, FormFieldKind::Date, &day.to_string())) }
+            button { (session.messages().staff_pages.show) }
         }
         (show::render_cached_aggregate("report", &found, |(chart, report)| report.as_ref().map_or_else(render_accounting_error, |report| render(chart, report))))
     };
@@ -55,7 +55,7 @@ fn render_no_data_page(session: &Session, title: &str) -> axum::response::Respon
 }
 
 pub(super) async fn balance_sheet_page(session: Session, query: PageQuery) -> PageResult {
-    let (staff, title) = (&session.messages().staff, session.messages().reports.balance_sheet);
+    let (staff, title) = (&session.messages().staff_pages, session.messages().reports.balance_sheet);
     let Some(today) = show::fetch_business_date(&session).await? else {
         return Ok(render_no_data_page(&session, title));
     };
@@ -68,13 +68,13 @@ pub(super) async fn balance_sheet_page(session: Session, query: PageQuery) -> Pa
 }
 
 pub(super) async fn income_statement_page(session: Session, query: PageQuery) -> PageResult {
-    let (staff, strings) = (&session.messages().staff, &session.messages().reports);
+    let (staff, strings) = (&session.messages().staff_pages, &session.messages().reports);
     let title = strings.income_statement;
     let Some(today) = show::fetch_business_date(&session).await? else {
         return Ok(render_no_data_page(&session, title));
     };
     let last = show::parse_date_query_param(&query, "to")?.unwrap_or(today);
-    let year_begins = chart_of_accounts_or_notice().map_or(1, |chart| chart.year_begins);
+    let year_begins = chart_of_accounts_or_notice().map_or(1, |chart| chart.fiscal_year_start_month);
     let (year, month, _) = last.ymd();
     let year_start = Day::from_ymd(year - i32::from(month < year_begins), year_begins, 1);
     let first = show::parse_date_query_param(&query, "from")?.or(year_start).unwrap_or(last);
@@ -91,7 +91,7 @@ pub(super) async fn income_statement_page(session: Session, query: PageQuery) ->
 }
 
 pub(super) async fn journal_page(session: Session, query: PageQuery) -> PageResult {
-    let (staff, title) = (&session.messages().staff, session.messages().reports.journal);
+    let (staff, title) = (&session.messages().staff_pages, session.messages().reports.journal);
     let Some(today) = show::fetch_business_date(&session).await? else {
         return Ok(render_no_data_page(&session, title));
     };
@@ -116,7 +116,7 @@ fn section_total(statement: &FinancialStatement, kind: AccountKind) -> i128 {
 
 /// Renders the accounts of one kind with their total. Equity includes the result that is not yet closed.
 fn render_account_kind_section(statement: &FinancialStatement, kind: AccountKind) -> Markup {
-    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
+    let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
     let title = match kind {
         AccountKind::Asset => strings.assets,
         AccountKind::Liability => strings.liabilities,
@@ -128,22 +128,24 @@ fn render_account_kind_section(statement: &FinancialStatement, kind: AccountKind
     let lines =
         statement.sections.iter().filter(|section| section.kind == kind).flat_map(|section| &section.lines);
     let mut rows: Vec<Vec<Markup>> = lines
-        .map(|line| vec![html! { span.quiet { (line.number) } " " (line.name) }, amount(line.amount)])
+        .map(|line| {
+            vec![html! { span.quiet { (line.account_number) } " " (line.account_name) }, amount(line.amount)]
+        })
         .collect();
     let mut sum = section_total(statement, kind);
     if kind == AccountKind::Equity {
-        rows.push(vec![html! { (strings.unclosed_result) }, amount(statement.result)]);
-        sum += statement.result;
+        rows.push(vec![html! { (strings.unclosed_result) }, amount(statement.profit_or_loss)]);
+        sum += statement.profit_or_loss;
     }
     rows.push(vec![html! { b { (staff.total) } }, html! { b { (amount(sum)) } }]);
     render_scrolling_table(&[TableColumn::Text(title), TableColumn::Number(staff.amount)], &rows)
 }
 
 fn render_balance_sheet(sheet: &FinancialStatement) -> Markup {
-    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
+    let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
     let (assets, liabilities) =
         (section_total(sheet, AccountKind::Asset), section_total(sheet, AccountKind::Liability));
-    let equity = section_total(sheet, AccountKind::Equity) + sheet.result;
+    let equity = section_total(sheet, AccountKind::Equity) + sheet.profit_or_loss;
     let amount = |minor: i128| html! { (money(sheet.ledger, minor)) };
     html! {
         @if assets != liabilities + equity { (layout::render_message(MessageSeverity::Error, &html! { p { (staff.not_balanced) } })) }
@@ -160,7 +162,7 @@ fn render_income_statement(statement: &FinancialStatement) -> Markup {
     let amount = |minor: i128| html! { (money(statement.ledger, minor)) };
     html! {
         (render_key_metrics(&[
-            (strings.profit, amount(statement.result)),
+            (strings.profit, amount(statement.profit_or_loss)),
             (strings.income, amount(section_total(statement, AccountKind::Income))),
             (strings.expenses, amount(section_total(statement, AccountKind::Expense))),
         ]))
@@ -169,23 +171,23 @@ fn render_income_statement(statement: &FinancialStatement) -> Markup {
 }
 
 fn render_journal(chart: &Chart, journal: &DayJournal) -> Markup {
-    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
+    let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
     let columns = [
         TableColumn::Text(strings.entry),
         TableColumn::Text(staff.account),
-        TableColumn::OptionalNumber(staff.value),
-        TableColumn::OptionalNumber(strings.posting_count),
-        TableColumn::OptionalNumber(staff.currency),
+        TableColumn::WideScreenNumber(staff.value),
+        TableColumn::WideScreenNumber(strings.posting_count),
+        TableColumn::WideScreenNumber(staff.currency),
         TableColumn::Number(staff.debit),
         TableColumn::Number(staff.credit),
     ];
     let row = |line: &JournalLine<'_>| {
         let side = |sum: Total| html! { @if sum != Total::default() { (format_total(line.ledger, sum)) } };
         vec![
-            html! { (line.entry) },
-            html! { span.quiet { (line.number) } " " (line.name) @if !line.branch.is_empty() { " (" (line.branch) ")" } },
+            html! { (line.entry_number) },
+            html! { span.quiet { (line.account_number) } " " (line.account_name) @if !line.branch.is_empty() { " (" (line.branch) ")" } },
             show::render_date_cell(line.effective_date),
-            html! { (count(line.transfers)) },
+            html! { (count(line.transfer_count)) },
             html! { (currency(line.ledger)) },
             side(line.debit),
             side(line.credit),

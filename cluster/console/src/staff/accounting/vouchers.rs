@@ -9,7 +9,7 @@ use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use crate::staff::access::attach_reason_to_proposal;
 use crate::staff::forms::{
-    self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
+    self, ActionError, FormError, FormFieldKind, FormInput, PageResult, check_outcome, confirmation_message,
     render_rejected_form_page, run_action,
 };
 use crate::staff::show::{self, PageQuery, parse_path_id};
@@ -44,7 +44,7 @@ fn fetch_named_accounts(
 ) -> Result<NamedInternalAccounts, ConnectionError> {
     let mut named = Vec::new();
     for line in books.trial_balance(None)? {
-        let index = chart.index_of(fen_accounting::ChartMappingKey::Code(line.code));
+        let index = chart.index_of(fen_accounting::ChartMappingKey::AccountCode(line.code));
         let Some(index) =
             index.filter(|_| line.code < CONTROL_CODE && line.accounts <= ACCOUNTS_PER_CODE_MAX)
         else {
@@ -66,7 +66,7 @@ fn fetch_named_accounts(
 
 /// Returns the named accounts, and whether they are still being looked up.
 async fn cached_named_accounts(session: &Session) -> (NamedInternalAccounts, bool) {
-    let Some(chart) = BankSettings::current().chart.clone() else { return (Vec::new(), false) };
+    let Some(chart) = BankSettings::current().chart_of_accounts.clone() else { return (Vec::new(), false) };
     let found = session
         .cached_aggregate("named accounts", FreshnessPolicy::UntilChanged, move |books| {
             fetch_named_accounts(books, &chart)
@@ -77,14 +77,14 @@ async fn cached_named_accounts(session: &Session) -> (NamedInternalAccounts, boo
 }
 
 pub(super) async fn vouchers_page(session: Session, query: PageQuery) -> PageResult {
-    let (staff, strings) = (&session.messages().staff, &session.messages().reports);
+    let (staff, strings) = (&session.messages().staff_pages, &session.messages().reports);
     let Some(today) = show::fetch_business_date(&session).await? else {
         return Ok(layout::render_page(&session, strings.vouchers, &html! { p { (strings.no_data) } })
             .into_response());
     };
     let last = show::parse_date_query_param(&query, "to")?.unwrap_or(today);
     let first = show::parse_date_query_param(&query, "from")?.or(last.plus_months(-1)).unwrap_or(last);
-    let file = session.customers.clone();
+    let file = session.customer_file.clone();
     let posted =
         run_action(&session, move |books| Ok(voucher::list_vouchers(books, file.as_deref(), first, last)?))
             .await?;
@@ -100,8 +100,8 @@ pub(super) async fn vouchers_page(session: Session, query: PageQuery) -> PageRes
         }
         h2 { (strings.posted_vouchers) }
         form method="get" action=(VOUCHERS_URL_PATH) {
-            (input.render_required_field(staff.from_day, "from", FieldKind::Date, &first.to_string()))
-            (input.render_required_field(staff.to_day, "to", FieldKind::Date, &last.to_string()))
+            (input.render_required_field(staff.from_day, "from", FormFieldKind::Date, &first.to_string()))
+            (input.render_required_field(staff.to_day, "to", FormFieldKind::Date, &last.to_string()))
             button.plain { (staff.show) }
         }
         div #vouchers data-live=[refresh] { (render_posted_vouchers(&session, &posted, &accounts)) }
@@ -126,7 +126,7 @@ fn render_voucher_form(
     (accounts, refresh): (&NamedInternalAccounts, Option<&str>),
     input: FormInput<'_>,
 ) -> Markup {
-    let (staff, strings) = (&session.messages().staff, &session.messages().reports);
+    let (staff, strings) = (&session.messages().staff_pages, &session.messages().reports);
     let columns =
         [TableColumn::Text(staff.account), TableColumn::Text(staff.debit), TableColumn::Text(staff.credit)];
     let row = |line: usize| -> Vec<Markup> {
@@ -142,7 +142,7 @@ fn render_voucher_form(
     };
     let fields = html! {
         p.quiet { (strings.voucher_help) }
-        div.full { (input.render_required_field(strings.narrative, "narrative", FieldKind::Text, "")) }
+        div.full { (input.render_required_field(strings.narrative, "narrative", FormFieldKind::Text, "")) }
         div.full.entries { (layout::render_scrolling_table(&columns, &(1..=FORM_LINE_COUNT).map(row).collect::<Vec<_>>())) }
         datalist #accounts data-live=[refresh] { @for (account, name) in accounts { option value=(account_label(*account, name)) {} } }
         button { (strings.post_voucher) }
@@ -155,7 +155,7 @@ fn render_posted_vouchers(
     vouchers: &[PostedVoucher],
     accounts: &NamedInternalAccounts,
 ) -> Markup {
-    let (staff, strings) = (&session.messages().staff, &session.messages().reports);
+    let (staff, strings) = (&session.messages().staff_pages, &session.messages().reports);
     let columns = [staff.day, strings.narrative, staff.postings, staff.action].map(TableColumn::Text);
     let row = |posted: &PostedVoucher| {
         let voucher = &posted.voucher;
@@ -192,7 +192,7 @@ fn parse_voucher_form_lines(
     books: &dyn Connection,
     entered: &[[String; 3]],
 ) -> Result<(u32, Vec<VoucherLine>), ActionError> {
-    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
+    let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
     let (mut currency, mut lines) = (None, Vec::new());
     for (line, [account, debit, credit]) in (1..=FORM_LINE_COUNT).zip(entered) {
         if account.is_empty() && debit.is_empty() && credit.is_empty() {
@@ -241,7 +241,7 @@ pub(super) async fn post_voucher(posted: PostedForm) -> PageResult {
         ["account", "debit", "credit"].map(|field| posted.field_text(&format!("{field}{line}")).to_owned())
     };
     let entered: Vec<[String; 3]> = (1..=FORM_LINE_COUNT).map(line).collect();
-    let file = session.customers.clone();
+    let file = session.customer_file.clone();
     let result = run_action(session, move |books| {
         let (ledger, lines) = parse_voucher_form_lines(books, &entered)?;
         let outcome = check_outcome(voucher::post_voucher(
@@ -286,7 +286,7 @@ pub(super) async fn reverse_voucher(Path(voucher_param): Path<String>, posted: P
         ),
         Err(error) => render_rejected_form_page(
             session,
-            session.messages().staff.reverse,
+            session.messages().staff_pages.reverse,
             VOUCHERS_URL_PATH,
             &error,
             &html! {},

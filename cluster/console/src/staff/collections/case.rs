@@ -8,7 +8,7 @@ use crate::layout::{self, TableColumn, render_key_metrics};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use crate::staff::forms::{
-    self, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
+    self, FormError, FormFieldKind, FormInput, PageResult, check_outcome, confirmation_message,
     render_rejected_form_page, run_action,
 };
 use crate::staff::show::{self, parse_path_id};
@@ -25,37 +25,39 @@ use maud::{Markup, html};
 
 /// The actions on a case.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum CaseForm {
-    Note,
-    Promise,
-    Assign,
+enum CollectionCaseForm {
+    AddContactNote,
+    RecordPromiseToPay,
+    AssignCollector,
 }
 
-impl CaseForm {
-    const ALL: [Self; 3] = [Self::Note, Self::Promise, Self::Assign];
+impl CollectionCaseForm {
+    const ALL: [Self; 3] = [Self::AddContactNote, Self::RecordPromiseToPay, Self::AssignCollector];
 
     /// Returns the name used in the URL.
     const fn name(self) -> &'static str {
         match self {
-            Self::Note => "note",
-            Self::Promise => "promise",
-            Self::Assign => "assign",
+            Self::AddContactNote => "note",
+            Self::RecordPromiseToPay => "promise",
+            Self::AssignCollector => "assign",
         }
     }
 
     fn title(self, strings: &Collections) -> &'static str {
         match self {
-            Self::Note => strings.add_note,
-            Self::Promise => strings.record_promise,
-            Self::Assign => strings.assign,
+            Self::AddContactNote => strings.add_note,
+            Self::RecordPromiseToPay => strings.record_promise,
+            Self::AssignCollector => strings.assign,
         }
     }
 
     fn is_offered(self, session: &Session) -> bool {
         match self {
-            Self::Note => session.customers.is_some() && session.has_permission(Permission::OpenAccounts),
-            Self::Promise => session.has_permission(Operation::PromiseToPay.permission()),
-            Self::Assign => session.has_permission(Operation::AssignLoan.permission()),
+            Self::AddContactNote => {
+                session.customer_file.is_some() && session.has_permission(Permission::OpenAccounts)
+            }
+            Self::RecordPromiseToPay => session.has_permission(Operation::PromiseToPay.permission()),
+            Self::AssignCollector => session.has_permission(Operation::AssignLoan.permission()),
         }
     }
 }
@@ -63,12 +65,15 @@ impl CaseForm {
 async fn load(session: &Session, loan_param: &str) -> Result<CollectionCase, Error> {
     let loan = parse_path_id(loan_param)?;
     let found = session.query_ledger(move |books| collections::find_collection_case(books, loan)).await?;
-    found.ok_or_else(|| Error::not_found(fill!(session.messages().staff.no_loan, loan = loan_param)))
+    found.ok_or_else(|| Error::not_found(fill!(session.messages().staff_pages.no_loan, loan = loan_param)))
 }
 
 pub(super) async fn case_page(session: Session, Path(loan_param): Path<String>) -> PageResult {
-    let (staff, people, strings) =
-        (&session.messages().staff, &session.messages().people, &session.messages().collections);
+    let (staff, people, strings) = (
+        &session.messages().staff_pages,
+        &session.messages().customer_pages,
+        &session.messages().debt_collection,
+    );
     let case = load(&session, &loan_param).await?;
     let (customer, loan) = (collections::borrower_customer_number(&case), format_id(case.loan_id.0));
     let found = session.query_customer_file(move |file| file.lookup_details(customer)).await;
@@ -98,7 +103,7 @@ pub(super) async fn case_page(session: Session, Path(loan_param): Path<String>) 
     if case.overdue.0 > 0 {
         links.push((format!("/console/loans/{loan}/reminder.pdf"), people.reminder_pdf));
     }
-    let offered = CaseForm::ALL.into_iter().filter(|kind| kind.is_offered(&session));
+    let offered = CollectionCaseForm::ALL.into_iter().filter(|kind| kind.is_offered(&session));
     let body = html! {
         p.badges { (show::arrears_badge(case.days_past_due)) }
         @if let Some(missing) = missing { (missing) }
@@ -117,7 +122,8 @@ pub(super) async fn case_page(session: Session, Path(loan_param): Path<String>) 
 }
 
 fn render_promises(case: &CollectionCase) -> Markup {
-    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().collections);
+    let (staff, strings) =
+        (&MessageCatalog::current().staff_pages, &MessageCatalog::current().debt_collection);
     let columns = [
         TableColumn::Text(strings.promised_on),
         TableColumn::Text(strings.pay_by),
@@ -139,11 +145,12 @@ fn render_promises(case: &CollectionCase) -> Markup {
 
 /// Renders the borrower's contact notes, including those on their other loans.
 fn render_contact_notes(details: &CustomerDetails) -> Markup {
-    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().collections);
+    let (staff, strings) =
+        (&MessageCatalog::current().staff_pages, &MessageCatalog::current().debt_collection);
     let columns = [staff.day, strings.note, staff.loan, staff.user].map(TableColumn::Text);
     let row = |note: &ContactNote| {
         vec![
-            show::render_date_cell(&note.on),
+            show::render_date_cell(&note.contacted_on),
             html! { (note.text) },
             show::loan_link(note.loan_id),
             html! { (note.author) },
@@ -155,23 +162,23 @@ fn render_contact_notes(details: &CustomerDetails) -> Markup {
 fn render_case_form(
     session: &Session,
     case: &CollectionCase,
-    kind: CaseForm,
+    kind: CollectionCaseForm,
     input: FormInput<'_>,
 ) -> Markup {
-    let (staff, strings) = (&session.messages().staff, &session.messages().collections);
+    let (staff, strings) = (&session.messages().staff_pages, &session.messages().debt_collection);
     let fields = match kind {
-        CaseForm::Note => html! {
+        CollectionCaseForm::AddContactNote => html! {
             p.quiet { (strings.note_help) }
-            div.full { (input.render_required_field(strings.note, "text", FieldKind::Text, "")) }
+            div.full { (input.render_required_field(strings.note, "text", FormFieldKind::Text, "")) }
         },
-        CaseForm::Promise => html! {
+        CollectionCaseForm::RecordPromiseToPay => html! {
             p.quiet { (strings.promise_help) }
-            (input.render_required_field(staff.amount, "amount", FieldKind::Amount(case.ledger), &format_amount_for_input(case.ledger, case.overdue.0.unsigned_abs())))
-            (input.render_required_field(strings.pay_by, "due_on", FieldKind::Date, ""))
+            (input.render_required_field(staff.amount, "amount", FormFieldKind::Amount(case.ledger), &format_amount_for_input(case.ledger, case.overdue.0.unsigned_abs())))
+            (input.render_required_field(strings.pay_by, "due_on", FormFieldKind::Date, ""))
         },
-        CaseForm::Assign => html! {
-            (input.render_optional_field(strings.officer, "officer", FieldKind::Text, &case.officer))
-            (input.render_optional_field(strings.branch, "branch", FieldKind::Text, &case.branch))
+        CollectionCaseForm::AssignCollector => html! {
+            (input.render_optional_field(strings.officer, "officer", FormFieldKind::Text, &case.officer))
+            (input.render_optional_field(strings.branch, "branch", FormFieldKind::Text, &case.branch))
         },
     };
     let action = format!("/console/collections/{}/{}", format_id(case.loan_id.0), kind.name());
@@ -182,21 +189,23 @@ pub(super) async fn submit(
     Path((loan_param, name)): Path<(String, String)>,
     posted: PostedForm,
 ) -> PageResult {
-    let (session, strings) = (&posted.session, &posted.session.messages().collections);
-    let kind =
-        CaseForm::ALL.into_iter().find(|kind| kind.name() == name).ok_or_else(Error::page_not_found)?;
+    let (session, strings) = (&posted.session, &posted.session.messages().debt_collection);
+    let kind = CollectionCaseForm::ALL
+        .into_iter()
+        .find(|kind| kind.name() == name)
+        .ok_or_else(Error::page_not_found)?;
     let case = load(session, &loan_param).await?;
     let back = format!("/console/collections/{}", format_id(case.loan_id.0));
     // An assignment has no id, so an old form would undo a later assignment.
-    if kind == CaseForm::Assign
+    if kind == CollectionCaseForm::AssignCollector
         && let Some(page) = posted.response_if_already_processed(&back)?
     {
         return Ok(page);
     }
     let result = match kind {
-        CaseForm::Note => add_note(&posted, &case).await?,
-        CaseForm::Promise => record_promise(&posted, case.clone()).await?,
-        CaseForm::Assign => assign_officer(&posted, case.clone()).await?,
+        CollectionCaseForm::AddContactNote => add_note(&posted, &case).await?,
+        CollectionCaseForm::RecordPromiseToPay => record_promise(&posted, case.clone()).await?,
+        CollectionCaseForm::AssignCollector => assign_officer(&posted, case.clone()).await?,
     };
     Ok(match result {
         Ok(message) => redirect_with_flash(session, &back, &message),
@@ -211,14 +220,14 @@ pub(super) async fn submit(
 type FormResult = Result<Result<String, FormError>, Error>;
 
 async fn add_note(posted: &PostedForm, case: &CollectionCase) -> FormResult {
-    let (session, strings) = (&posted.session, &posted.session.messages().collections);
+    let (session, strings) = (&posted.session, &posted.session.messages().debt_collection);
     if posted.field_text("text").is_empty() {
         return Ok(Err(FormError::for_field("text", strings.note_missing)));
     }
     let today = session.query_ledger(|books| books.day_end_status()).await?.business_date;
     let note = ContactNote {
         id: posted.id()?,
-        on: today.map(show::format_business_date).unwrap_or_default(),
+        contacted_on: today.map(show::format_business_date).unwrap_or_default(),
         loan_id: case.loan_id.0,
         author: session.principal.clone(),
         text: posted.field_text("text").to_owned(),
@@ -241,7 +250,7 @@ async fn record_promise(posted: &PostedForm, case: CollectionCase) -> FormResult
         let minor = forms::parse_positive_amount(&amount, "amount", case.ledger)?;
         let day = forms::parse_required_date(&due_on, "due_on")?;
         let outcome = check_outcome(collections::record_payment_promise(books, &case, form, minor, day)?)?;
-        let strings = &MessageCatalog::current().collections;
+        let strings = &MessageCatalog::current().debt_collection;
         Ok(confirmation_message(
             &outcome,
             &fill!(strings.promise_recorded, amount = show::money(case.ledger, minor), day),
@@ -254,7 +263,7 @@ async fn assign_officer(posted: &PostedForm, case: CollectionCase) -> FormResult
     let (officer, branch) = (posted.field_text("officer").to_owned(), posted.field_text("branch").to_owned());
     let result = run_action(&posted.session, move |books| {
         check_outcome(collections::assign_loan_officer(books, &case, Some(&officer), Some(&branch))?)?;
-        Ok(MessageCatalog::current().collections.assigned.to_owned())
+        Ok(MessageCatalog::current().debt_collection.assigned.to_owned())
     })
     .await?;
     if result.is_ok() {

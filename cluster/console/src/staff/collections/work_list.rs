@@ -45,24 +45,31 @@ async fn load(session: &Session, query: &PageQuery) -> Result<WorkList, Error> {
         .transpose()
         .map_err(|_| Error::bad_request(session.messages().errors.cursor))?;
     if is_upcoming_dues_view(query) {
-        let days = query_param(query, "days").parse().unwrap_or(DAYS_AHEAD_CHOICES[0]);
-        let request = LoansDueSoonQuery { filter, days, limit: LOANS_PER_PAGE, after };
+        let days_ahead = query_param(query, "days").parse().unwrap_or(DAYS_AHEAD_CHOICES[0]);
+        let request = LoansDueSoonQuery { filter, days_ahead, limit: LOANS_PER_PAGE, after_cursor: after };
         return session.query_ledger(move |books| collections::loans_due_soon(books, request)).await;
     }
     let range = DAYS_PAST_DUE_RANGES.into_iter().find(|(name, _, _)| *name == query_param(query, "range"));
-    let (_, days_min, days_max) = range.unwrap_or(("", 1, None));
+    let (_, days_past_due_min, days_past_due_max) = range.unwrap_or(("", 1, None));
     let sort = if query_param(query, "sort") == "amount" {
         WorkListSortOrder::Amount
     } else {
         WorkListSortOrder::DaysPastDue
     };
-    let request =
-        WorkListQuery { filter, days_min, days_max, amount_min: 0, sort, limit: LOANS_PER_PAGE, after };
+    let request = WorkListQuery {
+        filter,
+        days_past_due_min,
+        days_past_due_max,
+        principal_min: 0,
+        sort,
+        limit: LOANS_PER_PAGE,
+        after_cursor: after,
+    };
     session.query_ledger(move |books| collections::overdue_loans(books, request)).await
 }
 
 pub(super) async fn work_list_page(session: Session, query: PageQuery) -> PageResult {
-    let strings = &session.messages().collections;
+    let strings = &session.messages().debt_collection;
     let list = load(&session, &query).await?;
     // The list stays usable without contact details.
     let contacts = join_all(list.loans.iter().map(|case| {
@@ -82,7 +89,7 @@ pub(super) async fn work_list_page(session: Session, query: PageQuery) -> PageRe
     let table = render_work_list(&session, &list, &contacts, is_dues);
     let body = html! {
         (render_tabs(strings.title, &[(view(""), strings.overdue, !is_dues), (view("due"), strings.falling_due, is_dues)]))
-        form method="get" action=(WORK_LIST_URL_PATH) { (render_work_list_filters(&session, &query)) (filter) button.plain { (session.messages().staff.show) } }
+        form method="get" action=(WORK_LIST_URL_PATH) { (render_work_list_filters(&session, &query)) (filter) button.plain { (session.messages().staff_pages.show) } }
         @if let Some(missing) = missing { (missing) }
         @if list.loans.is_empty() {
             (layout::render_message(MessageSeverity::Success, &html! { p { (strings.none_match) } }))
@@ -100,7 +107,7 @@ pub(super) async fn work_list_page(session: Session, query: PageQuery) -> PageRe
             (render_toolbar(&[(format!("{WORK_LIST_URL_PATH}/letters.pdf?loans={}", letters.join(",")), strings.print_letters)]))
         }
         @if let Some(next) = &list.next {
-            p { (show::render_link(&url_with_query_changes(WORK_LIST_URL_PATH, &query, &[("after", next.as_str())]), session.messages().frame.next)) }
+            p { (show::render_link(&url_with_query_changes(WORK_LIST_URL_PATH, &query, &[("after", next.as_str())]), session.messages().page_layout.next)) }
         }
     };
     Ok(layout::render_page(&session, strings.title, &body).into_response())
@@ -108,7 +115,7 @@ pub(super) async fn work_list_page(session: Session, query: PageQuery) -> PageRe
 
 /// Renders the fields that differ between the two lists.
 fn render_work_list_filters(session: &Session, query: &PageQuery) -> Markup {
-    let (staff, strings) = (&session.messages().staff, &session.messages().collections);
+    let (staff, strings) = (&session.messages().staff_pages, &session.messages().debt_collection);
     if is_upcoming_dues_view(query) {
         let choices = DAYS_AHEAD_CHOICES.map(|days| (days.to_string(), days.to_string()));
         return html! {
@@ -132,13 +139,13 @@ fn render_work_list(
     contacts: &[CustomerDetails],
     is_dues: bool,
 ) -> Markup {
-    let (staff, strings) = (&session.messages().staff, &session.messages().collections);
+    let (staff, strings) = (&session.messages().staff_pages, &session.messages().debt_collection);
     let columns = [
         TableColumn::Text(strings.borrower),
         TableColumn::Text(staff.loan),
         TableColumn::Text(if is_dues { staff.due_on } else { staff.state }),
         TableColumn::Number(if is_dues { staff.next_due } else { staff.past_due }),
-        TableColumn::OptionalNumber(staff.principal_owed),
+        TableColumn::WideScreenNumber(staff.principal_owed),
         TableColumn::Text(strings.officer),
         TableColumn::Text(strings.follow_up),
     ];
@@ -171,7 +178,7 @@ fn render_work_list(
 
 /// Renders a case's latest promise and reminder.
 fn render_last_promise_and_reminder(session: &Session, case: &CollectionCase) -> Markup {
-    let strings = &session.messages().collections;
+    let strings = &session.messages().debt_collection;
     html! {
         @if let Some(promise) = case.promises.last() {
             div { (promise_state_badge(promise)) " " small.quiet.day { (promise.due_on.0) } }
@@ -187,7 +194,7 @@ fn render_last_promise_and_reminder(session: &Session, case: &CollectionCase) ->
 
 /// Records a reminder for each selected loan. The ledger accepts one a day, so resubmitting has no effect.
 pub(super) async fn handle_reminder_form(posted: PostedForm) -> PageResult {
-    let (session, strings) = (&posted.session, &posted.session.messages().collections);
+    let (session, strings) = (&posted.session, &posted.session.messages().debt_collection);
     let is_query = |text: &&str| text.starts_with('?') && text.bytes().all(|byte| byte.is_ascii_graphic());
     let back = format!(
         "{WORK_LIST_URL_PATH}{}",

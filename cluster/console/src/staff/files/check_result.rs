@@ -13,8 +13,8 @@ use maud::{Markup, html};
 
 /// The parameters with which the file is submitted.
 pub(super) struct FileSubmissionParameters<'a> {
-    pub(super) upload: String,
-    pub(super) rules: &'a str,
+    pub(super) upload_id: String,
+    pub(super) rules_file_name: &'a str,
     pub(super) message_id: &'a str,
 }
 
@@ -24,12 +24,12 @@ pub(super) fn render_check_result_page(
     parameters: &FileSubmissionParameters<'_>,
     payee_check: &Markup,
 ) -> Markup {
-    let strings = &session.messages().staff;
-    let (checked, file) = (&check.inspection.checked, &check.inspection.file);
+    let strings = &session.messages().staff_pages;
+    let (checked, file) = (&check.inspection.validation_summary, &check.inspection.registry_record);
     let [transfers, disbursements, repayments] = checked.action_counts;
     let metrics = [
         (strings.message_id, html! { (file.message_id) }),
-        (strings.items, html! { (count(checked.items)) }),
+        (strings.items, html! { (count(checked.item_count)) }),
         (
             strings.sum,
             html! { @for (index, (sum, currency)) in checked.formatted_totals().enumerate() {
@@ -52,7 +52,7 @@ pub(super) fn render_check_result_page(
         @if !check.needs_review() && payee_check.0.is_empty() { (layout::render_message(MessageSeverity::Success, &html! { p { (strings.no_errors) } })) }
         (render_warnings(strings, check))
         (payee_check)
-        (render_item_errors(strings, checked.errors, strings.rejected_as_invalid, &checked.listed_errors))
+        (render_item_errors(strings, checked.invalid_item_count, strings.rejected_as_invalid, &checked.error_samples))
         (render_item_errors(strings, check.rejections.count, strings.rejected_by_ledger, &check.rejections.examples))
         (render_duplicate_items(strings, check))
         (render_submit_form(session, check, parameters))
@@ -61,7 +61,7 @@ pub(super) fn render_check_result_page(
 
 /// Renders warnings about behaviour that the user may not expect.
 fn render_warnings(strings: &Staff, check: &FileCheckResult) -> Markup {
-    let (inspection, file) = (&check.inspection, &check.inspection.file);
+    let (inspection, file) = (&check.inspection, &check.inspection.registry_record);
     let mut notes: Vec<String> = Vec::new();
     if let Some(state) = check.existing_state {
         notes.push(fill!(strings.was_submitted, state = state.name().replace('_', " ")));
@@ -71,24 +71,27 @@ fn render_warnings(strings: &Staff, check: &FileCheckResult) -> Markup {
     }
     let first_on = Day::from_number(file.first_on.get()).filter(|day| *day > check.today);
     notes.extend(first_on.map(|day| fill!(strings.earliest_date, day)));
-    notes.extend(inspection.starts_on.map(|day| fill!(strings.ledger_starts_on, day)));
-    notes.extend(check.rescheduled.iter().map(|moved| match moved.booked_on {
+    notes.extend(inspection.initial_business_date.map(|day| fill!(strings.ledger_starts_on, day)));
+    notes.extend(check.rescheduled_items.iter().map(|moved| match moved.booked_on {
         Some(day) => fill!(
             strings.booked_instead,
-            items = count(moved.items),
+            items = count(moved.item_count),
             requested_on = moved.requested_on,
             day,
             reason = moved.reason.description()
         ),
         None => fill!(
             strings.rejected_for_day,
-            items = count(moved.items),
+            items = count(moved.item_count),
             requested_on = moved.requested_on,
             reason = moved.reason.description()
         ),
     }));
-    if !inspection.checked.duplicates.is_empty() {
-        notes.push(fill!(strings.duplicate_ids, duplicates = inspection.checked.duplicates.len()));
+    if !inspection.validation_summary.duplicate_hashes.is_empty() {
+        notes.push(fill!(
+            strings.duplicate_ids,
+            duplicates = inspection.validation_summary.duplicate_hashes.len()
+        ));
     }
     html! {
         @if !notes.is_empty() { (layout::render_message(MessageSeverity::Warning, &html! { @for note in &notes { p { (note) } } })) }
@@ -119,7 +122,7 @@ fn render_item_errors(
 }
 
 fn render_duplicate_items(strings: &Staff, check: &FileCheckResult) -> Markup {
-    if check.repeats.count == 0 {
+    if check.duplicates.count == 0 {
         return html! {};
     }
     let columns = [
@@ -144,11 +147,11 @@ fn render_duplicate_items(strings: &Staff, check: &FileCheckResult) -> Markup {
         ]
     };
     html! {
-        h2 { (fill!(strings.paid_before, repeats = count(check.repeats.count))) }
-        (render_scrolling_table(&columns, &check.repeats.samples.iter().map(row).collect::<Vec<_>>()))
-        @if check.repeats.new_count > 0 {
-            h2 { (fill!(strings.new_items, new_count = count(check.repeats.new_count))) }
-            (render_scrolling_table(&columns[..3], &check.repeats.new_samples.iter().map(new).collect::<Vec<_>>()))
+        h2 { (fill!(strings.paid_before, repeats = count(check.duplicates.count))) }
+        (render_scrolling_table(&columns, &check.duplicates.samples.iter().map(row).collect::<Vec<_>>()))
+        @if check.duplicates.new_count > 0 {
+            h2 { (fill!(strings.new_items, new_count = count(check.duplicates.new_count))) }
+            (render_scrolling_table(&columns[..3], &check.duplicates.new_samples.iter().map(new).collect::<Vec<_>>()))
         }
     }
 }
@@ -158,17 +161,17 @@ fn render_submit_form(
     check: &FileCheckResult,
     parameters: &FileSubmissionParameters<'_>,
 ) -> Markup {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let fields = html! {
-        input type="hidden" name="upload" value=(parameters.upload);
-        input type="hidden" name="rules" value=(parameters.rules);
+        input type="hidden" name="upload" value=(parameters.upload_id);
+        input type="hidden" name="rules" value=(parameters.rules_file_name);
         input type="hidden" name="message_id" value=(parameters.message_id);
         (super::render_name_field_if_anonymous(session))
-        @if check.repeats.count > 0 {
-            @if check.repeats.new_count > 0 {
+        @if check.duplicates.count > 0 {
+            @if check.duplicates.new_count > 0 {
                 label.line {
                     input type="radio" name="repeats" value="new" required;
-                    span { (fill!(strings.pay_only_new, new_count = count(check.repeats.new_count))) }
+                    span { (fill!(strings.pay_only_new, new_count = count(check.duplicates.new_count))) }
                 }
             }
             label.line { input type="radio" name="repeats" value="pay" required; span { (strings.pay_again) } }

@@ -15,7 +15,7 @@ const ROWS_MAX: usize = 200;
 
 /// Renders the parties, or a warning if this console cannot read the file.
 pub(super) fn render_parties_section(session: &Session, parties: Option<&FileParties>) -> Markup {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let Some(parties) = parties else {
         return layout::render_message(
             MessageSeverity::Warning,
@@ -31,7 +31,7 @@ pub(super) fn render_parties_section(session: &Session, parties: Option<&FilePar
 }
 
 fn render_party_totals(session: &Session, totals: &[PartyTotal]) -> Markup {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     let columns = [
         TableColumn::Text(strings.account),
         TableColumn::Number(strings.items),
@@ -40,7 +40,7 @@ fn render_party_totals(session: &Session, totals: &[PartyTotal]) -> Markup {
     let row = |total: &PartyTotal| {
         vec![
             show::account_with_holder(AccountId::new(total.account)),
-            html! { (count(total.items)) },
+            html! { (count(total.item_count)) },
             html! { (decimal(&format_money(total.amount, total.ledger))) " " (currency_code(total.ledger)) },
         ]
     };

@@ -55,7 +55,7 @@ fn find_payee_name_mismatches(
 
 /// Renders the differences, if there are any.
 pub(super) async fn render_payee_name_mismatches(session: &Session, payees: NamedPayees) -> Markup {
-    let strings = &session.messages().staff;
+    let strings = &session.messages().staff_pages;
     if payees.is_empty() {
         return html! {};
     }

@@ -38,7 +38,7 @@ fn template_title(strings: &People, name: &str) -> &'static str {
 
 /// Renders the download links.
 pub(super) fn render_template_links(session: &Session) -> Markup {
-    let strings = &session.messages().people;
+    let strings = &session.messages().customer_pages;
     html! {
         p { (strings.templates) " "
             @for (index, (name, _)) in FILE_TEMPLATES.iter().enumerate() {

@@ -10,7 +10,7 @@ use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use crate::staff::access::attach_reason_to_proposal;
 use crate::staff::forms::{
-    self, ActionError, FieldKind, FormError, FormInput, PageResult, check_outcome, confirmation_message,
+    self, ActionError, FormError, FormFieldKind, FormInput, PageResult, check_outcome, confirmation_message,
     render_rejected_form_page, run_action,
 };
 use crate::staff::{products, show};
@@ -28,14 +28,15 @@ const TARGET_ID_FIELDS: [&str; 6] =
     ["account_id", "loan_id", "guarantor_account_id", "owner_account_id", "collateral_id", "product_id"];
 
 /// A visible field: its name, its label, its type, and its initial value or `None` if it is optional.
-type VisibleField = (&'static str, &'static str, FieldKind, Option<&'static str>);
+type VisibleField = (&'static str, &'static str, FormFieldKind, Option<&'static str>);
 
 /// The hidden fields of a form, or the initial values of visible ones.
 pub(super) type PresetFields<'a> = &'a [(&'static str, String)];
 
 /// Returns a command's title and its explanation.
 fn title_and_explanation(command: MicrofinanceForm) -> (&'static str, &'static str) {
-    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().servicing);
+    let (staff, strings) =
+        (&MessageCatalog::current().staff_pages, &MessageCatalog::current().loan_servicing);
     match command {
         MicrofinanceForm::Disburse => (strings.disburse_takings, strings.disburse_takings_help),
         MicrofinanceForm::Repay => (staff.repay, strings.repay_takings_help),
@@ -43,50 +44,51 @@ fn title_and_explanation(command: MicrofinanceForm) -> (&'static str, &'static s
         MicrofinanceForm::AddGuarantee => (strings.add_guarantor, strings.add_guarantor_help),
         MicrofinanceForm::ReleaseGuarantee => (strings.release_guarantee, ""),
         MicrofinanceForm::CallGuarantee => (strings.call_guarantee, strings.call_guarantee_help),
-        MicrofinanceForm::PutCollateral => (strings.put_collateral, strings.put_collateral_help),
+        MicrofinanceForm::RegisterCollateral => (strings.put_collateral, strings.put_collateral_help),
         MicrofinanceForm::PledgeCollateral => (strings.pledge_collateral, strings.pledge_collateral_help),
         MicrofinanceForm::ReleaseCollateral => (strings.release_collateral, ""),
-        MicrofinanceForm::SetGroup => (strings.set_group, strings.set_group_help),
-        MicrofinanceForm::SecureByGroup => (strings.secure_by_group, strings.secure_by_group_help),
-        MicrofinanceForm::CallGroup => (strings.call_group, strings.call_group_help),
+        MicrofinanceForm::SetLendingGroupMembers => (strings.set_group, strings.set_group_help),
+        MicrofinanceForm::SecureByGroupGuarantee => (strings.secure_by_group, strings.secure_by_group_help),
+        MicrofinanceForm::CallGroupGuarantee => (strings.call_group, strings.call_group_help),
         MicrofinanceForm::SetCoverPolicy => (strings.set_cover_policy, strings.set_cover_policy_help),
     }
 }
 
 fn visible_fields(command: MicrofinanceForm) -> Vec<VisibleField> {
-    use FieldKind::{Count, Date, Decimal, Id, Sum, Text};
+    use FormFieldKind::{AmountInSelectedCurrency, Date, Decimal, Id, Integer, Text};
     const REQUIRED_EMPTY_FIELD: Option<&str> = Some("");
-    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().servicing);
-    let amount = ("amount", staff.amount, Sum, REQUIRED_EMPTY_FIELD);
+    let (staff, strings) =
+        (&MessageCatalog::current().staff_pages, &MessageCatalog::current().loan_servicing);
+    let amount = ("amount", staff.amount, AmountInSelectedCurrency, REQUIRED_EMPTY_FIELD);
     let item = ("collateral_id", strings.item_number, Id, REQUIRED_EMPTY_FIELD);
     match command {
         MicrofinanceForm::Disburse => vec![
             ("product_id", staff.product, Id, REQUIRED_EMPTY_FIELD),
             amount,
-            ("fee", strings.fixed_fee, Sum, REQUIRED_EMPTY_FIELD),
+            ("fee", strings.fixed_fee, AmountInSelectedCurrency, REQUIRED_EMPTY_FIELD),
             ("share", strings.share_percent, Decimal, REQUIRED_EMPTY_FIELD),
             ("final_on", strings.final_date, Date, REQUIRED_EMPTY_FIELD),
-            ("minimum", strings.minimum, Sum, None),
-            ("period_days", strings.period_days, Count, Some("30")),
-            ("yearly_takings", strings.yearly_takings, Sum, None),
-            ("sale_code", strings.sale_code, Count, None),
+            ("minimum", strings.minimum, AmountInSelectedCurrency, None),
+            ("period_days", strings.period_days, Integer, Some("30")),
+            ("yearly_takings", strings.yearly_takings, AmountInSelectedCurrency, None),
+            ("sale_code", strings.sale_code, Integer, None),
         ],
         MicrofinanceForm::Repay => vec![amount],
         MicrofinanceForm::WriteOff => vec![("reason", staff.reason, Text, None)],
         MicrofinanceForm::AddGuarantee => {
             vec![("guarantor_account_id", strings.guarantor_account, Id, REQUIRED_EMPTY_FIELD), amount]
         }
-        MicrofinanceForm::PutCollateral => {
+        MicrofinanceForm::RegisterCollateral => {
             vec![
                 item,
                 ("kind", staff.kind, Text, REQUIRED_EMPTY_FIELD),
-                ("value", strings.valuation, Sum, REQUIRED_EMPTY_FIELD),
+                ("value", strings.valuation, AmountInSelectedCurrency, REQUIRED_EMPTY_FIELD),
             ]
         }
         MicrofinanceForm::PledgeCollateral => {
             vec![item, amount, ("owner_account_id", strings.owner_account, Id, None)]
         }
-        MicrofinanceForm::SetGroup => vec![("members", strings.member_accounts, Text, None)],
+        MicrofinanceForm::SetLendingGroupMembers => vec![("members", strings.member_accounts, Text, None)],
         MicrofinanceForm::SetCoverPolicy => vec![
             ("guarantee", strings.guarantee_weight, Decimal, REQUIRED_EMPTY_FIELD),
             ("collateral", strings.collateral_weight, Decimal, REQUIRED_EMPTY_FIELD),
@@ -95,14 +97,14 @@ fn visible_fields(command: MicrofinanceForm) -> Vec<VisibleField> {
         MicrofinanceForm::ReleaseGuarantee
         | MicrofinanceForm::CallGuarantee
         | MicrofinanceForm::ReleaseCollateral
-        | MicrofinanceForm::SecureByGroup
-        | MicrofinanceForm::CallGroup => Vec::new(),
+        | MicrofinanceForm::SecureByGroupGuarantee
+        | MicrofinanceForm::CallGroupGuarantee => Vec::new(),
     }
 }
 
 /// Returns the display name of a kind of collateral.
 pub(super) fn collateral_kind_label(name: &str) -> &'static str {
-    let strings = &MessageCatalog::current().servicing;
+    let strings = &MessageCatalog::current().loan_servicing;
     match name {
         "property" => strings.kind_property,
         "vehicle" => strings.kind_vehicle,
@@ -134,7 +136,7 @@ fn render_command_form(
         |name: &str| subject.iter().find(|(field, _)| *field == name).map(|(_, value)| value.as_str());
     let is_destructive = matches!(
         command,
-        MicrofinanceForm::WriteOff | MicrofinanceForm::CallGuarantee | MicrofinanceForm::CallGroup
+        MicrofinanceForm::WriteOff | MicrofinanceForm::CallGuarantee | MicrofinanceForm::CallGroupGuarantee
     );
     let body = html! {
         @if !help.is_empty() { p.quiet { (help) } }
@@ -201,7 +203,7 @@ fn result_page_url(command: MicrofinanceForm, account: u128, loan: u128, product
         MicrofinanceForm::Disburse | MicrofinanceForm::Repay | MicrofinanceForm::WriteOff => {
             format!("/console/loans/{}", format_id(loan))
         }
-        MicrofinanceForm::PutCollateral | MicrofinanceForm::SetGroup => {
+        MicrofinanceForm::RegisterCollateral | MicrofinanceForm::SetLendingGroupMembers => {
             format!("/console/accounts/{}/security", format_id(account))
         }
         MicrofinanceForm::SetCoverPolicy => format!("/console/products/{product}"),
@@ -210,8 +212,8 @@ fn result_page_url(command: MicrofinanceForm, account: u128, loan: u128, product
         | MicrofinanceForm::CallGuarantee
         | MicrofinanceForm::PledgeCollateral
         | MicrofinanceForm::ReleaseCollateral
-        | MicrofinanceForm::SecureByGroup
-        | MicrofinanceForm::CallGroup => format!("/console/loans/{}/security", format_id(loan)),
+        | MicrofinanceForm::SecureByGroupGuarantee
+        | MicrofinanceForm::CallGroupGuarantee => format!("/console/loans/{}/security", format_id(loan)),
     }
 }
 
@@ -237,8 +239,9 @@ fn send(
 ) -> Result<(u128, String), ActionError> {
     let (messages, account) = (MessageCatalog::current(), submission.account.get());
     if command != MicrofinanceForm::SetCoverPolicy {
-        let missing =
-            || FormError::for_field("", fill!(messages.staff.no_account, account = show::name(account)));
+        let missing = || {
+            FormError::for_field("", fill!(messages.staff_pages.no_account, account = show::name(account)))
+        };
         submission.ledger = books.account(submission.account)?.ok_or_else(missing)?.ledger.get();
     }
     let action = submission.parse_action(command)?;
@@ -249,7 +252,7 @@ fn send(
     {
         return Err(rejection_to_form_error(command, status).into());
     }
-    let message = fill!(messages.servicing.completed, action = title_and_explanation(command).0);
+    let message = fill!(messages.loan_servicing.completed, action = title_and_explanation(command).0);
     Ok((loan, confirmation_message(&check_outcome(outcome)?, &message)))
 }
 
@@ -268,7 +271,7 @@ pub(super) async fn submit(Path(name): Path<String>, posted: PostedForm) -> Page
     }
     let fields = posted.raw_fields().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
     let submission =
-        SubmittedFields { id: posted.id()?, account: AccountId::new(account), ledger: 0, fields };
+        SubmittedFields { form_id: posted.id()?, account: AccountId::new(account), ledger: 0, fields };
     let result = run_action(session, move |books| send(books, command, submission)).await;
     if let Err(error) = &result
         && let Some(pending_approval) =

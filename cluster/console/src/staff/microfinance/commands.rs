@@ -22,12 +22,12 @@ pub(super) enum MicrofinanceForm {
     AddGuarantee,
     ReleaseGuarantee,
     CallGuarantee,
-    PutCollateral,
+    RegisterCollateral,
     PledgeCollateral,
     ReleaseCollateral,
-    SetGroup,
-    SecureByGroup,
-    CallGroup,
+    SetLendingGroupMembers,
+    SecureByGroupGuarantee,
+    CallGroupGuarantee,
     SetCoverPolicy,
 }
 
@@ -39,12 +39,12 @@ pub(super) const FORM_OPERATIONS: [(MicrofinanceForm, Operation); 13] = [
     (MicrofinanceForm::AddGuarantee, Operation::AddGuarantee),
     (MicrofinanceForm::ReleaseGuarantee, Operation::ReleaseGuarantee),
     (MicrofinanceForm::CallGuarantee, Operation::CallGuarantee),
-    (MicrofinanceForm::PutCollateral, Operation::PutCollateral),
+    (MicrofinanceForm::RegisterCollateral, Operation::PutCollateral),
     (MicrofinanceForm::PledgeCollateral, Operation::PledgeCollateral),
     (MicrofinanceForm::ReleaseCollateral, Operation::ReleaseCollateral),
-    (MicrofinanceForm::SetGroup, Operation::SetGroup),
-    (MicrofinanceForm::SecureByGroup, Operation::SecureByGroup),
-    (MicrofinanceForm::CallGroup, Operation::CallGroup),
+    (MicrofinanceForm::SetLendingGroupMembers, Operation::SetGroup),
+    (MicrofinanceForm::SecureByGroupGuarantee, Operation::SecureByGroup),
+    (MicrofinanceForm::CallGroupGuarantee, Operation::CallGroup),
     (MicrofinanceForm::SetCoverPolicy, Operation::SetCoverPolicy),
 ];
 
@@ -58,7 +58,7 @@ impl MicrofinanceForm {
 /// A submitted form.
 pub(super) struct SubmittedFields {
     /// The form's id, which is the idempotency key of a payment and determines the id of a new loan.
-    pub(super) id: u128,
+    pub(super) form_id: u128,
     pub(super) account: AccountId,
     pub(super) ledger: u32,
     pub(super) fields: BTreeMap<String, String>,
@@ -71,7 +71,7 @@ impl SubmittedFields {
 
     fn parse_id(&self, field: &str) -> Result<u128, FormError> {
         show::read(self.field_text(field))
-            .ok_or_else(|| FormError::for_field(field, MessageCatalog::current().staff.invalid_id))
+            .ok_or_else(|| FormError::for_field(field, MessageCatalog::current().staff_pages.invalid_id))
     }
 
     fn parse_account_id(&self, field: &str) -> Result<AccountId, FormError> {
@@ -91,7 +91,8 @@ impl SubmittedFields {
 
     fn parse_count(&self, field: &str) -> Result<u16, FormError> {
         let text = Some(self.field_text(field)).filter(|text| !text.is_empty()).unwrap_or("0");
-        text.parse().map_err(|_| FormError::for_field(field, MessageCatalog::current().staff.invalid_count))
+        text.parse()
+            .map_err(|_| FormError::for_field(field, MessageCatalog::current().staff_pages.invalid_count))
     }
 
     fn parse_owner_account(&self) -> Result<AccountId, FormError> {
@@ -106,7 +107,8 @@ impl SubmittedFields {
         let names = self.field_text("members").split([',', '，', ' ']).filter(|name| !name.is_empty());
         let members: Option<Vec<AccountId>> =
             names.map(|name| show::read(name).map(AccountId::new)).collect();
-        members.ok_or_else(|| FormError::for_field("members", MessageCatalog::current().staff.invalid_id))
+        members
+            .ok_or_else(|| FormError::for_field("members", MessageCatalog::current().staff_pages.invalid_id))
     }
 
     fn parse_disbursement(&self) -> Result<MicrofinanceAction, ActionError> {
@@ -114,20 +116,20 @@ impl SubmittedFields {
             amount: self.parse_amount_or_zero("amount")?,
             fee: self.parse_amount_or_zero("fee")?,
             share: self.parse_percent("share")?,
-            final_on: forms::parse_required_date(self.field_text("final_on"), "final_on")?,
+            final_due_date: forms::parse_required_date(self.field_text("final_on"), "final_on")?,
             minimum: self.parse_amount_or_zero("minimum")?,
             period_days: self.parse_count("period_days")?,
             yearly_takings: self.parse_amount_or_zero("yearly_takings")?,
             year_days: 365,
-            sale_code: self.parse_count("sale_code")?,
+            sale_transfer_code: self.parse_count("sale_code")?,
         };
-        let loan_id = candidate_numbers_in_slot(self.account, self.id).next().unwrap_or(self.id);
+        let loan_id = candidate_numbers_in_slot(self.account, self.form_id).next().unwrap_or(self.form_id);
         Ok(MicrofinanceAction::Disburse { loan_id, product_id: self.parse_id("product_id")?, terms })
     }
 
     pub(super) fn parse_action(&self, command: MicrofinanceForm) -> Result<MicrofinanceAction, ActionError> {
         use MicrofinanceAction as Action;
-        let (id, loan, item) = (self.id, || self.parse_id("loan_id"), || self.parse_id("collateral_id"));
+        let (id, loan, item) = (self.form_id, || self.parse_id("loan_id"), || self.parse_id("collateral_id"));
         let (guarantor, amount) =
             (|| self.parse_account_id("guarantor_account_id"), || self.parse_amount_or_zero("amount"));
         Ok(match command {
@@ -143,11 +145,12 @@ impl SubmittedFields {
             MicrofinanceForm::CallGuarantee => {
                 Action::CallGuarantee { id, loan_id: loan()?, guarantor: guarantor()? }
             }
-            MicrofinanceForm::PutCollateral => {
+            MicrofinanceForm::RegisterCollateral => {
                 let kind =
                     CollateralKind::ALL.iter().copied().find(|kind| kind.name() == self.field_text("kind"));
-                let kind =
-                    kind.ok_or_else(|| FormError::for_field("kind", MessageCatalog::current().staff.choose))?;
+                let kind = kind.ok_or_else(|| {
+                    FormError::for_field("kind", MessageCatalog::current().staff_pages.choose)
+                })?;
                 Action::PutCollateral {
                     collateral_id: item()?,
                     kind,
@@ -165,14 +168,19 @@ impl SubmittedFields {
                 owner: self.parse_owner_account()?,
                 collateral_id: item()?,
             },
-            MicrofinanceForm::SetGroup => Action::SetGroup { members: self.parse_member_accounts()? },
-            MicrofinanceForm::SecureByGroup => Action::SecureByGroup { loan_id: loan()? },
-            MicrofinanceForm::CallGroup => Action::CallGroup { id, loan_id: loan()? },
+            MicrofinanceForm::SetLendingGroupMembers => {
+                Action::SetGroup { members: self.parse_member_accounts()? }
+            }
+            MicrofinanceForm::SecureByGroupGuarantee => Action::SecureByGroup { loan_id: loan()? },
+            MicrofinanceForm::CallGroupGuarantee => Action::CallGroup { id, loan_id: loan()? },
             MicrofinanceForm::SetCoverPolicy => {
-                let (guarantee, collateral) =
+                let (guarantee_weight, collateral) =
                     (self.parse_percent("guarantee")?, self.parse_percent("collateral")?);
-                let policy =
-                    ProvisionCoverPolicy { guarantee, collateral, group: self.parse_percent("group")? };
+                let policy = ProvisionCoverPolicy {
+                    guarantee_weight,
+                    collateral,
+                    group: self.parse_percent("group")?,
+                };
                 Action::SetCoverPolicy { product_id: self.parse_id("product_id")?, policy }
             }
         })

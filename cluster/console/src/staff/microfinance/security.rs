@@ -28,7 +28,7 @@ fn account_collateral_link(account: Id, label: &str) -> Markup {
 }
 
 pub(super) async fn loan_collateral_page(session: Session, Path(loan_param): Path<String>) -> PageResult {
-    let (staff, strings) = (&session.messages().staff, &session.messages().servicing);
+    let (staff, strings) = (&session.messages().staff_pages, &session.messages().loan_servicing);
     let loan = parse_path_id(&loan_param)?;
     let found = session
         .query_ledger(move |books| books.run_report(report_query::LoanSecurity(vec![loan])))
@@ -56,8 +56,8 @@ pub(super) async fn loan_collateral_page(session: Session, Path(loan_param): Pat
     ];
     let mut commands = vec![MicrofinanceForm::AddGuarantee, MicrofinanceForm::PledgeCollateral];
     match leader {
-        None => commands.push(MicrofinanceForm::SecureByGroup),
-        Some(_) if security.overdue.0 > 0 => commands.push(MicrofinanceForm::CallGroup),
+        None => commands.push(MicrofinanceForm::SecureByGroupGuarantee),
+        Some(_) if security.overdue.0 > 0 => commands.push(MicrofinanceForm::CallGroupGuarantee),
         Some(_) => {}
     }
     let body = html! {
@@ -81,7 +81,7 @@ fn loan_preset_fields(security: &LoanSecurityResponse) -> Vec<(&'static str, Str
 }
 
 fn render_guarantors(session: &Session, security: &LoanSecurityResponse) -> Markup {
-    let (staff, strings) = (&session.messages().staff, &session.messages().servicing);
+    let (staff, strings) = (&session.messages().staff_pages, &session.messages().loan_servicing);
     let columns = [
         TableColumn::Text(staff.account),
         TableColumn::Number(strings.guaranteed),
@@ -107,7 +107,7 @@ fn render_guarantors(session: &Session, security: &LoanSecurityResponse) -> Mark
 }
 
 fn render_pledges(session: &Session, security: &LoanSecurityResponse) -> Markup {
-    let (staff, strings) = (&session.messages().staff, &session.messages().servicing);
+    let (staff, strings) = (&session.messages().staff_pages, &session.messages().loan_servicing);
     let columns = [
         TableColumn::Text(strings.item_number),
         TableColumn::Text(strings.owner),
@@ -136,7 +136,7 @@ pub(super) async fn account_collateral_page(
     session: Session,
     Path(account_param): Path<String>,
 ) -> PageResult {
-    let (staff, strings) = (&session.messages().staff, &session.messages().servicing);
+    let (staff, strings) = (&session.messages().staff_pages, &session.messages().loan_servicing);
     let account = AccountId::new(parse_path_id(&account_param)?);
     let found = session
         .query_ledger(move |books| books.run_report(report_query::AccountSecurity(account)))
@@ -162,8 +162,8 @@ pub(super) async fn account_collateral_page(
     let body = html! {
         p { (staff.account) " " (show::account_with_holder(account)) " · " (currency(ledger)) }
         (layout::render_action_row(&html! {
-            (render_permitted_forms(&session, &[MicrofinanceForm::PutCollateral], &subject[..1], &[]))
-            @if is_leader { (render_permitted_forms(&session, &[MicrofinanceForm::SetGroup], &subject, &[])) }
+            (render_permitted_forms(&session, &[MicrofinanceForm::RegisterCollateral], &subject[..1], &[]))
+            @if is_leader { (render_permitted_forms(&session, &[MicrofinanceForm::SetLendingGroupMembers], &subject, &[])) }
         }))
         h2 { (strings.collateral) }
         (render_collateral_register(&session, ledger, &security.collateral))
@@ -179,7 +179,7 @@ pub(super) async fn account_collateral_page(
 }
 
 fn render_collateral_register(session: &Session, ledger: u32, collateral: &[CollateralResponse]) -> Markup {
-    let (staff, strings) = (&session.messages().staff, &session.messages().servicing);
+    let (staff, strings) = (&session.messages().staff_pages, &session.messages().loan_servicing);
     let columns = [
         TableColumn::Text(strings.item_number),
         TableColumn::Text(staff.kind),

@@ -24,7 +24,7 @@ fn render_loan_status(loan: &TakingsLoanResponse) -> Markup {
 }
 
 pub(in crate::staff) fn takings_loan_page(session: &Session, loan: &TakingsLoanResponse) -> Markup {
-    let (staff, strings) = (&session.messages().staff, &session.messages().servicing);
+    let (staff, strings) = (&session.messages().staff_pages, &session.messages().loan_servicing);
     let amount = |sum: MinorUnits| html! { (money(loan.ledger, sum.0)) };
     let unless_zero = |sum: MinorUnits| html! { @if sum.0 != 0 { (amount(sum)) } };
     let percent = |value: Option<&str>| html! { @if let Some(value) = value { (decimal(value)) " %" } };
@@ -78,7 +78,7 @@ pub(in crate::staff) fn takings_loan_page(session: &Session, loan: &TakingsLoanR
         (layout::render_action_row(&html! {
             (render_permitted_forms(session, commands, &subject, &[]))
             @if loan.state == "active" {
-                a href=(format!("/console/collections/{}", format_id(loan.id.0))) { (session.messages().collections.open_case) }
+                a href=(format!("/console/collections/{}", format_id(loan.id.0))) { (session.messages().debt_collection.open_case) }
             }
             a href=(format!("/console/loans/{}/security", format_id(loan.id.0))) { (strings.security) }
             a href=(format!("/console/accounts/{}", format_id(loan.account_id.0))) { (strings.sales_and_repayments) }
@@ -88,7 +88,8 @@ pub(in crate::staff) fn takings_loan_page(session: &Session, loan: &TakingsLoanR
 }
 
 fn takings_loan_table(loans: &[TakingsLoanResponse]) -> Markup {
-    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().servicing);
+    let (staff, strings) =
+        (&MessageCatalog::current().staff_pages, &MessageCatalog::current().loan_servicing);
     let columns = [
         TableColumn::Text(staff.loan),
         TableColumn::Text(staff.product),
@@ -117,7 +118,7 @@ pub(in crate::staff) async fn render_customer_takings_loans(
     session: &Session,
     accounts: &[Account],
 ) -> Markup {
-    let strings = &session.messages().servicing;
+    let strings = &session.messages().loan_servicing;
     let ids: Vec<AccountId> = accounts.iter().map(|account| account.id).collect();
     let found = session.query_ledger(move |books| takings::takings_loans_of_accounts(books, &ids)).await;
     let may_lend = session.has_permission(MicrofinanceForm::Disburse.operation().permission());
@@ -129,7 +130,7 @@ pub(in crate::staff) async fn render_customer_takings_loans(
         }
         @for account in accounts {
             @let number = format_id(account.id.get());
-            @if accounts.len() > 1 { h3 { (session.messages().staff.account) " " (show::name(account.id.get())) } }
+            @if accounts.len() > 1 { h3 { (session.messages().staff_pages.account) " " (show::name(account.id.get())) } }
             (layout::render_action_row(&html! {
                 (render_permitted_forms(session, &[MicrofinanceForm::Disburse], &[("account_id", number.clone())], &products))
                 a href=(format!("/console/accounts/{number}/security")) { (strings.account_security) }

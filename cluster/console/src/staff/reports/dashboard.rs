@@ -33,31 +33,34 @@ const AGEING_BUCKET_COLOURS: [StatusColour; 6] = [
 ];
 
 struct DashboardReports {
-    history: PortfolioQuality,
-    by_product: PortfolioQuality,
-    by_branch: PortfolioQuality,
+    monthly_quality_history: PortfolioQuality,
+    quality_by_product: PortfolioQuality,
+    quality_by_branch: PortfolioQuality,
     portfolio: Portfolio,
 }
 
 fn load(books: &dyn Connection) -> Result<DashboardReports, ConnectionError> {
-    let quality = |by, months| {
-        collections::portfolio_quality(books, PortfolioQuery { by, months, ..PortfolioQuery::default() })
+    let quality = |group_by, earlier_month_count| {
+        collections::portfolio_quality(
+            books,
+            PortfolioQuery { group_by, earlier_month_count, ..PortfolioQuery::default() },
+        )
     };
     Ok(DashboardReports {
-        history: quality(GroupBy::Total, CHART_MONTHS)?,
-        by_product: quality(GroupBy::Product, 0)?,
-        by_branch: quality(GroupBy::Branch, 0)?,
+        monthly_quality_history: quality(GroupBy::Total, CHART_MONTHS)?,
+        quality_by_product: quality(GroupBy::Product, 0)?,
+        quality_by_branch: quality(GroupBy::Branch, 0)?,
         portfolio: books.portfolio()?,
     })
 }
 
 pub(super) async fn dashboard_page(session: Session) -> PageResult {
-    let (staff, strings) = (&session.messages().staff, &session.messages().reports);
+    let (staff, strings) = (&session.messages().staff_pages, &session.messages().reports);
     let found = session.cached_aggregate("dashboard", FreshnessPolicy::UntilChanged, load).await?;
     let body = show::render_cached_aggregate("dashboard", &found, |dashboard| {
         html! {
-            @if dashboard.history.rows.is_empty() { p { (staff.no_loans) } }
-            @for ledger in report_ledger_codes(&dashboard.history) { (currency_section(dashboard, ledger)) }
+            @if dashboard.monthly_quality_history.rows.is_empty() { p { (staff.no_loans) } }
+            @for ledger in report_ledger_codes(&dashboard.monthly_quality_history) { (currency_section(dashboard, ledger)) }
         }
     });
     let links = [("/console/reports".to_owned(), strings.more_reports)];
@@ -66,29 +69,29 @@ pub(super) async fn dashboard_page(session: Session) -> PageResult {
 }
 
 fn currency_section(dashboard: &DashboardReports, ledger: u32) -> Markup {
-    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
-    let rows = rows_by_date(&dashboard.history, ledger);
+    let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
+    let rows = rows_by_date(&dashboard.monthly_quality_history, ledger);
     let Some((now, earlier)) = rows.split_last() else { return html! {} };
     let has_branches =
-        dashboard.by_branch.rows.iter().any(|row| row.ledger == ledger && !row.group.is_empty());
+        dashboard.quality_by_branch.rows.iter().any(|row| row.ledger == ledger && !row.group.is_empty());
     html! {
         p.quiet {
             (currency(ledger))
-            @if let Some(today) = dashboard.history.business_date { " · " (staff.business_date) " " (today.0) }
+            @if let Some(today) = dashboard.monthly_quality_history.business_date { " · " (staff.business_date) " " (today.0) }
         }
         (key_figures(&dashboard.portfolio, now, earlier.last().copied()))
-        (render_trend_charts(&dashboard.history, ledger))
+        (render_trend_charts(&dashboard.monthly_quality_history, ledger))
         h2 { (staff.ageing) }
         (render_ageing_table(now))
         h2 { (strings.by_product) }
-        (render_quality_by_group(GroupBy::Product, &dashboard.by_product, ledger))
-        @if has_branches { h2 { (strings.by_branch) } (render_quality_by_group(GroupBy::Branch, &dashboard.by_branch, ledger)) }
+        (render_quality_by_group(GroupBy::Product, &dashboard.quality_by_product, ledger))
+        @if has_branches { h2 { (strings.by_branch) } (render_quality_by_group(GroupBy::Branch, &dashboard.quality_by_branch, ledger)) }
     }
 }
 
 /// Renders today's figures, each compared with the last month-end if there is one.
 fn key_figures(portfolio: &Portfolio, now: &QualityRow, before: Option<&QualityRow>) -> Markup {
-    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
+    let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
     let ledger = now.ledger;
     let products = || portfolio.products.iter().filter(|product| product.ledger.get() == ledger);
     let non_performing: i128 = products().map(|product| product.non_performing().get()).sum();
@@ -141,7 +144,7 @@ fn key_figures(portfolio: &Portfolio, now: &QualityRow, before: Option<&QualityR
 }
 
 fn render_ageing_table(now: &QualityRow) -> Markup {
-    let staff = &MessageCatalog::current().staff;
+    let staff = &MessageCatalog::current().staff_pages;
     let columns = [
         TableColumn::Text(staff.days_past_due_column),
         TableColumn::Number(staff.principal),

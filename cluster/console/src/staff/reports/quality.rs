@@ -39,16 +39,16 @@ pub(super) fn rows_by_date(report: &PortfolioQuality, ledger: u32) -> Vec<&Quali
 }
 
 pub(super) fn render_quality_by_group(by: GroupBy, report: &PortfolioQuality, ledger: u32) -> Markup {
-    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
+    let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
     let columns = [
         TableColumn::Text(if by == GroupBy::Total { staff.portfolio } else { group_heading(by) }),
-        TableColumn::OptionalNumber(staff.open_loans),
+        TableColumn::WideScreenNumber(staff.open_loans),
         TableColumn::Number(staff.principal_outstanding),
         TableColumn::Number(strings.par_30),
-        TableColumn::OptionalNumber(strings.par_90),
-        TableColumn::OptionalNumber(strings.collection_rate),
-        TableColumn::OptionalNumber(strings.disbursed_in_month),
-        TableColumn::OptionalNumber(strings.written_off_in_month),
+        TableColumn::WideScreenNumber(strings.par_90),
+        TableColumn::WideScreenNumber(strings.collection_rate),
+        TableColumn::WideScreenNumber(strings.disbursed_in_month),
+        TableColumn::WideScreenNumber(strings.written_off_in_month),
     ];
     let row = |row: &QualityRow| {
         vec![
@@ -67,7 +67,7 @@ pub(super) fn render_quality_by_group(by: GroupBy, report: &PortfolioQuality, le
 
 /// Renders the portfolio's size, risk, disbursements and collections over time.
 pub(super) fn render_trend_charts(history: &PortfolioQuality, ledger: u32) -> Markup {
-    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
+    let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
     let (rows, today) = (rows_by_date(history, ledger), history.business_date.map(|date| date.0));
     let days: Vec<String> =
         rows.iter().map(|row| report_row_date(row.month_end.map(|date| date.0), today)).collect();
@@ -87,15 +87,15 @@ pub(super) fn render_trend_charts(history: &PortfolioQuality, ledger: u32) -> Ma
     let amount = |value: i128| money(ledger, value);
     let size = Chart {
         title: staff.principal_outstanding,
-        labels: &days,
+        x_axis_labels: &days,
         series: &size,
         format_value: &amount,
-        has_table: false,
+        page_shows_values: false,
     };
     html! { div.charts {
         (charts::render_line_chart(&size))
         (charts::render_line_chart(&Chart { title: strings.portfolio_at_risk, series: &risk, format_value: &format_basis_points_as_percent, ..size }))
-        (charts::render_bar_chart(&Chart { title: strings.monthly_disbursements, labels: &months, series: &disbursed, ..size }))
-        (charts::render_bar_chart(&Chart { title: strings.monthly_collections, labels: &months, series: &collected, ..size }))
+        (charts::render_bar_chart(&Chart { title: strings.monthly_disbursements, x_axis_labels: &months, series: &disbursed, ..size }))
+        (charts::render_bar_chart(&Chart { title: strings.monthly_collections, x_axis_labels: &months, series: &collected, ..size }))
     } }
 }

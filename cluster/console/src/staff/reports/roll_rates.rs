@@ -28,7 +28,7 @@ fn roll_rate_cell_colour(from: &str, to: &str) -> StatusColour {
 }
 
 fn render_roll_rate_matrix(ledger: u32, moves: &[&RollRow]) -> Markup {
-    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
+    let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
     let names = ROLL_RATE_STATES.map(ageing_bucket_label);
     let mut columns = vec![TableColumn::Text(strings.at_month_start), TableColumn::Number(staff.principal)];
     columns.extend(names.iter().map(|name| TableColumn::Number(name)));

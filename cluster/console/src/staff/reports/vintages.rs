@@ -23,7 +23,7 @@ pub(super) fn render(by: GroupBy, curves: &VintageCurves) -> Markup {
 }
 
 fn render_vintage_section(ledger: u32, points: &[&VintagePoint]) -> Markup {
-    let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
+    let (staff, strings) = (&MessageCatalog::current().staff_pages, &MessageCatalog::current().reports);
     let mut vintages: BTreeMap<&str, BTreeMap<u32, &VintagePoint>> = BTreeMap::new();
     for point in points {
         vintages.entry(&point.vintage).or_default().insert(point.months_on_book, point);
@@ -50,7 +50,7 @@ fn render_vintage_section(ledger: u32, points: &[&VintagePoint]) -> Markup {
         head.into_iter().chain((0..=oldest).map(cell)).collect()
     });
     html! {
-        (charts::render_line_chart(&Chart { title: strings.bad_share, labels: &labels, series: &series, format_value: &format_basis_points_as_percent, has_table: true }))
+        (charts::render_line_chart(&Chart { title: strings.bad_share, x_axis_labels: &labels, series: &series, format_value: &format_basis_points_as_percent, page_shows_values: true }))
         (render_scrolling_table(&columns, &rows.collect::<Vec<_>>()))
     }
 }

@@ -18,7 +18,7 @@ const CHART_OF_ACCOUNTS_FILE: &str = "chart.toml";
 fn command_to_service_error(error: CommandError) -> ServiceError {
     match error {
         CommandError::Ledger(error) => error.into(),
-        CommandError::Field { .. } => ServiceError::invalid_request(error.to_string()),
+        CommandError::InvalidField { .. } => ServiceError::invalid_request(error.to_string()),
         CommandError::InvalidResponse(message) => ServiceError { code: ErrorCode::Unavailable, message },
     }
 }
@@ -34,14 +34,14 @@ fn accounting_to_service_error(error: AccountingError) -> ServiceError {
 }
 
 fn statements_json(statements: &[FinancialStatement]) -> Value {
-    let line = |line: &FinancialStatementLine| json!({"number": line.number, "name": line.name, "amount": line.amount.to_string()});
+    let line = |line: &FinancialStatementLine| json!({"number": line.account_number, "name": line.account_name, "amount": line.amount.to_string()});
     let section = |section: &FinancialStatementSection| {
         let lines: Vec<Value> = section.lines.iter().map(line).collect();
         json!({"kind": section.kind.name(), "lines": lines, "total": section.total.to_string()})
     };
     let statement = |statement: &FinancialStatement| {
         let sections: Vec<Value> = statement.sections.iter().map(section).collect();
-        json!({"ledger": statement.ledger, "sections": sections, "result": statement.result.to_string()})
+        json!({"ledger": statement.ledger, "sections": sections, "result": statement.profit_or_loss.to_string()})
     };
     json!({"statements": statements.iter().map(statement).collect::<Vec<Value>>()})
 }
@@ -53,7 +53,7 @@ impl UserWorkflows {
                 "the node's files directory has no readable {CHART_OF_ACCOUNTS_FILE}"
             ))
         };
-        let path = self.directory.as_ref().ok_or_else(missing)?.join(CHART_OF_ACCOUNTS_FILE);
+        let path = self.payment_files_directory.as_ref().ok_or_else(missing)?.join(CHART_OF_ACCOUNTS_FILE);
         let text = fen_tabular::read_document_file(&path).map_err(|_| missing())?;
         Chart::parse(&text).map_err(|errors| {
             let errors: Vec<String> = errors.iter().map(ToString::to_string).collect();
@@ -63,20 +63,26 @@ impl UserWorkflows {
 
     /// Posts a journal voucher, and returns its id and status.
     pub fn post_voucher(&self, voucher: &Voucher) -> Result<Value, ServiceError> {
-        let outcome = voucher::post_voucher(&*self.user.books, self.user.customers.as_deref(), voucher);
+        let outcome =
+            voucher::post_voucher(&*self.user.ledger_connection, self.user.customer_file.as_deref(), voucher);
         Ok(json!({"id": voucher.id.to_string(), "status": outcome.map_err(command_to_service_error)?.status}))
     }
 
     /// Reverses a journal voucher, and returns the reversal's id and status.
     pub fn reverse_voucher(&self, id: u128) -> Result<Value, ServiceError> {
         let (reversal, outcome) =
-            voucher::reverse_voucher(&*self.user.books, id).map_err(command_to_service_error)?;
+            voucher::reverse_voucher(&*self.user.ledger_connection, id).map_err(command_to_service_error)?;
         Ok(json!({"id": reversal.to_string(), "status": outcome.status}))
     }
 
     /// Lists the journal vouchers of a period.
     pub fn list_vouchers(&self, first: Day, last: Day) -> Result<Value, ServiceError> {
-        let posted = voucher::list_vouchers(&*self.user.books, self.user.customers.as_deref(), first, last);
+        let posted = voucher::list_vouchers(
+            &*self.user.ledger_connection,
+            self.user.customer_file.as_deref(),
+            first,
+            last,
+        );
         let vouchers: Vec<Value> =
             posted.map_err(command_to_service_error)?.iter().map(PostedVoucher::to_json).collect();
         Ok(json!({ "vouchers": vouchers }))
@@ -84,26 +90,31 @@ impl UserWorkflows {
 
     /// Returns the balance sheets at the end of a day.
     pub fn balance_sheet(&self, as_of: Day) -> Result<Value, ServiceError> {
-        let sheets = named::balance_sheet(&*self.user.books, &self.load_chart_of_accounts()?, as_of);
+        let sheets =
+            named::balance_sheet(&*self.user.ledger_connection, &self.load_chart_of_accounts()?, as_of);
         Ok(statements_json(&sheets.map_err(accounting_to_service_error)?))
     }
 
     /// Returns the income statements of a period.
     pub fn income_statement(&self, first: Day, last: Day) -> Result<Value, ServiceError> {
-        let statements =
-            named::income_statement(&*self.user.books, &self.load_chart_of_accounts()?, first, last);
+        let statements = named::income_statement(
+            &*self.user.ledger_connection,
+            &self.load_chart_of_accounts()?,
+            first,
+            last,
+        );
         Ok(statements_json(&statements.map_err(accounting_to_service_error)?))
     }
 
     /// Returns the journal of a closed day.
     pub fn daily_journal(&self, day: Day) -> Result<Value, ServiceError> {
         let chart = self.load_chart_of_accounts()?;
-        let journal = journal::build_day_journal(&*self.user.books, &chart, day)
+        let journal = journal::build_day_journal(&*self.user.ledger_connection, &chart, day)
             .map_err(accounting_to_service_error)?;
         let lines = journal.lines(&chart).into_iter().map(|line| {
             json!({
-                "entry": line.entry, "ledger": line.ledger, "branch": line.branch, "number": line.number,
-                "name": line.name, "debit": line.debit.to_string(), "credit": line.credit.to_string(),
+                "entry": line.entry_number, "ledger": line.ledger, "branch": line.branch, "number": line.account_number,
+                "name": line.account_name, "debit": line.debit.to_string(), "credit": line.credit.to_string(),
                 "effective_on": line.effective_date.to_string(),
             })
         });

@@ -39,7 +39,7 @@ pub struct RecoveredTransfer {
     /// Whether the payer is on the recovered shard.
     pub is_outgoing: bool,
     /// The account that took the customer's place, and why the customer's own was rejected.
-    pub suspense: Option<(AccountId, Status)>,
+    pub suspense_substitution: Option<(AccountId, Status)>,
 }
 
 /// The commands that reconcile the ledger.
@@ -47,14 +47,14 @@ pub(super) struct ReconciliationPlan {
     pub(super) commands: Vec<PackedCommand>,
     pub(super) transfers: Vec<RecoveredTransfer>,
     /// The ledger's digest after the commands.
-    pub(super) digest: [u8; 32],
+    pub(super) resulting_ledger_digest: [u8; 32],
 }
 
 /// A cross-shard transfer whose side the recovered shard rejects, and for which no suspense account can be used.
 #[derive(Debug, Error)]
 #[error(
     "transfer {} from account {} to account {} exists on another shard, but this shard rejects its side \
-     ({status}): with --suspense, name an account of the bank in ledger {} that has no balance limits and \
+     ({rejection_status}): with --suspense, name an account of the bank in ledger {} that has no balance limits and \
      that this shard already had (ops/runbooks/LostShard.md)",
     .transfer.id,
     .transfer.debit_account_id,
@@ -63,7 +63,7 @@ pub(super) struct ReconciliationPlan {
 )]
 pub(super) struct UnreconciledTransfer {
     transfer: Transfer,
-    status: Status,
+    rejection_status: Status,
 }
 
 /// Returns the versions, grants and products that the directory delivered to a shard between two points in time. The
@@ -78,21 +78,23 @@ pub(super) fn directory_update_commands(
         return Vec::new();
     };
     let mut commands = Vec::new();
-    if shard.behaviour > before.behaviour {
+    if shard.behaviour_version > before.behaviour_version {
         commands.push(PackedCommand {
             kind: kind::ACTIVATE_BEHAVIOUR,
-            body: Bytes::copy_from_slice(&shard.behaviour.to_le_bytes()),
+            body: Bytes::copy_from_slice(&shard.behaviour_version.to_le_bytes()),
         });
     }
-    let mut since = before.grants;
-    while let Some(update) = now.access.next_grants_update(since).filter(|_| since < shard.grants) {
+    let mut since = before.grants_version;
+    while let Some(update) =
+        now.access_control.next_grants_update(since).filter(|_| since < shard.grants_version)
+    {
         let body = Bytes::from(serde_json::to_vec(&update).expect("grants always serialise"));
         commands.push(PackedCommand { kind: kind::REPLACE_GRANTS, body });
         since = update.version;
     }
     let products =
         now.products.iter().take(shard.registered_product_count).skip(before.registered_product_count);
-    for body in products.filter_map(|product| HEXLOWER.decode(product.command.as_bytes()).ok()) {
+    for body in products.filter_map(|product| HEXLOWER.decode(product.encoded_command_hex.as_bytes()).ok()) {
         let kind = if AgreementCommand::is_agreement_command(&body) {
             crate::shard::kind::AGREEMENTS
         } else {
@@ -114,11 +116,11 @@ pub(super) fn plan_reconciliation(
     let mut substitutes = BTreeMap::new();
     loop {
         let mut attempt = ReconciliationAttempt {
-            books: open()?,
-            substitutes: &substitutes,
+            shard_ledger: open()?,
+            suspense_substitutions: &substitutes,
             commands: Vec::new(),
             transfers: Vec::new(),
-            rejected: Vec::new(),
+            rejected_transfers: Vec::new(),
         };
         for update in updates {
             attempt.apply(update.kind, update.body.clone())?;
@@ -127,39 +129,43 @@ pub(super) fn plan_reconciliation(
             attempt.replay_lost_shard_step(step)?;
         }
         attempt.void_suspense_reservations()?;
-        let ReconciliationAttempt { books, commands, transfers, rejected, .. } = attempt;
-        if rejected.is_empty() {
-            return Ok(Ok(ReconciliationPlan { commands, transfers, digest: books.state_digest() }));
+        let ReconciliationAttempt { shard_ledger, commands, transfers, rejected_transfers, .. } = attempt;
+        if rejected_transfers.is_empty() {
+            return Ok(Ok(ReconciliationPlan {
+                commands,
+                transfers,
+                resulting_ledger_digest: shard_ledger.state_digest(),
+            }));
         }
         let known = substitutes.len();
-        for (transfer, status) in &rejected {
+        for (transfer, rejection_status) in &rejected_transfers {
             let is_usable = |id: &&AccountId| {
                 !is_clearing(**id)
-                    && books
+                    && shard_ledger
                         .shard()
                         .book()
                         .account(**id)
                         .is_some_and(|account| account.ledger == transfer.ledger)
             };
             if let Some(account) = suspense.iter().find(is_usable) {
-                substitutes.entry(transfer.id).or_insert((*account, *status));
+                substitutes.entry(transfer.id).or_insert((*account, *rejection_status));
             }
         }
         if substitutes.len() == known {
-            let (transfer, status) = rejected[0];
-            return Ok(Err(UnreconciledTransfer { transfer, status }));
+            let (transfer, rejection_status) = rejected_transfers[0];
+            return Ok(Err(UnreconciledTransfer { transfer, rejection_status }));
         }
     }
 }
 
 struct ReconciliationAttempt<'a> {
-    books: ShardLedger,
+    shard_ledger: ShardLedger,
     /// The transfers that earlier attempts could not apply, each with the suspense account to use and the status of
     /// the rejection.
-    substitutes: &'a BTreeMap<TransferId, (AccountId, Status)>,
+    suspense_substitutions: &'a BTreeMap<TransferId, (AccountId, Status)>,
     commands: Vec<PackedCommand>,
     transfers: Vec<RecoveredTransfer>,
-    rejected: Vec<(Transfer, Status)>,
+    rejected_transfers: Vec<(Transfer, Status)>,
 }
 
 fn rejected_step_error(step: &str, id: TransferId) -> io::Error {
@@ -186,39 +192,39 @@ impl ReconciliationAttempt<'_> {
         let aligned = &mut words.as_mut_bytes()[..body.len()];
         aligned.copy_from_slice(&body);
         self.commands.push(PackedCommand { kind, body });
-        self.books.apply(self.books.shard().book().clock().get(), kind, aligned)
+        self.shard_ledger.apply(self.shard_ledger.shard().book().clock().get(), kind, aligned)
     }
 
     fn has_record(&self, id: TransferId) -> io::Result<bool> {
-        Ok(self.books.shard().find_record(id).map_err(io::Error::other)?.is_some())
+        Ok(self.shard_ledger.shard().find_record(id).map_err(io::Error::other)?.is_some())
     }
 
     fn is_rejected(&self, id: TransferId) -> bool {
-        self.rejected.iter().any(|(transfer, _)| transfer.id == id)
+        self.rejected_transfers.iter().any(|(transfer, _)| transfer.id == id)
     }
 
     fn replay_lost_shard_step(&mut self, step: &LostShardStep) -> io::Result<()> {
         match *step {
-            LostShardStep::Received { pair, transfer, amount } => {
+            LostShardStep::ReceivedTransfer { pair, transfer, amount } => {
                 self.replay_incoming_transfer(pair, &transfer, amount)
             }
-            LostShardStep::EndedLeg { pair, end } => {
+            LostShardStep::PostedOrVoidedIncomingLeg { pair, end } => {
                 let results = records::unpack_results(
                     &self.apply(kind::END_LEG_ON_TARGET, steps::encode_step(pair, &[end]))?,
                 );
                 let status = results.and_then(|results| Status::from_number(results.first()?.status));
                 // The void of a leg that was never accepted has nothing to undo.
                 let is_done = matches!(status, Some(Status::Created | Status::Exists)) || !end.is_post();
-                if is_done || self.is_rejected(end.id) {
+                if is_done || self.is_rejected(end.transfer_id) {
                     Ok(())
                 } else {
-                    Err(rejected_step_error("end", end.id))
+                    Err(rejected_step_error("end", end.transfer_id))
                 }
             }
-            LostShardStep::Sent { target, transfer, amount } => {
+            LostShardStep::SentTransfer { target, transfer, amount } => {
                 self.replay_outgoing_transfer(target, &transfer, amount)
             }
-            LostShardStep::Ended(end) => self.end_reservation(end),
+            LostShardStep::PostedOrVoidedReservation(end) => self.end_reservation(end),
         }
     }
 
@@ -236,9 +242,9 @@ impl ReconciliationAttempt<'_> {
             // The sender will repeat this step and get the same decision.
             return self.apply(kind::APPLY_LEG_ON_TARGET, steps::encode_step(pair, &[*transfer])).map(drop);
         };
-        let (requested, suspense) =
-            (with_fixed_amount(transfer, amount), self.substitutes.get(&transfer.id).copied());
-        let leg = suspense.map_or(requested, |(credit_account_id, _)| Transfer {
+        let (requested, suspense_substitution) =
+            (with_fixed_amount(transfer, amount), self.suspense_substitutions.get(&transfer.id).copied());
+        let leg = suspense_substitution.map_or(requested, |(credit_account_id, _)| Transfer {
             credit_account_id,
             flags: requested.flags.without(TransferFlags::CLOSING_CREDIT),
             ..requested
@@ -251,7 +257,11 @@ impl ReconciliationAttempt<'_> {
             .and_then(|decision| decision.status())
             .ok_or_else(|| rejected_step_error("in", transfer.id))?;
         self.record_transfer_outcome(
-            RecoveredTransfer { transfer: to_original_request(&requested), is_outgoing: false, suspense },
+            RecoveredTransfer {
+                transfer: to_original_request(&requested),
+                is_outgoing: false,
+                suspense_substitution,
+            },
             status,
         );
         Ok(())
@@ -263,7 +273,9 @@ impl ReconciliationAttempt<'_> {
         transfer: &Transfer,
         amount: Amount,
     ) -> io::Result<()> {
-        if self.has_record(transfer.id)? || self.books.cross_shard_transfers().get(transfer.id).is_some() {
+        if self.has_record(transfer.id)?
+            || self.shard_ledger.cross_shard_transfers().get(transfer.id).is_some()
+        {
             return Ok(());
         }
         let is_reservation = transfer.flags.contains(TransferFlags::PENDING);
@@ -271,8 +283,8 @@ impl ReconciliationAttempt<'_> {
             transfer,
             if is_reservation { transfer.amount } else { amount },
         ));
-        let suspense = self.substitutes.get(&transfer.id).copied();
-        let event = suspense.map_or(requested, |(debit_account_id, _)| Transfer {
+        let suspense_substitution = self.suspense_substitutions.get(&transfer.id).copied();
+        let event = suspense_substitution.map_or(requested, |(debit_account_id, _)| Transfer {
             debit_account_id,
             flags: requested.flags.without(TransferFlags::CLOSING_DEBIT),
             ..requested
@@ -292,7 +304,7 @@ impl ReconciliationAttempt<'_> {
             self.apply_accepted_decision(transfer.id, amount)?;
         }
         self.record_transfer_outcome(
-            RecoveredTransfer { transfer: requested, is_outgoing: true, suspense },
+            RecoveredTransfer { transfer: requested, is_outgoing: true, suspense_substitution },
             status,
         );
         Ok(())
@@ -305,11 +317,13 @@ impl ReconciliationAttempt<'_> {
 
     /// Posts or voids a reservation under a derived id, because the client's own id was lost.
     fn end_reservation(&mut self, end: LegEnd) -> io::Result<()> {
-        let open = self.books.cross_shard_transfers().get(end.id);
+        let open = self.shard_ledger.cross_shard_transfers().get(end.transfer_id);
         let Some(open) = open.filter(CrossShardTransfer::is_reservation) else { return Ok(()) };
         match open.stage() {
-            CrossShardStage::Out => self.apply_accepted_decision(end.id, open.transfer.amount)?,
-            CrossShardStage::Reserved => {}
+            CrossShardStage::AwaitingTargetDecision => {
+                self.apply_accepted_decision(end.transfer_id, open.transfer.amount)?;
+            }
+            CrossShardStage::ReservedOnBothShards => {}
             CrossShardStage::Posting | CrossShardStage::Voiding => return Ok(()),
         }
         let flags = if end.is_post() {
@@ -318,32 +332,34 @@ impl ReconciliationAttempt<'_> {
             TransferFlags::VOID_PENDING_TRANSFER
         };
         let event = Transfer {
-            id: step_id(end.id, Step::Settle),
-            pending_id: end.id,
-            amount: end.amount,
+            id: step_id(end.transfer_id, Step::Settle),
+            pending_id: end.transfer_id,
+            amount: end.amount_to_post,
             flags,
             ..Transfer::default()
         };
         self.apply(kind::RESERVE_ON_SOURCE, Bytes::copy_from_slice(event.as_bytes()))?;
         let expected = if end.is_post() { CrossShardStage::Posting } else { CrossShardStage::Voiding };
-        if self.books.cross_shard_transfers().get(end.id).map(|open| open.stage()) != Some(expected) {
-            return Err(rejected_step_error("post or void", end.id));
+        if self.shard_ledger.cross_shard_transfers().get(end.transfer_id).map(|open| open.stage())
+            != Some(expected)
+        {
+            return Err(rejected_step_error("post or void", end.transfer_id));
         }
         let Transfer { debit_account_id, credit_account_id, ledger, code, .. } = open.transfer;
         let transfer = Transfer { debit_account_id, credit_account_id, ledger, code, ..event };
-        self.transfers.push(RecoveredTransfer { transfer, is_outgoing: true, suspense: None });
+        self.transfers.push(RecoveredTransfer { transfer, is_outgoing: true, suspense_substitution: None });
         Ok(())
     }
 
     fn void_suspense_reservations(&mut self) -> io::Result<()> {
-        self.substitutes.keys().try_for_each(|id| self.end_reservation(LegEnd::void(*id)))
+        self.suspense_substitutions.keys().try_for_each(|id| self.end_reservation(LegEnd::void(*id)))
     }
 
     fn record_transfer_outcome(&mut self, recovered: RecoveredTransfer, status: Status) {
         if status == Status::Created {
             self.transfers.push(recovered);
         } else {
-            self.rejected.push((recovered.transfer, status));
+            self.rejected_transfers.push((recovered.transfer, status));
         }
     }
 }

@@ -27,19 +27,19 @@ use zerocopy::FromBytes;
 #[derive(Clone, Copy, Debug)]
 pub(super) enum LostShardStep {
     /// The lost shard received a transfer. `amount` is `None` if the source shard is still waiting for the decision.
-    Received { pair: (u32, u32), transfer: Transfer, amount: Option<Amount> },
+    ReceivedTransfer { pair: (u32, u32), transfer: Transfer, amount: Option<Amount> },
     /// The lost shard posted or voided the leg of another shard's reservation.
-    EndedLeg { pair: (u32, u32), end: LegEnd },
+    PostedOrVoidedIncomingLeg { pair: (u32, u32), end: LegEnd },
     /// The lost shard sent a transfer, of which the target shard accepted `amount`.
-    Sent { target: u32, transfer: Transfer, amount: Amount },
+    SentTransfer { target: u32, transfer: Transfer, amount: Amount },
     /// The lost shard posted or voided a reservation, if the id belongs to one of its own.
-    Ended(LegEnd),
+    PostedOrVoidedReservation(LegEnd),
 }
 
 pub(super) struct LostShardStepCollector<'a> {
-    directory: &'a Directory,
-    lost: u32,
-    after: u64,
+    cluster_directory: &'a Directory,
+    lost_shard: u32,
+    after_log_time: u64,
     /// The steps with their log times.
     steps: Vec<(u64, LostShardStep)>,
 }
@@ -54,15 +54,15 @@ fn is_accepted(decision: &LegDecision) -> bool {
 }
 
 impl<'a> LostShardStepCollector<'a> {
-    pub(super) fn new(directory: &'a Directory, lost: u32, after: u64) -> Self {
-        Self { directory, lost, after, steps: Vec::new() }
+    pub(super) fn new(cluster_directory: &'a Directory, lost_shard: u32, after_log_time: u64) -> Self {
+        Self { cluster_directory, lost_shard, after_log_time, steps: Vec::new() }
     }
 
     /// Returns whether the lost shard serves an account, which was on shard `then` when the transfer started.
     fn is_on_lost_shard(&self, account: AccountId, then: u32) -> bool {
         match home(account) {
-            Home::Slot(slot) => self.directory.shard_of_slot(slot) == Some(GroupId(self.lost)),
-            Home::Everywhere | Home::Inherited => then == self.lost,
+            Home::Slot(slot) => self.cluster_directory.shard_of_slot(slot) == Some(GroupId(self.lost_shard)),
+            Home::Everywhere | Home::Inherited => then == self.lost_shard,
         }
     }
 
@@ -74,7 +74,7 @@ impl<'a> LostShardStepCollector<'a> {
         batch: &EntryBatch,
     ) -> io::Result<()> {
         let time = entry_batch::entry_batch_log_time(&batch.body);
-        if time <= self.after {
+        if time <= self.after_log_time {
             return machine.apply(position, batch, ResponseRecipient::Discard).map(drop);
         }
         let commands = entry_batch::unpack_entry_batch(batch.body.clone()).map_err(io::Error::other)?;
@@ -90,7 +90,7 @@ impl<'a> LostShardStepCollector<'a> {
                 self.steps.extend(
                     decode_unaligned_records::<LegEnd>(body)
                         .into_iter()
-                        .map(|end| (time, LostShardStep::Ended(end))),
+                        .map(|end| (time, LostShardStep::PostedOrVoidedReservation(end))),
                 );
             } else if [kind::APPLY_LEG_ON_TARGET, kind::ABANDON_LEG_ON_TARGET].contains(&command.kind) {
                 let (source, target) = steps::decode_source_and_target(&command.body);
@@ -99,8 +99,10 @@ impl<'a> LostShardStepCollector<'a> {
                     .zip(decode_unaligned_records::<LegDecision>(&response))
                 {
                     if is_accepted(&decision) && self.is_on_lost_shard(transfer.debit_account_id, source) {
-                        self.steps
-                            .push((time, LostShardStep::Sent { target, transfer, amount: decision.amount }));
+                        self.steps.push((
+                            time,
+                            LostShardStep::SentTransfer { target, transfer, amount: decision.amount },
+                        ));
                     }
                 }
             }
@@ -117,13 +119,15 @@ impl<'a> LostShardStepCollector<'a> {
                 books.cross_shard_transfers().expand_ranges(&decode_unaligned_records(&command.body))
             };
             for decision in decisions.into_iter().filter(is_accepted) {
-                if let Some(open) = open(decision.id).filter(|open| open.stage() == CrossShardStage::Out) {
+                if let Some(open) = open(decision.transfer_id)
+                    .filter(|open| open.stage() == CrossShardStage::AwaitingTargetDecision)
+                {
                     self.add_next_step(books, &open, Some(decision.amount), time);
                 }
             }
         } else if command.kind == kind::RECORD_LEG_END_ON_SOURCE {
             for open in decode_unaligned_records::<TransferId>(&command.body).into_iter().filter_map(open) {
-                if open.stage() != CrossShardStage::Out {
+                if open.stage() != CrossShardStage::AwaitingTargetDecision {
                     self.add_next_step(books, &open, None, time);
                 }
             }
@@ -145,24 +149,30 @@ impl<'a> LostShardStepCollector<'a> {
         amount: Option<Amount>,
         time: u64,
     ) {
-        let (pair, transfer) = ((open.source_shard(books.number()), open.target), open.transfer);
+        let (pair, transfer) = ((open.source_shard(books.number()), open.target_shard), open.transfer);
         let step = match open.stage() {
-            CrossShardStage::Out => LostShardStep::Received { pair, transfer, amount },
-            CrossShardStage::Posting => {
-                LostShardStep::EndedLeg { pair, end: LegEnd::post(transfer.id, open.posted) }
+            CrossShardStage::AwaitingTargetDecision => {
+                LostShardStep::ReceivedTransfer { pair, transfer, amount }
             }
-            CrossShardStage::Voiding => LostShardStep::EndedLeg { pair, end: LegEnd::void(transfer.id) },
-            CrossShardStage::Reserved => return,
+            CrossShardStage::Posting => LostShardStep::PostedOrVoidedIncomingLeg {
+                pair,
+                end: LegEnd::post(transfer.id, open.posted_amount_or_initiator),
+            },
+            CrossShardStage::Voiding => {
+                LostShardStep::PostedOrVoidedIncomingLeg { pair, end: LegEnd::void(transfer.id) }
+            }
+            CrossShardStage::ReservedOnBothShards => return,
         };
-        if self.is_on_lost_shard(transfer.credit_account_id, open.target) {
+        if self.is_on_lost_shard(transfer.credit_account_id, open.target_shard) {
             self.steps.push((time, step));
         }
     }
 
     /// Returns the steps in the order in which to repeat them: credits first, because debits may depend on them.
     pub(super) fn finish(mut self) -> Vec<LostShardStep> {
-        let is_debit =
-            |step: &LostShardStep| matches!(step, LostShardStep::Sent { .. } | LostShardStep::Ended(_));
+        let is_debit = |step: &LostShardStep| {
+            matches!(step, LostShardStep::SentTransfer { .. } | LostShardStep::PostedOrVoidedReservation(_))
+        };
         self.steps.sort_by_key(|(time, step)| (is_debit(step), *time));
         self.steps.into_iter().map(|(_, step)| step).collect()
     }

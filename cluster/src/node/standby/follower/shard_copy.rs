@@ -19,28 +19,37 @@ impl StandbyReplicator {
         copy: SplitCopyOrigin,
         part: &[CommittedEntry],
     ) -> Result<(), StandbyError> {
-        let (SplitCopyOrigin { parent, at, .. }, mut position) = (copy, 0);
-        for chunk in split_into_chunks(&part[..part.partition_point(|entry| entry.position.index <= at)]) {
-            (position, _) = self.append(parent, chunk).await?;
+        let (SplitCopyOrigin { parent_shard, copied_parent_log_index, .. }, mut position) = (copy, 0);
+        for chunk in split_into_chunks(
+            &part[..part.partition_point(|entry| entry.position.index <= copied_parent_log_index)],
+        ) {
+            (position, _) = self.append(parent_shard, chunk).await?;
         }
-        if position != at {
-            return Err(StandbyError::UnexpectedPosition { group: parent, position, expected: at });
+        if position != copied_parent_log_index {
+            return Err(StandbyError::UnexpectedLogPosition {
+                group: parent_shard,
+                position,
+                expected: copied_parent_log_index,
+            });
         }
         let deadline = Instant::now() + ROUND_TIMEOUT;
         let response =
-            self.router.request_from_leader(GroupId(parent), &PeerRequest::ReadIndex, deadline).await;
-        let response = response.map_err(|source| StandbyError::Shard { group: parent, source })?;
+            self.router.request_from_leader(GroupId(parent_shard), &PeerRequest::ReadIndex, deadline).await;
+        let response = response.map_err(|source| StandbyError::Shard { group: parent_shard, source })?;
         let own_index = response.bytes.first_chunk().ok_or(StandbyError::MalformedResponse)?;
-        self.submit_site_change(SiteChange::CopyShard { copy, own_index: u64::from_le_bytes(*own_index) })
-            .await
+        self.submit_site_change(SiteChange::CopyShard {
+            copy,
+            local_parent_log_index: u64::from_le_bytes(*own_index),
+        })
+        .await
     }
 
     /// Waits until the new shard has a leader, which needs a quorum of copies, and lets the parent resume.
     pub(super) async fn finish_copy(&self, group: u32) -> Result<(), StandbyError> {
         let position = self.append(group, PrimarySiteEntries::default()).await;
-        position.map_err(|error| StandbyError::CopyIncomplete(Box::new(error)))?;
-        let change = DirectoryChange::ReplicasReady { group };
+        position.map_err(|error| StandbyError::SplitCopyIncomplete(Box::new(error)))?;
+        let change = DirectoryChange::NewShardReplicasReady { group };
         let changed = self.router.submit_directory_change(&change, Instant::now() + ROUND_TIMEOUT).await;
-        changed.map_err(StandbyError::Directory)
+        changed.map_err(StandbyError::ClusterDirectory)
     }
 }

@@ -39,10 +39,10 @@ fn new_test_ledger(behaviour: u16) -> ShardLedger {
 
 /// A set of grants and a shard ledger that receives them.
 struct GrantsFixture {
-    access: AccessControl,
+    access_control: AccessControl,
     ledger: ShardLedger,
     now: u64,
-    transfers: u128,
+    last_transfer_id: u128,
 }
 
 impl GrantsFixture {
@@ -52,10 +52,10 @@ impl GrantsFixture {
 
     fn with_behaviour(behaviour: u16) -> Self {
         let mut bank = Self {
-            access: AccessControl::default(),
+            access_control: AccessControl::default(),
             ledger: new_test_ledger(behaviour),
             now: SECOND_NS,
-            transfers: 0,
+            last_transfer_id: 0,
         };
         let account = |id| Account {
             id: AccountId::new(id),
@@ -80,14 +80,19 @@ impl GrantsFixture {
     }
 
     fn change_access(&mut self, change_access: AccessCommand) {
-        self.access
-            .apply_change(AccessChange::Order { order: change_access, by: None, at: 1, proposal: None })
+        self.access_control
+            .apply_change(AccessChange::GrantOrRevokeRole {
+                command: change_access,
+                by: None,
+                at: 1,
+                proposal: None,
+            })
             .unwrap();
     }
 
     /// Sends all grant updates to the shard.
     fn sync_grants(&mut self) {
-        while let Some(update) = self.access.next_grants_update(self.ledger.grants().version()) {
+        while let Some(update) = self.access_control.next_grants_update(self.ledger.grants().version()) {
             self.apply(kind::REPLACE_GRANTS, &serde_json::to_vec(&update).unwrap());
         }
     }
@@ -100,9 +105,9 @@ impl GrantsFixture {
     }
 
     fn next_sample_transfer(&mut self, amount: u128) -> Transfer {
-        self.transfers += 1;
+        self.last_transfer_id += 1;
         Transfer {
-            id: TransferId::new(self.transfers),
+            id: TransferId::new(self.last_transfer_id),
             debit_account_id: AccountId::new(1),
             credit_account_id: AccountId::new(2),
             amount: Amount::new(amount),
@@ -141,7 +146,7 @@ impl GrantsFixture {
 #[test]
 fn shard_authorizes_by_grants_at_its_log_position() {
     let mut bank = GrantsFixture::open();
-    let small = Scope { ledgers: [156].into(), up_to: Some(500), ..Scope::default() };
+    let small = Scope { ledgers: [156].into(), amount_limit: Some(500), ..Scope::default() };
     bank.grant_role("clerk", Role::Teller, small);
     bank.grant_role("chief", Role::Teller, Scope::default());
     bank.change_access(AccessCommand::Grant {
@@ -156,7 +161,9 @@ fn shard_authorizes_by_grants_at_its_log_position() {
         None,
         "grants are in audit-only mode"
     );
-    bank.access.apply_change(AccessChange::Close { by: parse_principal("sun"), at: 2 }).unwrap();
+    bank.access_control
+        .apply_change(AccessChange::EnforceGrants { by: parse_principal("sun"), at: 2 })
+        .unwrap();
     assert_eq!(
         parse_rejection(&bank.submit_payment("person/stranger", 5, 0)),
         None,
@@ -193,12 +200,17 @@ fn shard_authorizes_by_grants_at_its_log_position() {
         3,
     );
     let hash = proposal.approval_hash();
-    bank.access.apply_change(AccessChange::Propose(proposal)).unwrap();
-    bank.access
-        .apply_change(AccessChange::Release { id: 1, hash, by: parse_principal("wu"), at: 4 })
+    bank.access_control.apply_change(AccessChange::Propose(proposal)).unwrap();
+    bank.access_control
+        .apply_change(AccessChange::ApproveProposal { id: 1, hash, by: parse_principal("wu"), at: 4 })
         .unwrap();
-    let change = AccessChange::Order { order, by: Some(parse_principal("sun")), at: 5, proposal: Some(1) };
-    bank.access.apply_change(change).unwrap();
+    let change = AccessChange::GrantOrRevokeRole {
+        command: order,
+        by: Some(parse_principal("sun")),
+        at: 5,
+        proposal: Some(1),
+    };
+    bank.access_control.apply_change(change).unwrap();
     assert_eq!(
         parse_rejection(&bank.submit_payment("person/chief", 5, 0)),
         None,
@@ -211,8 +223,8 @@ fn shard_authorizes_by_grants_at_its_log_position() {
     let serialized = serde_json::to_vec(bank.ledger.grants()).unwrap();
     assert_eq!(serde_json::from_slice::<ShardGrants>(&serialized).unwrap(), *bank.ledger.grants());
     let (before, records) = (bank.ledger.state_digest(), bank.ledger.shard().book().tail().next_number());
-    let replayed = bank.access.next_grants_update(0).unwrap();
-    assert!(replayed.is_last && replayed.is_closed);
+    let replayed = bank.access_control.next_grants_update(0).unwrap();
+    assert!(replayed.includes_all_changes && replayed.are_grants_enforced);
     bank.apply(kind::REPLACE_GRANTS, &serde_json::to_vec(&replayed).unwrap());
     assert_eq!(
         (bank.ledger.state_digest(), bank.ledger.shard().book().tail().next_number()),
@@ -223,13 +235,20 @@ fn shard_authorizes_by_grants_at_its_log_position() {
 /// Sets up a teller with two names who may move 500 alone and 1,000 per day, and a supervisor without limits.
 fn with_limited_teller(behaviour: u16) -> GrantsFixture {
     let mut bank = GrantsFixture::with_behaviour(behaviour);
-    let scope = Scope { ledgers: [156].into(), up_to: Some(500), per_day: Some(1_000), ..Scope::default() };
+    let scope = Scope {
+        ledgers: [156].into(),
+        amount_limit: Some(500),
+        daily_limit: Some(1_000),
+        ..Scope::default()
+    };
     bank.grant_role("clerk", Role::Teller, scope.clone());
     let (principal, person) = (parse_principal("desk"), Some(parse_principal("clerk")));
     bank.change_access(AccessCommand::Grant { principal, role: Role::Teller, scope, person });
     bank.grant_role("chief", Role::Teller, Scope::default());
     bank.grant_role("li", Role::LoanOfficer, Scope::default());
-    bank.access.apply_change(AccessChange::Close { by: parse_principal("sun"), at: 2 }).unwrap();
+    bank.access_control
+        .apply_change(AccessChange::EnforceGrants { by: parse_principal("sun"), at: 2 })
+        .unwrap();
     bank.sync_grants();
     bank
 }
@@ -303,7 +322,7 @@ fn posting_a_reservation_counts_against_the_poster() {
         let mut end_chain = |chain: &[Transfer; 2], flags| {
             let id = bank.next_sample_transfer(0).id;
             // Each event of the chain takes the next id.
-            bank.transfers += 1;
+            bank.last_transfer_id += 1;
             let end = ChainEnd { id, pending_id: chain[0].id, flags, ..ChainEnd::default() };
             parse_rejection(&bank.submit("person/clerk", 0, (book::END_CHAINS, end.as_bytes())))
         };
@@ -502,7 +521,9 @@ fn limit_changes_need_currency_scope_but_state_changes_do_not() {
 #[test]
 fn ledger_initiated_payments_need_no_role() {
     let mut bank = GrantsFixture::open();
-    bank.access.apply_change(AccessChange::Close { by: parse_principal("sun"), at: 2 }).unwrap();
+    bank.access_control
+        .apply_change(AccessChange::EnforceGrants { by: parse_principal("sun"), at: 2 })
+        .unwrap();
     bank.sync_grants();
     let payment = Transfer {
         id: TransferId::new(1),

@@ -16,7 +16,9 @@ use CustomerCondition::{
     AccountClosed, AtBalanceMax, AtDayMax, AtOwedMax, AtTotalMax, Blocked, CustomerClosed, Deceased, Dormant,
     Empty, Held, MonthClosed,
 };
-use OperationKind::{Borrows, Pays, Receives, Repays, Resolves};
+use OperationKind::{
+    IncomingPayment, LoanDisbursement, LoanRepayment, OutgoingPayment, PostOrVoidReservation,
+};
 use fixture::{EXCHANGE_DOLLAR_AMOUNT, OPERATION_AMOUNT, ObservedState, OperationFixture};
 
 mod backdated;
@@ -50,76 +52,76 @@ macro_rules! acts {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum OperationKind {
     /// Anna initiates an outgoing payment now, so her state and limits are checked.
-    Pays,
+    OutgoingPayment,
     /// She receives money from another party.
-    Receives,
+    IncomingPayment,
     /// A previously authorised reservation is posted or released.
-    Resolves,
+    PostOrVoidReservation,
     /// The bank reverses an earlier operation on its own authority.
-    Reverses,
+    Reversal,
     /// She receives loan funds.
-    Borrows,
+    LoanDisbursement,
     /// She repays a loan, which is an existing obligation.
-    Repays,
+    LoanRepayment,
     /// No money moves.
     NonMonetary,
 }
 
 acts! {
     /// Anna pays the shop.
-    Pay: Pays,
+    Pay: OutgoingPayment,
     /// She moves money to her other account.
-    MoveOwn: Pays,
+    MoveToOwnAccount: OutgoingPayment,
     /// She withdraws cash from the bank's own account.
-    Withdraw: Pays,
+    Withdraw: OutgoingPayment,
     /// She buys dollars from the bank: two transfers that form one operation.
-    Exchange: Pays,
+    Exchange: OutgoingPayment,
     /// She reserves money for the shop.
-    Reserve: Pays,
+    Reserve: OutgoingPayment,
     /// She buys part of the receivable that the mill owes the shop.
-    BuyPart: Pays,
+    BuyClaimPart: OutgoingPayment,
     /// She repays loan instalments that are due next year.
-    RepayAhead: Pays,
+    RepayAhead: OutgoingPayment,
     /// The bank pays her.
-    PaidByBank: Receives,
+    PaidByBank: IncomingPayment,
     /// The shop pays her.
-    PaidByShop: Receives,
+    PaidByShop: IncomingPayment,
     /// The bank buys part of the receivable that the mill owes her.
-    SellPart: Receives,
+    SellClaimPart: IncomingPayment,
     /// The bank opens a third account for her, with a balance.
-    OpenWithBalance: Receives,
+    OpenWithBalance: IncomingPayment,
     /// Her reservation is posted.
-    Post: Resolves,
+    Post: PostOrVoidReservation,
     /// Her reservation is posted together with its entire chain.
-    PostChain: Resolves,
+    PostChain: PostOrVoidReservation,
     /// Her reservation is voided.
-    Void: Resolves,
+    Void: PostOrVoidReservation,
     /// Her reservation expires.
-    Lapse: Resolves,
+    ExpireReservation: PostOrVoidReservation,
     /// Her payment to the shop is reversed.
-    TakeBackPayment: Reverses,
+    ReversePayment: Reversal,
     /// Her purchase of part of a receivable is reversed, and the part returns to the shop.
-    TakeBackPurchase: Reverses,
+    ReversePurchase: Reversal,
     /// Her sale of part of a receivable is reversed, and the part returns to her.
-    TakeBackSale: Reverses,
+    ReverseSale: Reversal,
     /// A repayment is reversed.
-    TakeBackRepayment: Reverses,
-    Lend: Borrows,
+    ReverseRepayment: Reversal,
+    Disburse: LoanDisbursement,
     /// A loan backdated to last December.
-    LendLate: Borrows,
+    DisburseBackdated: LoanDisbursement,
     /// Her bank charges a repayment back.
-    ChargeBack: Borrows,
+    ChargeBack: LoanDisbursement,
     /// Her overpayment is refunded.
-    Refund: Borrows,
-    Repay: Repays,
+    Refund: LoanDisbursement,
+    Repay: LoanRepayment,
     /// A repayment backdated to last December, before the latest event.
-    RepayLate: Repays,
-    Prepay: Repays,
+    RepayBackdated: LoanRepayment,
+    Prepay: LoanRepayment,
     /// A recovery on a loan that was written off.
-    Recover: Repays,
+    Recover: LoanRepayment,
     /// A negotiated settlement, of which she pays the agreed part.
-    SettleLoan: Repays,
-    OpenLine: NonMonetary,
+    SettleLoan: LoanRepayment,
+    OpenCreditLine: NonMonetary,
     Charge: NonMonetary,
     Waive: NonMonetary,
     Reschedule: NonMonetary,
@@ -151,7 +153,7 @@ acts! {
     /// Anna confirms a receivable that she owes the shop.
     ConfirmClaim: NonMonetary,
     /// She assigns part of the receivable that the mill owes her.
-    PassPart: NonMonetary,
+    TransferClaimPart: NonMonetary,
 }
 
 /// Anna's state at the time of the operation. Her earlier reservations and payments were allowed when they
@@ -222,12 +224,12 @@ enum ShardTopology {
 #[derive(Debug)]
 struct ExpectedStatusRule {
     /// The conditions to which the row applies. Empty means all.
-    when: &'static [CustomerCondition],
-    kinds: &'static [OperationKind],
+    customer_conditions: &'static [CustomerCondition],
+    operation_kinds: &'static [OperationKind],
     operations: &'static [CustomerAction],
     status: &'static str,
     /// The expected status if the shop and Anna are on different shards.
-    cross_shard: &'static str,
+    cross_shard_status: &'static str,
     reason: &'static str,
 }
 
@@ -235,27 +237,41 @@ type CustomerConditions = &'static [CustomerCondition];
 
 /// Creates a row for all operations of the given kinds.
 const fn rule_for_kinds(
-    when: CustomerConditions,
-    kinds: &'static [OperationKind],
+    customer_conditions: CustomerConditions,
+    operation_kinds: &'static [OperationKind],
     status: &'static str,
     reason: &'static str,
 ) -> ExpectedStatusRule {
-    ExpectedStatusRule { when, kinds, operations: &[], status, cross_shard: status, reason }
+    ExpectedStatusRule {
+        customer_conditions,
+        operation_kinds,
+        operations: &[],
+        status,
+        cross_shard_status: status,
+        reason,
+    }
 }
 
 /// Creates a row for specific operations. Such exceptions must precede the row for their kind.
 const fn rule_for_actions(
-    when: CustomerConditions,
+    customer_conditions: CustomerConditions,
     operations: &'static [CustomerAction],
     status: &'static str,
     reason: &'static str,
 ) -> ExpectedStatusRule {
-    ExpectedStatusRule { when, kinds: &[], operations, status, cross_shard: status, reason }
+    ExpectedStatusRule {
+        customer_conditions,
+        operation_kinds: &[],
+        operations,
+        status,
+        cross_shard_status: status,
+        reason,
+    }
 }
 
 impl ExpectedStatusRule {
     const fn with_cross_shard_status(self, status: &'static str) -> Self {
-        Self { cross_shard: status, ..self }
+        Self { cross_shard_status: status, ..self }
     }
 }
 
@@ -276,47 +292,52 @@ const EXPECTED_STATUS_RULES: &[ExpectedStatusRule] = &[
     ),
     rule_for_actions(
         &[AtDayMax, AtOwedMax],
-        &[CustomerAction::MoveOwn],
+        &[CustomerAction::MoveToOwnAccount],
         "created",
         "transfers between her own accounts are exempt",
     ),
     rule_for_actions(
         &[CustomerClosed],
-        &[CustomerAction::BuyPart],
+        &[CustomerAction::BuyClaimPart],
         "customer_is_closed",
         "a closed customer cannot start anything new",
     )
     .with_cross_shard_status("exceeds_credits"),
-    rule_for_kinds(&[CustomerClosed, Empty], &[Pays], "exceeds_credits", "she has no funds"),
+    rule_for_kinds(&[CustomerClosed, Empty], &[OutgoingPayment], "exceeds_credits", "she has no funds"),
     rule_for_kinds(
         &[AccountClosed],
-        &[Pays],
+        &[OutgoingPayment],
         "debit_account_already_closed",
         "a closed account accepts only the void of its closing transfer",
     ),
     rule_for_kinds(
         &[Dormant],
-        &[Pays],
+        &[OutgoingPayment],
         "debit_account_is_dormant",
         "a dormant account can receive but not pay",
     ),
     rule_for_kinds(
         &[Blocked, Deceased],
-        &[Pays],
+        &[OutgoingPayment],
         "customer_may_not_pay",
         "a blocked or deceased customer can receive but not pay",
     ),
-    rule_for_kinds(&[Held], &[Pays], "exceeds_holds", "held funds cannot be moved"),
-    rule_for_kinds(&[AtDayMax], &[Pays], "exceeds_customer_day_max", "limits count her payments to others"),
+    rule_for_kinds(&[Held], &[OutgoingPayment], "exceeds_holds", "held funds cannot be moved"),
+    rule_for_kinds(
+        &[AtDayMax],
+        &[OutgoingPayment],
+        "exceeds_customer_day_max",
+        "limits count her payments to others",
+    ),
     rule_for_kinds(
         &[AtOwedMax],
-        &[Pays],
+        &[OutgoingPayment],
         "exceeds_customer_owed_max",
         "limits count her debt on all accounts and loans",
     ),
     rule_for_kinds(
         &[AtTotalMax],
-        &[Pays],
+        &[OutgoingPayment],
         "exceeds_total_max",
         "a spending rule covers all payments from the account",
     ),
@@ -328,19 +349,19 @@ const EXPECTED_STATUS_RULES: &[ExpectedStatusRule] = &[
     ),
     rule_for_kinds(
         &[AccountClosed],
-        &[Receives],
+        &[IncomingPayment],
         "credit_account_already_closed",
         "a closed account accepts only the void of its closing transfer",
     ),
     rule_for_kinds(
         &[CustomerClosed],
-        &[Receives],
+        &[IncomingPayment],
         "customer_is_closed",
         "a closed customer cannot receive payments either",
     ),
     rule_for_kinds(
         &[AtBalanceMax],
-        &[Receives],
+        &[IncomingPayment],
         "exceeds_customer_balance_max",
         "her combined balance is capped",
     ),
@@ -348,21 +369,21 @@ const EXPECTED_STATUS_RULES: &[ExpectedStatusRule] = &[
     // account.
     rule_for_actions(
         &[Dormant],
-        &[CustomerAction::SellPart, CustomerAction::PassPart],
+        &[CustomerAction::SellClaimPart, CustomerAction::TransferClaimPart],
         "debit_account_is_dormant",
         "a dormant account can receive but not pay",
     )
     .with_cross_shard_status("created"),
     rule_for_actions(
         &[Blocked, Deceased],
-        &[CustomerAction::SellPart, CustomerAction::PassPart],
+        &[CustomerAction::SellClaimPart, CustomerAction::TransferClaimPart],
         "customer_may_not_pay",
         "a customer who may not pay may not assign a receivable",
     )
     .with_cross_shard_status("created"),
     rule_for_actions(
         &[Held],
-        &[CustomerAction::SellPart, CustomerAction::PassPart],
+        &[CustomerAction::SellClaimPart, CustomerAction::TransferClaimPart],
         "exceeds_holds",
         "all of her assets are held",
     )
@@ -377,57 +398,57 @@ const EXPECTED_STATUS_RULES: &[ExpectedStatusRule] = &[
     // Reversals are not blocked by limits, rules, holds or customer states.
     rule_for_actions(
         &[AccountClosed],
-        &[CustomerAction::TakeBackPayment, CustomerAction::TakeBackPurchase],
+        &[CustomerAction::ReversePayment, CustomerAction::ReversePurchase],
         "credit_account_already_closed",
         "only a closed account or insufficient funds block a reversal",
     ),
     rule_for_actions(
         &[AccountClosed],
-        &[CustomerAction::TakeBackSale],
+        &[CustomerAction::ReverseSale],
         "debit_account_already_closed",
         "only a closed account or insufficient funds block a reversal",
     ),
     rule_for_actions(
         &[Empty],
-        &[CustomerAction::TakeBackSale],
+        &[CustomerAction::ReverseSale],
         "exceeds_credits",
         "only a closed account or insufficient funds block a reversal",
     ),
     rule_for_actions(
         &[CustomerClosed],
-        &[CustomerAction::TakeBackPayment],
+        &[CustomerAction::ReversePayment],
         "customer_is_closed",
         "a closed customer cannot receive payments either",
     ),
     // Loans.
     rule_for_actions(
         &[MonthClosed],
-        &[CustomerAction::LendLate, CustomerAction::RepayLate, CustomerAction::EnterLate],
+        &[CustomerAction::DisburseBackdated, CustomerAction::RepayBackdated, CustomerAction::EnterLate],
         "period_is_closed",
         "nothing can be backdated into a closed month",
     ),
     rule_for_actions(
         &[AccountClosed],
-        &[CustomerAction::OpenLine, CustomerAction::TakeBackRepayment],
+        &[CustomerAction::OpenCreditLine, CustomerAction::ReverseRepayment],
         "account_already_closed",
         "a closed account accepts only the void of its closing transfer",
     ),
     rule_for_kinds(
         &[AccountClosed],
-        &[Borrows, Repays],
+        &[LoanDisbursement, LoanRepayment],
         "account_already_closed",
         "a closed account accepts only the void of its closing transfer",
     ),
-    rule_for_kinds(&[CustomerClosed, Empty], &[Repays], "exceeds_credits", "she has no funds"),
+    rule_for_kinds(&[CustomerClosed, Empty], &[LoanRepayment], "exceeds_credits", "she has no funds"),
     rule_for_actions(
         &[CustomerClosed, Blocked, Deceased],
-        &[CustomerAction::Lend, CustomerAction::LendLate, CustomerAction::OpenLine],
+        &[CustomerAction::Disburse, CustomerAction::DisburseBackdated, CustomerAction::OpenCreditLine],
         "customer_may_not_borrow",
         "a blocked, deceased or closed customer cannot borrow",
     ),
     rule_for_actions(
         &[AtOwedMax],
-        &[CustomerAction::Lend, CustomerAction::LendLate],
+        &[CustomerAction::Disburse, CustomerAction::DisburseBackdated],
         "exceeds_customer_owed_max",
         "limits count her debt on all accounts and loans",
     ),
@@ -523,12 +544,14 @@ fn expected_status_and_rule(
         return ("pending_transfer_not_found", "chains cannot span shards");
     }
     let applies = |rule: &&ExpectedStatusRule| {
-        let condition_matches = rule.when.is_empty() || rule.when.contains(&condition);
-        condition_matches && (rule.kinds.contains(&operation.kind()) || rule.operations.contains(&operation))
+        let condition_matches =
+            rule.customer_conditions.is_empty() || rule.customer_conditions.contains(&condition);
+        condition_matches
+            && (rule.operation_kinds.contains(&operation.kind()) || rule.operations.contains(&operation))
     };
     let rule = EXPECTED_STATUS_RULES.iter().find(applies);
     rule.map_or(("created", "no rule blocks it"), |rule| {
-        (if topology == ShardTopology::OneBook { rule.status } else { rule.cross_shard }, rule.reason)
+        (if topology == ShardTopology::OneBook { rule.status } else { rule.cross_shard_status }, rule.reason)
     })
 }
 
@@ -538,87 +561,90 @@ fn expected_status_and_rule(
 fn expected_changes(operation: CustomerAction, condition: CustomerCondition) -> ObservedState {
     const SIGNED_AMOUNT: i128 = OPERATION_AMOUNT.cast_signed();
     const RECEIVABLE_AMOUNT: i128 = 1_000;
+    const USD: i128 = EXCHANGE_DOLLAR_AMOUNT.cast_signed();
     let none = ObservedState::default();
-    let payment =
-        ObservedState { anna: -SIGNED_AMOUNT, used: SIGNED_AMOUNT, spent: (SIGNED_AMOUNT, 1), ..none };
+    let payment = ObservedState {
+        customer_balance: -SIGNED_AMOUNT,
+        payments_this_year: SIGNED_AMOUNT,
+        spending_rule_usage: (SIGNED_AMOUNT, 1),
+        ..none
+    };
     let spent_reversal = if condition == AtTotalMax { (0, 0) } else { (-SIGNED_AMOUNT, -1) };
+    let unspent =
+        ObservedState { payments_this_year: -SIGNED_AMOUNT, spending_rule_usage: spent_reversal, ..none };
+    let reversal = ObservedState { customer_balance: SIGNED_AMOUNT, shop_balance: -SIGNED_AMOUNT, ..unspent };
     match operation {
-        CustomerAction::Pay => ObservedState { shop: SIGNED_AMOUNT, ..payment },
-        CustomerAction::MoveOwn => {
-            ObservedState { anna: -SIGNED_AMOUNT, second: SIGNED_AMOUNT, spent: (SIGNED_AMOUNT, 1), ..none }
-        }
-        CustomerAction::Withdraw => ObservedState { bank: SIGNED_AMOUNT, ..payment },
-        CustomerAction::Exchange => ObservedState {
-            anna: -SIGNED_AMOUNT,
-            bank: SIGNED_AMOUNT,
-            usd_balance: EXCHANGE_DOLLAR_AMOUNT.cast_signed(),
-            used: SIGNED_AMOUNT,
-            spent: (SIGNED_AMOUNT, 1),
+        CustomerAction::Pay => ObservedState { shop_balance: SIGNED_AMOUNT, ..payment },
+        CustomerAction::MoveToOwnAccount => ObservedState {
+            customer_balance: -SIGNED_AMOUNT,
+            second_account_balance: SIGNED_AMOUNT,
+            spending_rule_usage: (SIGNED_AMOUNT, 1),
             ..none
         },
+        CustomerAction::Withdraw => ObservedState { bank_balance: SIGNED_AMOUNT, ..payment },
+        CustomerAction::Exchange => {
+            ObservedState { bank_balance: SIGNED_AMOUNT, usd_balance: USD, ..payment }
+        }
         CustomerAction::Reserve => {
-            ObservedState { reserved: SIGNED_AMOUNT, used: SIGNED_AMOUNT, spent: (SIGNED_AMOUNT, 1), ..none }
+            ObservedState { customer_balance: 0, reserved_amount: SIGNED_AMOUNT, ..payment }
         }
-        CustomerAction::BuyPart => ObservedState {
-            anna: -SIGNED_AMOUNT,
-            shop: SIGNED_AMOUNT,
-            used: SIGNED_AMOUNT,
-            spent: (SIGNED_AMOUNT, 1),
-            parts: SIGNED_AMOUNT,
-            ..none
-        },
-        CustomerAction::RepayAhead => {
-            ObservedState { anna: -SIGNED_AMOUNT, used: SIGNED_AMOUNT, spent: (SIGNED_AMOUNT, 1), ..none }
+        CustomerAction::BuyClaimPart => {
+            ObservedState { shop_balance: SIGNED_AMOUNT, receivable_parts_total: SIGNED_AMOUNT, ..payment }
         }
+        CustomerAction::RepayAhead => payment,
         // A commitment counts when it is made, not when it falls due.
-        CustomerAction::ConfirmClaim => {
-            ObservedState { used: RECEIVABLE_AMOUNT, spent: (RECEIVABLE_AMOUNT, 1), ..none }
+        CustomerAction::ConfirmClaim => ObservedState {
+            payments_this_year: RECEIVABLE_AMOUNT,
+            spending_rule_usage: (RECEIVABLE_AMOUNT, 1),
+            ..none
+        },
+        CustomerAction::PaidByBank => {
+            ObservedState { customer_balance: SIGNED_AMOUNT, bank_balance: -SIGNED_AMOUNT, ..none }
         }
-        CustomerAction::PaidByBank => ObservedState { anna: SIGNED_AMOUNT, bank: -SIGNED_AMOUNT, ..none },
-        CustomerAction::PaidByShop => ObservedState { anna: SIGNED_AMOUNT, shop: -SIGNED_AMOUNT, ..none },
-        CustomerAction::SellPart => {
-            ObservedState { anna: SIGNED_AMOUNT, bank: -SIGNED_AMOUNT, parts: -SIGNED_AMOUNT, ..none }
+        CustomerAction::PaidByShop => {
+            ObservedState { customer_balance: SIGNED_AMOUNT, shop_balance: -SIGNED_AMOUNT, ..none }
         }
+        CustomerAction::SellClaimPart => ObservedState {
+            customer_balance: SIGNED_AMOUNT,
+            bank_balance: -SIGNED_AMOUNT,
+            receivable_parts_total: -SIGNED_AMOUNT,
+            ..none
+        },
         CustomerAction::OpenWithBalance | CustomerAction::EnterLate => {
-            ObservedState { bank: -SIGNED_AMOUNT, ..none }
+            ObservedState { bank_balance: -SIGNED_AMOUNT, ..none }
         }
-        CustomerAction::Post | CustomerAction::PostChain => {
-            ObservedState { anna: -SIGNED_AMOUNT, shop: SIGNED_AMOUNT, reserved: -SIGNED_AMOUNT, ..none }
-        }
-        CustomerAction::Void | CustomerAction::Lapse => {
-            ObservedState { reserved: -SIGNED_AMOUNT, used: -SIGNED_AMOUNT, spent: spent_reversal, ..none }
-        }
-        CustomerAction::TakeBackPayment => ObservedState {
-            anna: SIGNED_AMOUNT,
-            shop: -SIGNED_AMOUNT,
-            used: -SIGNED_AMOUNT,
-            spent: spent_reversal,
+        CustomerAction::Post | CustomerAction::PostChain => ObservedState {
+            customer_balance: -SIGNED_AMOUNT,
+            shop_balance: SIGNED_AMOUNT,
+            reserved_amount: -SIGNED_AMOUNT,
             ..none
         },
-        CustomerAction::TakeBackPurchase => ObservedState {
-            anna: SIGNED_AMOUNT,
-            shop: -SIGNED_AMOUNT,
-            used: -SIGNED_AMOUNT,
-            spent: spent_reversal,
-            parts: -SIGNED_AMOUNT,
+        CustomerAction::Void | CustomerAction::ExpireReservation => {
+            ObservedState { reserved_amount: -SIGNED_AMOUNT, ..unspent }
+        }
+        CustomerAction::ReversePayment => reversal,
+        CustomerAction::ReversePurchase => {
+            ObservedState { receivable_parts_total: -SIGNED_AMOUNT, ..reversal }
+        }
+        CustomerAction::ReverseSale => ObservedState {
+            customer_balance: -SIGNED_AMOUNT,
+            bank_balance: SIGNED_AMOUNT,
+            receivable_parts_total: SIGNED_AMOUNT,
             ..none
         },
-        CustomerAction::TakeBackSale => {
-            ObservedState { anna: -SIGNED_AMOUNT, bank: SIGNED_AMOUNT, parts: SIGNED_AMOUNT, ..none }
-        }
         // Disbursements and repayments that are due do not count towards limits.
-        CustomerAction::Lend
-        | CustomerAction::LendLate
+        CustomerAction::Disburse
+        | CustomerAction::DisburseBackdated
         | CustomerAction::ChargeBack
         | CustomerAction::Refund
-        | CustomerAction::TakeBackRepayment => ObservedState { anna: SIGNED_AMOUNT, ..none },
+        | CustomerAction::ReverseRepayment => ObservedState { customer_balance: SIGNED_AMOUNT, ..none },
         CustomerAction::Repay
-        | CustomerAction::RepayLate
+        | CustomerAction::RepayBackdated
         | CustomerAction::Prepay
         | CustomerAction::Recover
-        | CustomerAction::SettleLoan => ObservedState { anna: -SIGNED_AMOUNT, ..none },
-        CustomerAction::PassPart => ObservedState { parts: -SIGNED_AMOUNT, ..none },
-        CustomerAction::OpenLine
+        | CustomerAction::SettleLoan => ObservedState { customer_balance: -SIGNED_AMOUNT, ..none },
+        CustomerAction::TransferClaimPart => ObservedState { receivable_parts_total: -SIGNED_AMOUNT, ..none },
+        CustomerAction::OpenCreditLine
         | CustomerAction::Charge
         | CustomerAction::Waive
         | CustomerAction::Reschedule
@@ -677,14 +703,15 @@ fn check_expected_status_table(topology: ShardTopology, anna_moves: bool) {
             let retry_status = cluster.execute(operation);
             // Setting a limit is declarative and always succeeds. In the dollar case, other limits were set
             // in between to read her state.
-            let is_repeatable = matches!(operation, CustomerAction::Lapse | CustomerAction::SetLimit)
-                || operation == CustomerAction::SetCustomer
-                    && condition == CustomerCondition::LimitsInDollars;
+            let is_repeatable =
+                matches!(operation, CustomerAction::ExpireReservation | CustomerAction::SetLimit)
+                    || operation == CustomerAction::SetCustomer
+                        && condition == CustomerCondition::LimitsInDollars;
             assert!(retry_status != "created" || is_repeatable, "{cell}, again");
             assert_eq!(cluster.observe_in_yuan(condition), after, "{cell}, retry: {retry_status}");
 
             if succeeded && condition != AccountClosed && cluster.reverse_operation(operation, &cell) {
-                let residual = if operation.kind() == Resolves {
+                let residual = if operation.kind() == PostOrVoidReservation {
                     expected_changes(CustomerAction::Void, condition)
                 } else {
                     ObservedState::default()

@@ -1,6 +1,6 @@
 //! Reads complete open transfers from the table and the book's reservations.
 
-use super::payments::PaymentRow;
+use super::payments::CrossShardPaymentRow;
 use super::{CrossShardTable, CrossShardTransfer, PAGE_HEADER_BYTES, TRANSFERS_PER_PAGE};
 use crate::shard::cross_shard_transfer::ranges::AcceptedRange;
 use crate::shard::cross_shard_transfer::steps::LegDecision;
@@ -33,7 +33,7 @@ impl<'a> OpenTransfers<'a> {
 
     /// Returns whether the book has the reservation of every undecided payment. The other methods require it.
     pub fn has_all_reservations(self) -> bool {
-        self.table.payments.after(0).all(|row| {
+        self.table.undecided_payments.after(0).all(|row| {
             let reservation = self.book.pendings().get(row.id);
             reservation
                 .is_some_and(|pending| !pending.is_recorded() && pending.transfer.timestamp == row.timestamp)
@@ -41,7 +41,7 @@ impl<'a> OpenTransfers<'a> {
     }
 
     #[inline]
-    fn complete_payment(self, row: &PaymentRow) -> CrossShardTransfer {
+    fn complete_payment(self, row: &CrossShardPaymentRow) -> CrossShardTransfer {
         row.with_reservation(
             &self.book.pendings().get(row.id).expect("an undecided payment is reserved").transfer,
         )
@@ -51,14 +51,19 @@ impl<'a> OpenTransfers<'a> {
     pub fn get(self, id: TransferId) -> Option<CrossShardTransfer> {
         let reservation = self.book.pendings().get(id).filter(|pending| !pending.is_recorded());
         let payment = reservation.and_then(|pending| {
-            Some(self.table.payments.get(pending.transfer.timestamp)?.with_reservation(&pending.transfer))
+            Some(
+                self.table
+                    .undecided_payments
+                    .get(pending.transfer.timestamp)?
+                    .with_reservation(&pending.transfer),
+            )
         });
-        payment.or_else(|| Some(self.table.row(self.table.find_row_number(id)?)?.entry))
+        payment.or_else(|| Some(self.table.row(self.table.find_row_number(id)?)?.transfer))
     }
 
     fn unordered(self) -> impl Iterator<Item = CrossShardTransfer> {
-        let payments = self.table.payments.after(0).map(move |row| self.complete_payment(row));
-        self.table.rows.iter().flatten().map(|row| row.entry).chain(payments)
+        let payments = self.table.undecided_payments.after(0).map(move |row| self.complete_payment(row));
+        self.table.rows.iter().flatten().map(|row| row.transfer).chain(payments)
     }
 
     /// Iterates over all open transfers in id order.
@@ -89,21 +94,24 @@ impl<'a> OpenTransfers<'a> {
     /// with their sequence numbers.
     pub fn due_after(self, sequence: u64) -> impl Iterator<Item = (u64, CrossShardTransfer)> {
         let table = self.table;
-        let queued = table.due.range(table.due.partition_point(|(queued, _)| *queued <= sequence)..);
-        let rows =
-            queued.filter_map(|(sequence, slot)| table.row(*slot).filter(|row| row.sequence == *sequence));
-        let (mut rows, mut payments) = (rows.peekable(), table.payments.after(sequence).peekable());
+        let queued =
+            table.step_queue.range(table.step_queue.partition_point(|(queued, _)| *queued <= sequence)..);
+        let rows = queued.filter_map(|(sequence, slot)| {
+            table.row(*slot).filter(|row| row.step_queue_sequence == *sequence)
+        });
+        let (mut rows, mut payments) = (rows.peekable(), table.undecided_payments.after(sequence).peekable());
         std::iter::from_fn(move || {
-            let next_row = rows.peek().map_or(u64::MAX, |row| row.sequence);
-            let payment = payments.next_if(|payment| payment.sequence < next_row);
-            let payment = payment.map(|payment| (payment.sequence, self.complete_payment(payment)));
-            payment.or_else(|| rows.next().map(|row| (row.sequence, row.entry)))
+            let next_row = rows.peek().map_or(u64::MAX, |row| row.step_queue_sequence);
+            let payment = payments.next_if(|payment| payment.step_queue_sequence < next_row);
+            let payment =
+                payment.map(|payment| (payment.step_queue_sequence, self.complete_payment(payment)));
+            payment.or_else(|| rows.next().map(|row| (row.step_queue_sequence, row.transfer)))
         })
     }
 
     /// Returns the decisions that ranges stand for. Payments that are already decided are left out.
     pub fn expand_ranges(self, ranges: &[AcceptedRange]) -> Vec<LegDecision> {
-        let rows = ranges.iter().flat_map(|range| self.table.payments.within(*range));
+        let rows = ranges.iter().flat_map(|range| self.table.undecided_payments.within(*range));
         let payments = rows.map(|row| self.complete_payment(row).transfer);
         payments
             .map(|payment| LegDecision::new(payment.id, CreateTransferStatus::Created, payment.amount))
@@ -112,7 +120,7 @@ impl<'a> OpenTransfers<'a> {
 
     /// Returns the ids that were [marked](CrossShardTable::mark_contested), in ascending order.
     pub fn contested_ids(self) -> Vec<TransferId> {
-        self.matching_transfers(|entry| entry.contested != 0).map(|entry| entry.transfer.id).collect()
+        self.matching_transfers(|entry| entry.has_id_conflict != 0).map(|entry| entry.transfer.id).collect()
     }
 
     /// Serialises the transfers as checkpoint pages.

@@ -2,12 +2,15 @@
 
 use super::*;
 use crate::peer_request::cut::{CutRequest, InFlightTransfer};
-use crate::shard::books::cut::CutContent;
+use crate::shard::books::cut::ConsistentReadContent;
 
 /// Returns the first shard's only transfer in flight, and the second shard's clock.
 fn in_flight_and_target_clock(environment: &CrossShardFixture) -> (InFlightTransfer, u64) {
-    let part =
-        |shard| environment.shard_books(shard).state_at_cut(&CutRequest::default(), CutContent::Totals);
+    let part = |shard| {
+        environment
+            .shard_books(shard)
+            .state_at_cut(&CutRequest::default(), ConsistentReadContent::LedgerTotals)
+    };
     (part(1).unwrap().in_flight[0], part(2).unwrap().clock)
 }
 

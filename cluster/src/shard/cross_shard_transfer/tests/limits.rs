@@ -21,7 +21,7 @@ fn backpressure_applies_only_to_new_transfers_to_a_congested_shard() {
     }
     assert_eq!(admitted(&table), [false, true, true, true]);
     let first = TransferId::new(1);
-    table.advance_stage(first, CrossShardStage::Reserved, Amount::ZERO);
+    table.advance_stage(first, CrossShardStage::ReservedOnBothShards, Amount::ZERO);
     assert_eq!(admitted(&table), [true; 4], "a reservation does not count");
     table.advance_stage(first, CrossShardStage::Posting, Amount::new(1));
     assert_eq!(admitted(&table), [false, true, true, true], "its post waits for the target again");

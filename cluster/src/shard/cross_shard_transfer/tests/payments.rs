@@ -99,7 +99,7 @@ fn rejection_by_payee_shard_is_final_and_moves_nothing() {
         );
         // A late step has no effect, and the target shard repeats its decision.
         let late = environment.apply(1, kind::DECIDE_ON_SOURCE, &decisions);
-        assert_eq!(steps::decode_step_results(&late).unwrap()[0].1, EventDisposition::Known);
+        assert_eq!(steps::decode_step_results(&late).unwrap()[0].1, EventDisposition::AlreadyDecided);
         let sent = with_flags(TransferFlags::TO_OTHER_SHARD, transfer);
         let response = environment.apply(2, kind::APPLY_LEG_ON_TARGET, &steps::encode_step((1, 2), &[sent]));
         assert_eq!(response, decisions);

@@ -27,8 +27,8 @@ fn send_payments(
     }
     let due = fixture.shard_books(1).due_transfers_after(0, usize::MAX);
     let decide = |(_, open): (u64, CrossShardTransfer)| {
-        let legs = steps::encode_step((1, open.target), &[open.transfer]);
-        let response = fixture.apply(open.target, kind::APPLY_LEG_ON_TARGET, &legs);
+        let legs = steps::encode_step((1, open.target_shard), &[open.transfer]);
+        let response = fixture.apply(open.target_shard, kind::APPLY_LEG_ON_TARGET, &legs);
         (open, steps::copy_unaligned_records(&response).unwrap()[0])
     };
     due.into_iter().map(decide).collect()
@@ -67,7 +67,7 @@ proptest! {
             prop_assert!(restored.has_all_reservations() && restored.by_id().eq(table.by_id()));
             let sequences: Vec<u64> = restored.due_after(0).map(|(sequence, _)| sequence).collect();
             prop_assert!(sequences.is_sorted() && sequences.len() == table.due_len());
-            let undecided = accepted.iter().filter(|decision| table.get(decision.id).is_some());
+            let undecided = accepted.iter().filter(|decision| table.get(decision.transfer_id).is_some());
             prop_assert!(undecided.eq(&table.expand_ranges(&ranges)));
             prop_assert_eq!(restored.expand_ranges(&ranges), table.expand_ranges(&ranges));
             with_ranges.apply(1, kind::ACCEPT_RANGES_ON_SOURCE, ranges.as_bytes());
@@ -92,5 +92,5 @@ fn repeated_range_ignores_a_later_payment() {
     fixture.apply(1, kind::ACCEPT_RANGES_ON_SOURCE, ranges.as_bytes());
     let open: Vec<TransferId> =
         fixture.shard_books(1).cross_shard_transfers().by_id().map(|open| open.transfer.id).collect();
-    assert_eq!(open, [later.id, decided[1].1.id]);
+    assert_eq!(open, [later.id, decided[1].1.transfer_id]);
 }

@@ -20,14 +20,14 @@ pub(crate) struct PrimarySiteEntries {
     /// The entries, in the order of the followed log.
     pub(crate) entries: Vec<EntryBatch>,
     /// Whether the followed log ends after them.
-    pub(crate) is_end: bool,
+    pub(crate) is_end_of_log: bool,
 }
 
 impl PrimarySiteEntries {
     /// Encodes the entries for sending to the leader.
     pub(crate) fn encode(&self) -> Bytes {
         let mut bytes = BytesMut::new();
-        bytes.put_u8(u8::from(self.is_end));
+        bytes.put_u8(u8::from(self.is_end_of_log));
         for EntryBatch { timestamp, body } in &self.entries {
             bytes.put_u64_le(*timestamp);
             bytes.put_u32_le(u32::try_from(body.len()).expect("an entry is shorter than 4 GiB"));
@@ -37,19 +37,19 @@ impl PrimarySiteEntries {
     }
 
     pub(super) fn decode(mut bytes: Bytes) -> Option<Self> {
-        let is_end = !bytes.is_empty() && bytes.get_u8() == 1;
+        let is_end_of_log = !bytes.is_empty() && bytes.get_u8() == 1;
         let mut entries = Vec::new();
         while !bytes.is_empty() {
             if bytes.len() < 12 {
                 return None;
             }
             let (timestamp, length) = (bytes.get_u64_le(), usize::try_from(bytes.get_u32_le()).ok()?);
-            if bytes.len() < length || entry_batch::entry_batch_origin(&bytes) == EntryBatchOrigin::Own {
+            if bytes.len() < length || entry_batch::entry_batch_origin(&bytes) == EntryBatchOrigin::LocalLog {
                 return None;
             }
             entries.push(EntryBatch { timestamp, body: bytes.split_to(length) });
         }
-        Some(Self { entries, is_end })
+        Some(Self { entries, is_end_of_log })
     }
 }
 
@@ -76,10 +76,10 @@ impl Proposer {
     /// Proposes entries of the primary's log. Returns the index of the last such entry that the shard has applied
     /// (0 if it follows no log), and the end position of its change feed.
     pub(crate) async fn propose_primary_site_entries(&self, request: Bytes) -> Result<Bytes, ServeError> {
-        let malformed = || ServeError::Rejected("malformed entries of the followed log".to_owned());
-        let PrimarySiteEntries { mut entries, is_end } =
+        let malformed = || ServeError::InvalidRequest("malformed entries of the followed log".to_owned());
+        let PrimarySiteEntries { mut entries, is_end_of_log } =
             PrimarySiteEntries::decode(request).ok_or_else(malformed)?;
-        if is_end {
+        if is_end_of_log {
             entries.push(EntryBatch { timestamp: self.now(), body: entry_batch::replication_end_entry() });
         }
         let group = self.group();
@@ -87,7 +87,10 @@ impl Proposer {
         let position = group.read(|machine| {
             let book = machine.shard().book();
             let (records, accounts) = (book.tail().next_number().get(), book.accounts().len() as u64);
-            (machine.followed.unwrap_or(0), FeedPosition::after(records, accounts, Timestamp::ZERO))
+            (
+                machine.primary_site_applied_index.unwrap_or(0),
+                FeedPosition::after(records, accounts, Timestamp::ZERO),
+            )
         });
         let (position, feed) = position.await?;
         Ok(Bytes::from([&position.to_le_bytes()[..], feed.to_string().as_bytes()].concat()))

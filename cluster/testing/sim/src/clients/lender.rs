@@ -22,7 +22,7 @@ const BORROWERS_PER_LENDER: u128 = 4;
 #[derive(Clone, Debug)]
 pub struct SubmittedLoanEvent {
     /// The event as sent.
-    pub order: LoanOrder,
+    pub loan_command: LoanOrder,
     /// The outcome, once received.
     pub outcome: Option<Outcome<LoanStatus>>,
 }
@@ -31,9 +31,9 @@ pub struct SubmittedLoanEvent {
 #[derive(Clone, Copy, Debug)]
 pub struct ObservedBusinessDate {
     /// The request time.
-    pub requested_ms: u64,
+    pub requested_at_ms: u64,
     /// The response time.
-    pub responded_ms: u64,
+    pub responded_at_ms: u64,
     /// The reported business date.
     pub date: BusinessDate,
 }
@@ -42,7 +42,7 @@ pub struct ObservedBusinessDate {
 struct SimLoan {
     id: LoanId,
     account: AccountId,
-    events: Vec<u128>,
+    reversible_event_ids: Vec<u128>,
 }
 
 /// A lending client.
@@ -92,7 +92,7 @@ impl Lender {
     }
 
     fn borrower(&self, number: u128) -> AccountId {
-        AccountId::new((1_000 * u128::from(self.client.number) + number) << 64 | 9)
+        AccountId::new((1_000 * u128::from(self.client.client_number) + number) << 64 | 9)
     }
 
     /// Creates the borrowers' accounts. Half of them can be overdrawn, so that some borrowers pay their
@@ -136,12 +136,12 @@ impl Lender {
     pub(super) async fn close_days(&mut self, through: i32) {
         let loans_max = u32::try_from(self.client.rng.between(1, 3)).unwrap_or(1);
         loop {
-            let requested_ms = self.client.context.trace.elapsed_ms();
+            let requested_at_ms = self.client.context.trace.elapsed_ms();
             let command = LoanCommand::DayEnd { through: BusinessDate::new(through), loans_max };
             let LoanReply::DayEnd(step) = self.submit(command).await else { return };
-            let responded_ms = self.client.context.trace.elapsed_ms();
-            let reading = ObservedBusinessDate { requested_ms, responded_ms, date: step.business_date };
-            lock_ignoring_poison(&self.client.context.history).dates.push(reading);
+            let responded_at_ms = self.client.context.trace.elapsed_ms();
+            let reading = ObservedBusinessDate { requested_at_ms, responded_at_ms, date: step.business_date };
+            lock_ignoring_poison(&self.client.context.history).observed_business_dates.push(reading);
             self.business_date = self.business_date.max(step.business_date);
             if step.is_done {
                 if step.outcome.status == LoanStatus::Created {
@@ -158,15 +158,17 @@ impl Lender {
         let commands: Vec<LoanOrder> = (0..count).map(|_| self.random_event()).collect();
         let first = {
             let mut history = lock_ignoring_poison(&self.client.context.history);
-            let first = history.loans.len();
-            history.loans.extend(
-                commands.iter().map(|order| SubmittedLoanEvent { order: order.clone(), outcome: None }),
+            let first = history.loan_events.len();
+            history.loan_events.extend(
+                commands
+                    .iter()
+                    .map(|order| SubmittedLoanEvent { loan_command: order.clone(), outcome: None }),
             );
             first
         };
         let LoanReply::Orders(outcomes) = self.submit(LoanCommand::Orders(commands)).await else { return };
         let mut history = lock_ignoring_poison(&self.client.context.history);
-        for (submitted, outcome) in history.loans[first..].iter_mut().zip(outcomes) {
+        for (submitted, outcome) in history.loan_events[first..].iter_mut().zip(outcomes) {
             submitted.outcome = Some(outcome);
         }
     }
@@ -190,7 +192,7 @@ impl Lender {
             };
             let account = self.borrower(number);
             let opening = Box::new(Opening { account_id: account, ..opening });
-            self.loans.push(SimLoan { id, account, events: Vec::new() });
+            self.loans.push(SimLoan { id, account, reversible_event_ids: Vec::new() });
             return order(id, LoanAction::Disburse(opening));
         }
         let index = rng.random_index(self.loans.len());
@@ -199,14 +201,15 @@ impl Lender {
         let operation = match rng.below(8) {
             0 => LoanAction::Prepay { account_id: loan.account, amount },
             1 => LoanAction::Charge { kind: ChargeKind::Fee, amount, due_on: self.business_date },
-            2 if !loan.events.is_empty() => {
-                let event_id = loan.events.swap_remove(rng.random_index(loan.events.len()));
+            2 if !loan.reversible_event_ids.is_empty() => {
+                let event_id =
+                    loan.reversible_event_ids.swap_remove(rng.random_index(loan.reversible_event_ids.len()));
                 LoanAction::Reverse { event_id }
             }
             _repayment => LoanAction::Repay { account_id: loan.account, amount, in_advance: None },
         };
         if !matches!(operation, LoanAction::Reverse { .. }) {
-            loan.events.push(id);
+            loan.reversible_event_ids.push(id);
         }
         order(loan.id, operation)
     }

@@ -15,7 +15,7 @@ const USD: u32 = 840;
 #[derive(Clone, Copy, Debug)]
 pub struct RoleRevocationPeriod {
     /// The payer's client number.
-    pub payer: u64,
+    pub payer_client_number: u64,
     /// The time at which the revocation had taken effect on all nodes, in virtual milliseconds.
     pub from_ms: u64,
     /// The time at which restoring the role was requested.
@@ -30,24 +30,27 @@ pub fn payer_principal(payer: u64) -> Principal {
 /// The security officers' client. See the module documentation.
 pub struct SecurityOfficers {
     client: SimClient,
-    payers: u64,
+    payer_count: u64,
     /// The time at which each currently barred payer lost access.
-    barred_since: BTreeMap<u64, u64>,
+    revoked_at_ms_by_payer: BTreeMap<u64, u64>,
 }
 
 impl SecurityOfficers {
-    /// Creates the officers for `payers` payers, whose grants are enforced when this returns.
-    pub async fn set_up(client: SimClient, payers: u64) -> Self {
-        let mut officers =
-            Self { client: client.no_retry_on_denial(), payers, barred_since: BTreeMap::new() };
+    /// Creates the officers for `payer_count` payers, whose grants are enforced when this returns.
+    pub async fn set_up(client: SimClient, payer_count: u64) -> Self {
+        let mut officers = Self {
+            client: client.no_retry_on_denial(),
+            payer_count,
+            revoked_at_ms_by_payer: BTreeMap::new(),
+        };
         for officer in ["sun", "wu"] {
             let principal = officer.parse().expect("a name");
             officers.change(grant(principal, Role::SecurityOfficer, Scope::default())).await;
         }
-        for payer in 1..=payers {
+        for payer in 1..=payer_count {
             officers.change(grant(payer_principal(payer), Role::Teller, Scope::default())).await;
         }
-        if let Err(reason) = officers.send_as_officer("sun", &AccessControlRequest::Close).await {
+        if let Err(reason) = officers.send_as_officer("sun", &AccessControlRequest::EnforceGrants).await {
             officers.client.context.trace.record_failure(&format!("failed to enforce grants: {reason}"));
         }
         officers
@@ -57,7 +60,7 @@ impl SecurityOfficers {
     pub async fn run(mut self, changes: u64) {
         for _change in 0..changes {
             tokio::time::sleep(self.client.rng.random_duration(100, 1_500)).await;
-            let payer = self.client.rng.between(1, self.payers);
+            let payer = self.client.rng.between(1, self.payer_count);
             let ledger = |ledger| Scope { ledgers: [ledger].into(), ..Scope::default() };
             let (command, may_pay) = match self.client.rng.below(4) {
                 0 => (grant(payer_principal(payer), Role::Teller, Scope::default()), true),
@@ -67,7 +70,7 @@ impl SecurityOfficers {
             };
             self.change_role_and_record_period(payer, command, may_pay).await;
         }
-        for payer in 1..=self.payers {
+        for payer in 1..=self.payer_count {
             self.change_role_and_record_period(
                 payer,
                 grant(payer_principal(payer), Role::Teller, Scope::default()),
@@ -78,28 +81,34 @@ impl SecurityOfficers {
     }
 
     /// Applies a role change and records the period in which it bars the payer.
-    async fn change_role_and_record_period(&mut self, payer: u64, command: AccessCommand, may_pay: bool) {
+    async fn change_role_and_record_period(
+        &mut self,
+        payer_client_number: u64,
+        command: AccessCommand,
+        may_pay: bool,
+    ) {
         let trace = self.client.context.trace.clone();
-        if may_pay && let Some(from_ms) = self.barred_since.remove(&payer) {
-            let period = RoleRevocationPeriod { payer, from_ms, until_ms: trace.elapsed_ms() };
-            lock_ignoring_poison(&self.client.context.history).barred.push(period);
+        if may_pay && let Some(from_ms) = self.revoked_at_ms_by_payer.remove(&payer_client_number) {
+            let period = RoleRevocationPeriod { payer_client_number, from_ms, until_ms: trace.elapsed_ms() };
+            lock_ignoring_poison(&self.client.context.history).role_revocation_periods.push(period);
         }
         self.change(command).await;
         if !may_pay {
             trace.record_coverage("payer's role revoked");
-            self.barred_since.entry(payer).or_insert_with(|| trace.elapsed_ms());
+            self.revoked_at_ms_by_payer.entry(payer_client_number).or_insert_with(|| trace.elapsed_ms());
         }
     }
 
     /// Submits a change as one officer. Once grants are enforced, the other officer approves it.
     async fn change(&mut self, command: AccessCommand) {
-        let Err(pending_message) = self.send_as_officer("sun", &AccessControlRequest::Order(command)).await
+        let Err(pending_message) =
+            self.send_as_officer("sun", &AccessControlRequest::GrantOrRevokeRole(command)).await
         else {
             return;
         };
         let id = pending_message.rsplit(' ').next().and_then(|id| id.parse::<u64>().ok());
         let Ok(AccessReply::Proposals(proposals)) =
-            self.send_as_officer("wu", &AccessControlRequest::Proposals).await
+            self.send_as_officer("wu", &AccessControlRequest::ListProposals).await
         else {
             return;
         };
@@ -110,7 +119,8 @@ impl SecurityOfficers {
                 "the role change was neither applied nor proposed: {pending_message}"
             ));
         };
-        let approval = AccessControlRequest::Release { id: proposal.id, hash: proposal.approval_hash() };
+        let approval =
+            AccessControlRequest::ApproveProposal { id: proposal.id, hash: proposal.approval_hash() };
         if let Err(reason) = self.send_as_officer("wu", &approval).await {
             self.client
                 .context

@@ -40,11 +40,11 @@ const ABANDONED_COMMAND_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// A completed payment file.
 #[derive(Clone, Debug)]
-pub struct CompletedFile {
+pub struct CompletedPaymentFile {
     /// The file key, which the transfers of its items carry.
-    pub key: u128,
+    pub file_key: u128,
     /// The number of items.
-    pub items: u64,
+    pub item_count: u64,
     /// The final progress counters.
     pub progress: BatchProgress,
 }
@@ -53,21 +53,21 @@ pub struct CompletedFile {
 pub struct PayrollClient {
     client: SimClient,
     /// Commands that were still in flight when their file was interrupted.
-    orphaned: Vec<JoinHandle<()>>,
+    orphaned_command_tasks: Vec<JoinHandle<()>>,
 }
 
 /// A request from the file execution thread to the ledger, or the thread's final result.
 enum PayrollRequest {
-    Date,
-    Registry(BatchOrder),
-    Transfers(Vec<Transfer>),
-    Finished(Box<Result<RunResult, RunError>>),
+    GetBusinessDate,
+    FileRegistryCommand(BatchOrder),
+    CreateTransfers(Vec<Transfer>),
+    ExecutionFinished(Box<Result<RunResult, RunError>>),
 }
 
 enum PayrollResponse {
-    Date(Option<BusinessDate>),
-    Registry(BatchReply),
-    Transfers(ItemOutcomes),
+    BusinessDate(Option<BusinessDate>),
+    FileRegistryReply(BatchReply),
+    TransferOutcomes(ItemOutcomes),
 }
 
 /// The file execution thread's end of the channel. If the other end is dropped, execution was interrupted.
@@ -94,14 +94,16 @@ fn mismatched_response<T>() -> Result<T, LedgerError> {
 
 impl PaymentLedger for PayrollChannel {
     fn business_date(&self) -> Result<Option<BusinessDate>, LedgerError> {
-        if let PayrollResponse::Date(date) = self.call(PayrollRequest::Date)? {
+        if let PayrollResponse::BusinessDate(date) = self.call(PayrollRequest::GetBusinessDate)? {
             Ok(date)
         } else {
             mismatched_response()
         }
     }
     fn registry(&self, command: &BatchOrder) -> Result<BatchReply, LedgerError> {
-        if let PayrollResponse::Registry(reply) = self.call(PayrollRequest::Registry(command.clone()))? {
+        if let PayrollResponse::FileRegistryReply(reply) =
+            self.call(PayrollRequest::FileRegistryCommand(command.clone()))?
+        {
             Ok(reply)
         } else {
             mismatched_response()
@@ -111,7 +113,12 @@ impl PaymentLedger for PayrollChannel {
         mismatched_response()
     }
     fn batch_limits(&self) -> BatchLimits {
-        BatchLimits { transfers: TRANSFERS_PER_COMMAND, orders: 0, chain: 0, in_flight: 3 }
+        BatchLimits {
+            transfers_max: TRANSFERS_PER_COMMAND,
+            loan_events_max: 0,
+            linked_transfers_max: 0,
+            commands_in_flight_max: 3,
+        }
     }
     fn send(
         &self,
@@ -122,7 +129,9 @@ impl PaymentLedger for PayrollChannel {
         // Commands are sent sequentially, as with a real cluster: this one is sent when its result is
         // awaited.
         Ok(Box::new(move || {
-            if let PayrollResponse::Transfers(responses) = self.call(PayrollRequest::Transfers(transfers))? {
+            if let PayrollResponse::TransferOutcomes(responses) =
+                self.call(PayrollRequest::CreateTransfers(transfers))?
+            {
                 Ok(responses)
             } else {
                 mismatched_response()
@@ -163,13 +172,14 @@ impl Drop for OutcomesFile {
 fn execute_file(
     channel_end: &PayrollChannel,
     text: &str,
-    entry: &BatchEntry,
+    registry_entry: &BatchEntry,
     outcomes: &Path,
 ) -> Result<RunResult, RunError> {
     let rules = PaymentFileRules::default();
-    let duplicates = validate_file(open(text.as_bytes(), &rules)?.as_mut(), &mut |_| {})?.duplicates;
+    let duplicates = validate_file(open(text.as_bytes(), &rules)?.as_mut(), &mut |_| {})?.duplicate_hashes;
     let today = Day::from_number(first_day().get()).expect("the first business date is a valid day");
-    let job = FileRun { entry, rules: &rules, duplicates: &duplicates, today, late_arrival: None };
+    let job =
+        FileRun { registry_entry, rules: &rules, duplicate_hashes: &duplicates, today, late_arrival: None };
     let mut spool = OutcomeFile::open(outcomes)?;
     run(channel_end, &job, open(text.as_bytes(), &rules)?.as_mut(), &mut spool, &mut |_| {})
 }
@@ -177,7 +187,7 @@ fn execute_file(
 impl PayrollClient {
     /// Creates a client that has sent no files.
     pub fn new(client: SimClient) -> Self {
-        Self { client, orphaned: Vec::new() }
+        Self { client, orphaned_command_tasks: Vec::new() }
     }
 
     /// Sends the given number of files sequentially. Each is resubmitted once after it completes.
@@ -185,9 +195,9 @@ impl PayrollClient {
         for number in 0..files {
             let pause = self.client.rng.random_duration(0, 5_000);
             tokio::time::sleep(pause).await;
-            self.send(&format!("file {number} of {}", self.client.number)).await;
+            self.send(&format!("file {number} of {}", self.client.client_number)).await;
         }
-        for orphaned in self.orphaned {
+        for orphaned in self.orphaned_command_tasks {
             // No caller is waiting for the result, so ignore it.
             drop(orphaned.await);
         }
@@ -221,8 +231,8 @@ impl PayrollClient {
             initiator: "the town".to_owned(),
             format: checked.format.name().to_owned(),
             content: Sha256::digest(text.as_bytes()).into(),
-            items: checked.items,
-            sum: Amount::new(checked.minor),
+            items: checked.item_count,
+            sum: Amount::new(checked.total_minor_units),
             ledger: CNY_LEDGER,
             submitted_by: "a client".to_owned(),
             ..BatchFile::default()
@@ -237,8 +247,8 @@ impl PayrollClient {
                 format!("{message_id} finished with {first:?}, but with {resubmitted:?} when resubmitted");
             self.client.context.trace.record_failure(&message);
         }
-        let done = CompletedFile { key: file.key, items: file.items, progress: first };
-        lock_ignoring_poison(&self.client.context.history).files.push(done);
+        let done = CompletedPaymentFile { file_key: file.key, item_count: file.items, progress: first };
+        lock_ignoring_poison(&self.client.context.history).completed_payment_files.push(done);
     }
 
     /// Registers and executes the file, restarting after each interruption until it completes.
@@ -293,7 +303,7 @@ impl PayrollClient {
             let channel_end = PayrollChannel { requests: request_sender, responses };
             let result = execute_file(&channel_end, &text, &entry, &outcomes);
             // There is no receiver if execution was interrupted.
-            drop(channel_end.requests.send(PayrollRequest::Finished(Box::new(result))));
+            drop(channel_end.requests.send(PayrollRequest::ExecutionFinished(Box::new(result))));
         });
         let interrupt_after =
             if self.client.rng.chance(600_000) { self.client.rng.between(1, 6) } else { u64::MAX };
@@ -301,18 +311,20 @@ impl PayrollClient {
         let result = loop {
             request_count += 1;
             let response = match requests.recv() {
-                Ok(PayrollRequest::Finished(result)) => break Some(*result),
-                Ok(PayrollRequest::Transfers(transfers)) if request_count > interrupt_after => {
+                Ok(PayrollRequest::ExecutionFinished(result)) => break Some(*result),
+                Ok(PayrollRequest::CreateTransfers(transfers)) if request_count > interrupt_after => {
                     self.submit_abandoned_command(transfers);
                     break None;
                 }
                 Ok(_) if request_count > interrupt_after => break None,
-                Ok(PayrollRequest::Date) => PayrollResponse::Date(self.fetch_business_date().await),
-                Ok(PayrollRequest::Registry(command)) => {
-                    PayrollResponse::Registry(self.registry(&command).await)
+                Ok(PayrollRequest::GetBusinessDate) => {
+                    PayrollResponse::BusinessDate(self.fetch_business_date().await)
                 }
-                Ok(PayrollRequest::Transfers(transfers)) => {
-                    PayrollResponse::Transfers(self.submit_transfers(transfers).await)
+                Ok(PayrollRequest::FileRegistryCommand(command)) => {
+                    PayrollResponse::FileRegistryReply(self.registry(&command).await)
+                }
+                Ok(PayrollRequest::CreateTransfers(transfers)) => {
+                    PayrollResponse::TransferOutcomes(self.submit_transfers(transfers).await)
                 }
                 Err(_disconnected) => break None,
             };
@@ -379,19 +391,19 @@ impl PayrollClient {
 
     /// Records the transfers in the history and returns their indices.
     fn record_transfers(&self, transfers: &[Transfer]) -> Vec<usize> {
-        let requested_ms = self.client.context.trace.elapsed_ms();
+        let requested_at_ms = self.client.context.trace.elapsed_ms();
         let mut history = lock_ignoring_poison(&self.client.context.history);
         let mut index_of = |transfer: &Transfer| {
             let existing =
                 history.transfers.iter().position(|submitted| submitted.transfer.id == transfer.id);
             existing.unwrap_or_else(|| {
                 let index = history.transfers.len();
-                let chain = index..index + 1;
+                let linked_chain_indices = index..index + 1;
                 history.transfers.push(SubmittedTransfer {
                     transfer: *transfer,
-                    requested_ms,
+                    requested_at_ms,
                     response: None,
-                    chain,
+                    linked_chain_indices,
                 });
                 index
             })
@@ -406,7 +418,7 @@ impl PayrollClient {
         let Some(endpoint) = endpoint.filter(|_| self.client.rng.chance(700_000)) else { return };
         self.record_transfers(&transfers);
         self.client.context.trace.record_coverage("payment file command delayed");
-        self.orphaned.push(tokio::spawn(async move {
+        self.orphaned_command_tasks.push(tokio::spawn(async move {
             let call = endpoint.gateway.submit_packed(pack_batch(&transfers));
             tokio::select! {
                 biased;

@@ -41,7 +41,7 @@ pub struct FirmPayment {
 #[derive(Clone, Debug)]
 pub struct SubmittedReceivableCommand {
     /// The command as sent.
-    pub order: ReceivableOrder,
+    pub command: ReceivableOrder,
     /// The status, once received.
     pub status: Option<AgreementStatus>,
 }
@@ -54,42 +54,46 @@ pub struct TradeFinanceHistory {
     /// All payments, in request order.
     pub payments: Vec<FirmPayment>,
     /// All receivable commands, in request order.
-    pub claims: Vec<SubmittedReceivableCommand>,
+    pub receivable_commands: Vec<SubmittedReceivableCommand>,
 }
 
 /// A trading client.
 pub struct TradeFinanceClient {
-    lender: Lender,
-    debtors: BTreeMap<u128, AccountId>,
+    lending_client: Lender,
+    debtor_by_receivable: BTreeMap<u128, AccountId>,
     /// Each holder's share of each receivable, according to the responses received.
-    holdings: BTreeMap<(u128, AccountId), u64>,
+    receivable_holdings: BTreeMap<(u128, AccountId), u64>,
 }
 
 impl TradeFinanceClient {
     /// Creates a trader with no receivables.
     pub fn new(client: SimClient) -> Self {
-        Self { lender: Lender::new(client), debtors: BTreeMap::new(), holdings: BTreeMap::new() }
+        Self {
+            lending_client: Lender::new(client),
+            debtor_by_receivable: BTreeMap::new(),
+            receivable_holdings: BTreeMap::new(),
+        }
     }
 
     /// Performs the given number of operations sequentially.
     pub async fn run(mut self, operations: u64) {
         self.open_accounts().await;
-        self.lender.close_days(first_day().get() - 1).await;
+        self.lending_client.close_days(first_day().get() - 1).await;
         for firm in 1..=FIRMS_PER_TRADER {
             self.pay(self.account(0), self.account(firm)).await;
         }
         for _operation in 0..operations {
-            let pause = self.lender.client.rng.random_duration(0, 400);
+            let pause = self.lending_client.client.rng.random_duration(0, 400);
             tokio::time::sleep(pause).await;
             let (first_firm, other_firm) = (self.random_firm(), self.random_firm());
-            match self.lender.client.rng.below(16) {
+            match self.lending_client.client.rng.below(16) {
                 0 => self.pay(self.account(0), first_firm).await,
                 1 | 2 => self.change_spending_rule(first_firm).await,
                 3..=5 => self.pay(first_firm, other_firm).await,
                 6 | 7 => self.confirm(first_firm, other_firm).await,
                 15 => {
-                    let days = i32::try_from(self.lender.client.rng.between(0, 10)).unwrap_or(0);
-                    self.lender.close_days(self.lender.business_date.get() + days).await;
+                    let days = i32::try_from(self.lending_client.client.rng.between(0, 10)).unwrap_or(0);
+                    self.lending_client.close_days(self.lending_client.business_date.get() + days).await;
                 }
                 _assignment => self.assign_or_sell_receivables().await,
             }
@@ -109,11 +113,11 @@ impl TradeFinanceClient {
 
     /// Returns a firm's account. Number 0 is the factoring desk.
     fn account(&self, number: u64) -> AccountId {
-        AccountId::new(u128::from(1_000 * self.lender.client.number + number) << 64 | 0b1011)
+        AccountId::new(u128::from(1_000 * self.lending_client.client.client_number + number) << 64 | 0b1011)
     }
 
     fn random_firm(&mut self) -> AccountId {
-        let number = self.lender.client.rng.between(1, FIRMS_PER_TRADER);
+        let number = self.lending_client.client.rng.between(1, FIRMS_PER_TRADER);
         self.account(number)
     }
 
@@ -131,12 +135,12 @@ impl TradeFinanceClient {
             ..Account::default()
         };
         let accounts: Vec<Account> = ids.iter().enumerate().map(account).collect();
-        self.lender.client.open(&accounts).await;
-        lock_ignoring_poison(&self.lender.client.context.history).trade.accounts.extend(ids);
+        self.lending_client.client.open(&accounts).await;
+        lock_ignoring_poison(&self.lending_client.client.context.history).trade_finance.accounts.extend(ids);
     }
 
     async fn pay(&mut self, payer: AccountId, payee: AccountId) {
-        let client = &mut self.lender.client;
+        let client = &mut self.lending_client.client;
         let transfer = Transfer {
             id: client.next_id(),
             debit_account_id: payer,
@@ -148,8 +152,8 @@ impl TradeFinanceClient {
         };
         let index = {
             let mut history = lock_ignoring_poison(&client.context.history);
-            history.trade.payments.push(FirmPayment { transfer, status: None });
-            history.trade.payments.len() - 1
+            history.trade_finance.payments.push(FirmPayment { transfer, status: None });
+            history.trade_finance.payments.len() - 1
         };
         let records = records::pack_transfers(&[transfer]);
         let message = wire::PackedBatch { kind: wire::RecordKind::Transfers.into(), records };
@@ -161,14 +165,14 @@ impl TradeFinanceClient {
             .await;
         let results = records::unpack_results(&reply.results).unwrap_or_default();
         let status = results.first().and_then(|result| decode_transfer_status(*result));
-        lock_ignoring_poison(&client.context.history).trade.payments[index].status = status;
+        lock_ignoring_poison(&client.context.history).trade_finance.payments[index].status = status;
     }
 
     /// Sets a random spending rule that limits a firm's payees, amounts and number of payments, or removes
     /// the rule.
     async fn change_spending_rule(&mut self, firm: AccountId) {
-        let payees = (0..self.lender.client.rng.below(4)).map(|_| self.random_firm()).collect();
-        let rng = &mut self.lender.client.rng;
+        let payees = (0..self.lending_client.client.rng.below(4)).map(|_| self.random_firm()).collect();
+        let rng = &mut self.lending_client.client.rng;
         let mut random_limit =
             |probability_ppm: u64, to: u64| rng.chance(probability_ppm).then(|| rng.between(1, to));
         let amount = |random_limit: Option<u64>| {
@@ -201,7 +205,7 @@ impl TradeFinanceClient {
         let command = AgreementCommand::Orders(operations.into_iter().map(order).collect()).encode();
         let message = wire::LoanBatch { command };
         let reply = self
-            .lender
+            .lending_client
             .client
             .call_with_retry(|endpoint| {
                 let message = message.clone();
@@ -211,7 +215,7 @@ impl TradeFinanceClient {
         let statuses = reply.results.iter().map(|result| Some(replies::deposit(result)?.status));
         let statuses: Option<Vec<AgreementStatus>> = statuses.collect();
         if statuses.is_none() {
-            self.lender
+            self.lending_client
                 .client
                 .context
                 .trace
@@ -223,20 +227,22 @@ impl TradeFinanceClient {
     /// Sends receivable commands and updates the holdings from the results.
     async fn submit_receivable_commands(&mut self, commands: Vec<(AccountId, ReceivableOrder)>) {
         let first = {
-            let mut history = lock_ignoring_poison(&self.lender.client.context.history);
-            let first = history.trade.claims.len();
+            let mut history = lock_ignoring_poison(&self.lending_client.client.context.history);
+            let first = history.trade_finance.receivable_commands.len();
             let submitted = commands
                 .iter()
-                .map(|(_, order)| SubmittedReceivableCommand { order: order.clone(), status: None });
-            history.trade.claims.extend(submitted);
+                .map(|(_, order)| SubmittedReceivableCommand { command: order.clone(), status: None });
+            history.trade_finance.receivable_commands.extend(submitted);
             first
         };
         let operations =
             commands.iter().cloned().map(|(debtor, order)| (debtor, AgreementAction::Receivable(order)));
         let statuses = self.submit_agreements(operations.collect()).await;
         for (index, ((debtor, order), status)) in commands.into_iter().zip(statuses).enumerate() {
-            lock_ignoring_poison(&self.lender.client.context.history).trade.claims[first + index].status =
-                Some(status);
+            lock_ignoring_poison(&self.lending_client.client.context.history)
+                .trade_finance
+                .receivable_commands[first + index]
+                .status = Some(status);
             let is_applied = matches!(
                 status,
                 AgreementStatus::Receivable(ReceivableStatus::Created | ReceivableStatus::Exists)
@@ -247,7 +253,7 @@ impl TradeFinanceClient {
             let claim = order.receivable_id;
             let (from, to, amount) = match order.act {
                 ReceivableAction::Confirm { supplier, amount, .. } => {
-                    self.debtors.insert(claim, debtor);
+                    self.debtor_by_receivable.insert(claim, debtor);
                     (debtor, supplier, amount)
                 }
                 ReceivableAction::Pass(assignment) | ReceivableAction::Sell { passing: assignment, .. } => {
@@ -256,16 +262,16 @@ impl TradeFinanceClient {
                 ReceivableAction::Settle { .. } => continue,
             };
             let amount = u64::try_from(amount.get()).unwrap_or(0);
-            let holding = self.holdings.entry((claim, from)).or_default();
+            let holding = self.receivable_holdings.entry((claim, from)).or_default();
             *holding = holding.saturating_sub(amount);
-            *self.holdings.entry((claim, to)).or_default() += amount;
+            *self.receivable_holdings.entry((claim, to)).or_default() += amount;
         }
     }
 
     async fn confirm(&mut self, debtor: AccountId, supplier: AccountId) {
-        let client = &mut self.lender.client;
+        let client = &mut self.lending_client.client;
         let days = i32::try_from(client.rng.below(RECEIVABLE_TERM_DAYS_MAX)).unwrap_or(0);
-        let due_on = Day::from_number(self.lender.business_date.get() + days).unwrap_or(Day::MAX);
+        let due_on = Day::from_number(self.lending_client.business_date.get() + days).unwrap_or(Day::MAX);
         let amount = Amount::new(u128::from(client.rng.between(1, 3_000)));
         let penalty_rate = if client.rng.chance(500_000) { 180_000 } else { 0 };
         let late_terms = LatePaymentTerms { penalty_rate, product_id: 0 };
@@ -280,9 +286,9 @@ impl TradeFinanceClient {
     /// wrong holder.
     async fn assign_or_sell_receivables(&mut self) {
         let mut commands = Vec::new();
-        for _command in 0..self.lender.client.rng.between(1, 2) {
+        for _command in 0..self.lending_client.client.rng.between(1, 2) {
             let holdings: Vec<((u128, AccountId), u64)> = self
-                .holdings
+                .receivable_holdings
                 .iter()
                 .filter(|(_, amount)| **amount > 0)
                 .map(|(key, amount)| (*key, *amount))
@@ -290,10 +296,11 @@ impl TradeFinanceClient {
             if holdings.is_empty() {
                 return;
             }
-            let ((claim, holder), amount) = holdings[self.lender.client.rng.random_index(holdings.len())];
+            let ((claim, holder), amount) =
+                holdings[self.lending_client.client.rng.random_index(holdings.len())];
             let (other_firm, to) = (self.random_firm(), self.random_firm());
             let factor = self.account(0);
-            let client = &mut self.lender.client;
+            let client = &mut self.lending_client.client;
             let amount = client.rng.between(1, amount + amount / 8);
             let assignment = ReceivableAssignment {
                 id: client.next_id().get(),
@@ -309,7 +316,8 @@ impl TradeFinanceClient {
             } else {
                 ReceivableAction::Pass(assignment)
             };
-            let debtor = self.debtors.get(&claim).copied().filter(|_| client.rng.chance(500_000));
+            let debtor =
+                self.debtor_by_receivable.get(&claim).copied().filter(|_| client.rng.chance(500_000));
             let order = ReceivableOrder { receivable_id: claim, act: operation };
             commands.push((debtor.unwrap_or(AccountId::ZERO), order));
         }

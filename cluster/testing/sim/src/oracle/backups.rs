@@ -25,9 +25,10 @@ pub async fn take_and_check_backup(endpoint: &ClientEndpoint, trace: &RunTrace) 
     let gateway = &endpoint.gateway;
     let snapshot = Cluster::begin_backup(gateway, Request::new(wire::BackupRequest {})).await;
     let snapshot = snapshot.map_err(|status| status.to_string())?.into_inner();
-    let books = open_snapshot_in_memory(gateway, &snapshot, ReleaseVersions::NEXT_RELEASE.behaviour)
-        .await
-        .map_err(|error| error.to_string())?;
+    let books =
+        open_snapshot_in_memory(gateway, &snapshot, ReleaseVersions::NEXT_RELEASE.behaviour_version_max)
+            .await
+            .map_err(|error| error.to_string())?;
     trace.record_coverage("backup restored");
     if !snapshot.faults.is_empty() {
         trace.record_failure(&format!("the backup reports ledger errors: {:?}", snapshot.faults));
@@ -79,12 +80,12 @@ fn advance_cross_shard_transfer(
     source: usize,
     transfer: &CrossShardTransfer,
 ) -> Result<(), String> {
-    let target = usize::try_from(transfer.target).unwrap_or(0).wrapping_sub(1);
-    let pair = (u32::try_from(source).unwrap_or(0) + 1, transfer.target);
+    let target = usize::try_from(transfer.target_shard).unwrap_or(0).wrapping_sub(1);
+    let pair = (u32::try_from(source).unwrap_or(0) + 1, transfer.target_shard);
     if target >= shards.len() {
-        return Err(format!("there is no shard {}", transfer.target));
+        return Err(format!("there is no shard {}", transfer.target_shard));
     }
-    if transfer.stage() == CrossShardStage::Out {
+    if transfer.stage() == CrossShardStage::AwaitingTargetDecision {
         let decisions = apply(
             &mut shards[target],
             kind::APPLY_LEG_ON_TARGET,
@@ -93,10 +94,10 @@ fn advance_cross_shard_transfer(
         return apply(&mut shards[source], kind::DECIDE_ON_SOURCE, &decisions).map(|_| ());
     }
     let end = match transfer.stage() {
-        CrossShardStage::Posting => LegEnd::post(transfer.transfer.id, transfer.posted),
-        CrossShardStage::Out | CrossShardStage::Reserved | CrossShardStage::Voiding => {
-            LegEnd::void(transfer.transfer.id)
-        }
+        CrossShardStage::Posting => LegEnd::post(transfer.transfer.id, transfer.posted_amount_or_initiator),
+        CrossShardStage::AwaitingTargetDecision
+        | CrossShardStage::ReservedOnBothShards
+        | CrossShardStage::Voiding => LegEnd::void(transfer.transfer.id),
     };
     let response = apply(&mut shards[target], kind::END_LEG_ON_TARGET, &steps::encode_step(pair, &[end]))?;
     let result = records::unpack_results(&response).unwrap_or_default();

@@ -18,35 +18,41 @@ const PAYMENT_ROLES: [&str; 2] = ["teller", "releaser"];
 
 /// Tracks which principals may make payments, from the part of one shard's log read so far.
 #[derive(Default)]
-pub struct GrantReader {
-    is_closed: bool,
-    may_pay: BTreeMap<String, bool>,
-    caller: String,
+pub struct PaymentGrantChecker {
+    are_grants_enforced: bool,
+    may_pay_by_principal: BTreeMap<String, bool>,
+    current_principal: String,
     /// Commands that were wrongly allowed or wrongly rejected.
     pub violations: Vec<String>,
     /// The number of rejected commands.
-    pub rejected: u64,
+    pub rejected_command_count: u64,
 }
 
-impl GrantReader {
+impl PaymentGrantChecker {
     /// Reads the next command and the ledger's response to it.
     pub fn read(&mut self, command_kind: u16, body: &[u8], response: &[u8]) {
         match command_kind {
             steps::kind::SET_CALLER => {
-                self.caller = String::from_utf8_lossy(body.get(4..).unwrap_or_default()).into_owned();
+                self.current_principal =
+                    String::from_utf8_lossy(body.get(4..).unwrap_or_default()).into_owned();
             }
             steps::kind::REPLACE_GRANTS if response != WRONG_SHARD_RESPONSE => self.apply_grants_update(body),
             kind::CREATE_TRANSFERS | steps::kind::RESERVE_ON_SOURCE => {
-                let may_pay = !self.is_closed || self.may_pay.get(&self.caller).copied().unwrap_or(false);
+                let may_pay = !self.are_grants_enforced
+                    || self.may_pay_by_principal.get(&self.current_principal).copied().unwrap_or(false);
                 let rejection = parse_rejection(response);
-                self.rejected += u64::from(rejection.is_some());
+                self.rejected_command_count += u64::from(rejection.is_some());
                 if !may_pay && rejection.is_none() && response != WRONG_SHARD_RESPONSE {
-                    self.violations
-                        .push(format!("{} made a payment without a role that covers it", self.caller));
+                    self.violations.push(format!(
+                        "{} made a payment without a role that covers it",
+                        self.current_principal
+                    ));
                 }
                 if let Some(rejection) = rejection.filter(|_| may_pay) {
-                    self.violations
-                        .push(format!("{} is authorised to pay but was rejected: {rejection}", self.caller));
+                    self.violations.push(format!(
+                        "{} is authorised to pay but was rejected: {rejection}",
+                        self.current_principal
+                    ));
                 }
             }
             _other => {}
@@ -55,7 +61,7 @@ impl GrantReader {
 
     fn apply_grants_update(&mut self, body: &[u8]) {
         let update: Value = serde_json::from_slice(body).unwrap_or_default();
-        self.is_closed |= update["is_closed"] == true;
+        self.are_grants_enforced |= update["is_closed"] == true;
         let permits_payment = |role: &Value| {
             let ledgers = role["scope"]["ledgers"].as_array();
             let is_in_scope =
@@ -64,24 +70,24 @@ impl GrantReader {
         };
         for changed in update["changed"].as_array().into_iter().flatten() {
             let may_pay = changed["roles"].as_array().is_some_and(|roles| roles.iter().any(permits_payment));
-            self.may_pay.insert(changed["who"].as_str().unwrap_or_default().to_owned(), may_pay);
+            self.may_pay_by_principal.insert(changed["who"].as_str().unwrap_or_default().to_owned(), may_pay);
         }
     }
 }
 
 /// Checks the responses that payers received while their role was revoked.
 pub fn check_revoked_payers(trace: &RunTrace, history: &ClientHistory) {
-    for revocation in &history.barred {
+    for revocation in &history.role_revocation_periods {
         let payer_requests = history
             .transfers
             .iter()
-            .filter(|request| request.transfer.id.get() >> 64 == u128::from(revocation.payer));
-        for request in payer_requests.filter(|request| request.requested_ms > revocation.from_ms) {
+            .filter(|request| request.transfer.id.get() >> 64 == u128::from(revocation.payer_client_number));
+        for request in payer_requests.filter(|request| request.requested_at_ms > revocation.from_ms) {
             let Some((responded_ms, result)) = request.response else { continue };
             if responded_ms < revocation.until_ms {
                 trace.record_failure(&format!(
                     "payer {} had no role but received {:?} for {}",
-                    revocation.payer,
+                    revocation.payer_client_number,
                     decode_transfer_status(result),
                     request.transfer.id
                 ));

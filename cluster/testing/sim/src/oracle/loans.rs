@@ -25,18 +25,19 @@ pub fn check_loans(trace: &RunTrace, history: &ClientHistory, shards: &BTreeMap<
     for (shard, replay) in shards {
         collect_outcomes(trace, *shard, &replay.commands, &mut outcomes);
     }
-    let dates: BTreeSet<_> = shards.values().map(|replay| replay.date).collect();
+    let dates: BTreeSet<_> = shards.values().map(|replay| replay.final_business_date).collect();
     if dates.len() > 1 {
         trace.record_failure(&format!("the shards have different business dates: {dates:?}"));
     }
-    for request in &history.loans {
-        let fail =
-            |message: &str| trace.record_failure(&format!("loan event {}: {message}", request.order.id));
+    for request in &history.loan_events {
+        let fail = |message: &str| {
+            trace.record_failure(&format!("loan event {}: {message}", request.loan_command.id));
+        };
         let Some(response) = request.outcome else {
             fail("never received a response");
             continue;
         };
-        let recorded = outcomes.get(&request.order.id).map_or(&[][..], Vec::as_slice);
+        let recorded = outcomes.get(&request.loan_command.id).map_or(&[][..], Vec::as_slice);
         let created: Vec<_> =
             recorded.iter().filter(|outcome| outcome.status == LoanStatus::Created).collect();
         match (response.status, &created[..]) {
@@ -92,9 +93,12 @@ fn collect_outcomes(
 
 /// Checks that the business date never goes backwards, whichever node is queried.
 fn check_business_date_monotonic(trace: &RunTrace, history: &ClientHistory) {
-    for (index, later) in history.dates.iter().enumerate() {
-        let earlier = history.dates[..index].iter();
-        if earlier.filter(|read| read.responded_ms < later.requested_ms).any(|read| read.date > later.date) {
+    for (index, later) in history.observed_business_dates.iter().enumerate() {
+        let earlier = history.observed_business_dates[..index].iter();
+        if earlier
+            .filter(|read| read.responded_at_ms < later.requested_at_ms)
+            .any(|read| read.date > later.date)
+        {
             trace.record_failure(&format!("the business date went back to {:?}", later.date));
         }
     }
@@ -102,20 +106,20 @@ fn check_business_date_monotonic(trace: &RunTrace, history: &ClientHistory) {
 
 /// Checks each file's totals against the outcomes of its transfers.
 pub fn check_payment_file_totals(trace: &RunTrace, history: &ClientHistory, trail: &ReconstructedHistory) {
-    for file in &history.files {
-        let requests = history.transfers.iter().zip(&trail.posted);
+    for file in &history.completed_payment_files {
+        let requests = history.transfers.iter().zip(&trail.posted_at_by_request);
         let posted_requests = requests
-            .filter(|(request, posted)| request.transfer.user_data_128 == file.key && posted.is_some());
+            .filter(|(request, posted)| request.transfer.user_data_128 == file.file_key && posted.is_some());
         let amounts: Vec<u128> = posted_requests.map(|(request, _)| request.transfer.amount.get()).collect();
         let progress = &file.progress;
         let posted_count = u64::try_from(amounts.len()).unwrap_or(u64::MAX);
         if progress.taken != posted_count
             || progress.taken_sum.get() != amounts.iter().sum::<u128>()
-            || progress.taken + progress.refused != file.items
+            || progress.taken + progress.refused != file.item_count
         {
             trace.record_failure(&format!(
                 "a file of {} items reports {progress:?}, but {posted_count} transfers were posted",
-                file.items
+                file.item_count
             ));
         }
     }

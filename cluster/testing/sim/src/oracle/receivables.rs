@@ -33,7 +33,7 @@ type PostedSums = BTreeMap<AccountId, (u128, u128)>;
 /// The receivables and balances of all shards.
 #[derive(Default)]
 struct ReceivableState {
-    claims: BTreeMap<u128, ReceivableView>,
+    receivables_by_id: BTreeMap<u128, ReceivableView>,
     balances: PostedSums,
     /// The bank's own accounts. They earn the discount on receivables that they buy, which is posted from
     /// them to income.
@@ -48,9 +48,10 @@ impl ReceivableState {
         if !self.bank_accounts.contains(&account) {
             return (0, 0);
         }
-        let has_one_shard = sim_cluster.shards == 1;
-        let gain_range = if sim_cluster.has_split { losses_and_gains_of } else { receivable_gain_range };
-        let gains = self.claims.values().map(|claim| gain_range(claim, account));
+        let has_one_shard = sim_cluster.highest_shard_number == 1;
+        let gain_range =
+            if sim_cluster.has_split_shards { losses_and_gains_of } else { receivable_gain_range };
+        let gains = self.receivables_by_id.values().map(|claim| gain_range(claim, account));
         gains.fold((0, 0), |(min_gain, max_gain), (low, high)| {
             if has_one_shard {
                 (min_gain + low, max_gain + high)
@@ -97,7 +98,7 @@ fn losses_and_gains_of(claim: &ReceivableView, holder: AccountId) -> (i128, i128
 
 /// Checks the recorded trades against the ledger, as read from one replica of each shard.
 pub async fn check_receivables(sim_cluster: &SimCluster, history: &ClientHistory) {
-    let (trace, trade) = (&sim_cluster.trace, &history.trade);
+    let (trace, trade) = (&sim_cluster.trace, &history.trade_finance);
     if trade.accounts.is_empty() {
         return;
     }
@@ -115,7 +116,7 @@ pub async fn check_receivables(sim_cluster: &SimCluster, history: &ClientHistory
             }
         }
     }
-    for claim in state.claims.values() {
+    for claim in state.receivables_by_id.values() {
         if let Err(message) = replay_receivable(claim, &mut balances, trace) {
             trace.record_failure(&format!("receivable {}: {message}: {claim:?}", claim.id));
         }
@@ -132,8 +133,10 @@ pub async fn check_receivables(sim_cluster: &SimCluster, history: &ClientHistory
             .zip(excess(actual_sum.1, expected_sum.1))
             .map(|(gain, loss)| gain - loss);
         if earned.is_none_or(|earned| earned < min_gain || earned > max_gain) {
-            let assignments =
-                state.claims.values().flat_map(|claim| claim.handovers.iter().map(|item| (claim.id, item)));
+            let assignments = state
+                .receivables_by_id
+                .values()
+                .flat_map(|claim| claim.handovers.iter().map(|item| (claim.id, item)));
             for (claim, assignment) in assignments.filter(|(_, item)| [item.from, item.to].contains(account))
             {
                 trace.log(&format!("receivable {claim}: {assignment:?}"));
@@ -144,7 +147,7 @@ pub async fn check_receivables(sim_cluster: &SimCluster, history: &ClientHistory
             ));
         }
     }
-    for request in &trade.claims {
+    for request in &trade.receivable_commands {
         if let Err(message) = check_response(request, &state) {
             trace.record_failure(&format!("{message}: {request:?}"));
         }
@@ -168,10 +171,10 @@ fn add_to_posted_sums(balances: &mut PostedSums, transfer: &Transfer) {
 
 async fn read_state(sim_cluster: &SimCluster, trade: &TradeFinanceHistory) -> ReceivableState {
     let mut state = ReceivableState::default();
-    for shard in 1..=sim_cluster.shards {
-        let intact_hosts = sim_cluster.hosts.iter().filter(|host| !host.disk_corrupted);
+    for shard in 1..=sim_cluster.highest_shard_number {
+        let intact_hosts = sim_cluster.hosts.iter().filter(|host| !host.is_disk_corrupted);
         let mut proposers = intact_hosts
-            .filter_map(|host| host.running.as_ref()?.0.context().router.proposer(GroupId(shard)));
+            .filter_map(|host| host.running_node.as_ref()?.0.context().shard_router.proposer(GroupId(shard)));
         let Some(proposer) = proposers.next() else { continue };
         let ids = trade.accounts.clone();
         let inspection = proposer.group().read_local(move |machine| {
@@ -200,7 +203,7 @@ async fn read_state(sim_cluster: &SimCluster, trade: &TradeFinanceHistory) -> Re
         state.balances.extend(balances);
         state.bank_accounts.extend(bank_accounts);
         for (id, claim) in claims {
-            match state.claims.entry(id) {
+            match state.receivables_by_id.entry(id) {
                 Entry::Vacant(new) => {
                     new.insert(claim);
                 }
@@ -279,8 +282,8 @@ fn check_response(request: &SubmittedReceivableCommand, state: &ReceivableState)
     let response = request.status.ok_or("a command never received a response")?;
     let is_successful =
         matches!(response, AgreementStatus::Receivable(ReceivableStatus::Created | ReceivableStatus::Exists));
-    let claim = state.claims.get(&request.order.receivable_id);
-    let is_applied = match &request.order.act {
+    let claim = state.receivables_by_id.get(&request.command.receivable_id);
+    let is_applied = match &request.command.act {
         ReceivableAction::Confirm { amount, .. } => claim.is_some_and(|claim| claim.amount == *amount),
         ReceivableAction::Pass(passing) | ReceivableAction::Sell { passing, .. } => {
             let mut assignments = claim.into_iter().flat_map(|claim| &claim.handovers);
@@ -298,28 +301,32 @@ fn check_response(request: &SubmittedReceivableCommand, state: &ReceivableState)
 /// The amount that a company has spent under its spending rule.
 struct SpendingRuleUsage {
     rule: SpendingRule,
-    sum: u128,
-    payments: u32,
+    amount_spent: u128,
+    payment_count: u32,
 }
 
 /// The spending rules in the part of one shard's log read so far.
 struct SpendingRuleChecker<'a> {
     shard: u32,
-    directory: &'a Directory,
-    rules: BTreeMap<AccountId, SpendingRuleUsage>,
+    cluster_directory: &'a Directory,
+    rule_usage_by_account: BTreeMap<AccountId, SpendingRuleUsage>,
     /// Cross-shard payments that may still be rejected.
-    in_flight: BTreeMap<TransferId, Transfer>,
+    in_flight_payments: BTreeMap<TransferId, Transfer>,
 }
 
 /// Checks every payment in a shard's log against the payer's spending rule at that time.
 pub fn check_spending_rules(
     trace: &RunTrace,
-    directory: &Directory,
+    cluster_directory: &Directory,
     shard: u32,
     commands: &[AppliedCommand],
 ) {
-    let mut reader =
-        SpendingRuleChecker { shard, directory, rules: BTreeMap::new(), in_flight: BTreeMap::new() };
+    let mut reader = SpendingRuleChecker {
+        shard,
+        cluster_directory,
+        rule_usage_by_account: BTreeMap::new(),
+        in_flight_payments: BTreeMap::new(),
+    };
     for command in commands {
         if let Err(message) = reader.read(command) {
             trace.record_failure(&format!("shard {shard}: {message}"));
@@ -351,7 +358,7 @@ impl SpendingRuleChecker<'_> {
                         continue;
                     }
                     if steps::unmark_cross_shard(transfer).is_some() {
-                        self.in_flight.insert(transfer.id, *transfer);
+                        self.in_flight_payments.insert(transfer.id, *transfer);
                     }
                     // Payment of a receivable that is due is an obligation, so the rule does not apply.
                     if !steps::pays_due_receivable(transfer) {
@@ -365,14 +372,14 @@ impl SpendingRuleChecker<'_> {
                     steps::copy_unaligned_records::<steps::LegDecision>(&command.body).unwrap_or_default()
                 {
                     let in_flight = self
-                        .in_flight
-                        .remove(&decision.id)
+                        .in_flight_payments
+                        .remove(&decision.transfer_id)
                         .filter(|in_flight| !steps::pays_due_receivable(in_flight));
                     let in_flight = in_flight.filter(|_| decision.status() != Some(Status::Created));
                     let Some(in_flight) = in_flight else { continue };
-                    if let Some(spent) = self.rules.get_mut(&in_flight.debit_account_id) {
-                        spent.sum = spent.sum.saturating_sub(in_flight.amount.get());
-                        spent.payments = spent.payments.saturating_sub(1);
+                    if let Some(spent) = self.rule_usage_by_account.get_mut(&in_flight.debit_account_id) {
+                        spent.amount_spent = spent.amount_spent.saturating_sub(in_flight.amount.get());
+                        spent.payment_count = spent.payment_count.saturating_sub(1);
                     }
                 }
                 Ok(())
@@ -392,13 +399,17 @@ impl SpendingRuleChecker<'_> {
                 continue;
             }
             if order.act == AgreementAction::EndRule {
-                self.rules.remove(&order.account_id);
+                self.rule_usage_by_account.remove(&order.account_id);
             } else if let AgreementAction::SetRule(rule) = order.act {
-                self.rules.insert(order.account_id, SpendingRuleUsage { rule: *rule, sum: 0, payments: 0 });
+                self.rule_usage_by_account.insert(
+                    order.account_id,
+                    SpendingRuleUsage { rule: *rule, amount_spent: 0, payment_count: 0 },
+                );
             } else if let AgreementAction::Receivable(order) = order.act
                 && let ReceivableAction::Sell { passing, price } = order.act
             {
-                let is_local = |account| shard_of_account(self.directory, account) == Some(self.shard);
+                let is_local =
+                    |account| shard_of_account(self.cluster_directory, account) == Some(self.shard);
                 // Across shards, the payment appears as a separate log entry.
                 if is_local(passing.from) && is_local(passing.to) {
                     self.record_and_check_payment(&Transfer {
@@ -414,16 +425,18 @@ impl SpendingRuleChecker<'_> {
     }
 
     fn record_and_check_payment(&mut self, transfer: &Transfer) -> Result<(), String> {
-        let Some(spent) = self.rules.get_mut(&transfer.debit_account_id) else { return Ok(()) };
-        spent.sum += transfer.amount.get();
-        spent.payments += 1;
+        let Some(spent) = self.rule_usage_by_account.get_mut(&transfer.debit_account_id) else {
+            return Ok(());
+        };
+        spent.amount_spent += transfer.amount.get();
+        spent.payment_count += 1;
         let rule = &spent.rule;
         let exceeds =
             |limit: Option<fen_book::Amount>, sum: u128| limit.is_some_and(|limit| sum > limit.get());
         let violates_rule = (!rule.payees.is_empty() && !rule.payees.contains(&transfer.credit_account_id))
             || exceeds(rule.payment_max, transfer.amount.get())
-            || exceeds(rule.total_max, spent.sum)
-            || rule.payments_max.is_some_and(|limit| spent.payments > limit);
+            || exceeds(rule.total_max, spent.amount_spent)
+            || rule.payments_max.is_some_and(|limit| spent.payment_count > limit);
         if violates_rule {
             return Err(format!("a payment violated its spending rule: {transfer:?} under {rule:?}"));
         }

@@ -22,8 +22,8 @@ type PostedDebitsAndCredits = (u128, u128);
 /// An operation on a register.
 #[derive(Clone, Copy, Debug)]
 enum RegisterOperation {
-    Add(PostedDebitsAndCredits),
-    Read(PostedDebitsAndCredits),
+    AddToBalance(PostedDebitsAndCredits),
+    ReadBalance(PostedDebitsAndCredits),
 }
 
 struct AccountLinearizabilitySpec;
@@ -38,8 +38,8 @@ impl Specification for AccountLinearizabilitySpec {
 
     fn apply(operation: &RegisterOperation, sums: &PostedDebitsAndCredits) -> (bool, PostedDebitsAndCredits) {
         match operation {
-            RegisterOperation::Add(delta) => (true, (sums.0 + delta.0, sums.1 + delta.1)),
-            RegisterOperation::Read(seen) => (seen == sums, *sums),
+            RegisterOperation::AddToBalance(delta) => (true, (sums.0 + delta.0, sums.1 + delta.1)),
+            RegisterOperation::ReadBalance(seen) => (seen == sums, *sums),
         }
     }
 }
@@ -50,8 +50,12 @@ type TimedOperation = (RegisterOperation, u64, u64);
 /// Returns the operations on each account that was read.
 fn operations_by_account(history: &ClientHistory) -> BTreeMap<AccountId, Vec<TimedOperation>> {
     let mut registers: BTreeMap<AccountId, Vec<TimedOperation>> = BTreeMap::new();
-    for read in &history.readings {
-        let operation = (RegisterOperation::Read(read.posted), read.requested_ms, read.responded_ms);
+    for read in &history.balance_reads {
+        let operation = (
+            RegisterOperation::ReadBalance(read.posted_debits_credits),
+            read.requested_at_ms,
+            read.responded_at_ms,
+        );
         registers.entry(read.account).or_default().push(operation);
     }
     for request in &history.transfers {
@@ -60,7 +64,9 @@ fn operations_by_account(history: &ClientHistory) -> BTreeMap<AccountId, Vec<Tim
             !transfer.flags.intersects(TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER));
         let Some((responded_ms, result)) = request.response.filter(|_| moves_money) else { continue };
         // A chain posted by an earlier attempt reports that on one member only, and the others are skipped.
-        let mut chain = history.transfers[request.chain.clone()].iter().filter_map(|member| member.response);
+        let mut chain = history.transfers[request.linked_chain_indices.clone()]
+            .iter()
+            .filter_map(|member| member.response);
         let was_posted =
             chain.any(|(_, member_result)| decode_transfer_status(member_result) == Some(Status::Exists));
         if decode_transfer_status(result) != Some(Status::Created) && !was_posted {
@@ -71,7 +77,11 @@ fn operations_by_account(history: &ClientHistory) -> BTreeMap<AccountId, Vec<Tim
             [(transfer.debit_account_id, (amount, 0)), (transfer.credit_account_id, (0, amount))]
         {
             if let Some(register) = registers.get_mut(&account) {
-                register.push((RegisterOperation::Add(delta), request.requested_ms, responded_ms));
+                register.push((
+                    RegisterOperation::AddToBalance(delta),
+                    request.requested_at_ms,
+                    responded_ms,
+                ));
             }
         }
     }

@@ -28,11 +28,11 @@ pub fn check_responses(
     accounts: &[AccountId],
 ) -> BTreeMap<u32, Model> {
     let mut models = BTreeMap::new();
-    for shard in 1..=sim_cluster.shards {
-        let events = trail.events.get(&shard).map_or(&[][..], Vec::as_slice);
+    for shard in 1..=sim_cluster.highest_shard_number {
+        let events = trail.events_by_shard.get(&shard).map_or(&[][..], Vec::as_slice);
         check_real_time_order(&sim_cluster.trace, events);
-        let (mut model, opened) = initial_model(sim_cluster.shards, accounts);
-        let sent = trail.sent.get(&shard).map_or(&[][..], Vec::as_slice);
+        let (mut model, opened) = initial_model(sim_cluster.highest_shard_number, accounts);
+        let sent = trail.sent_cross_shard_payments.get(&shard).map_or(&[][..], Vec::as_slice);
         let states = check_shard_against_model(&sim_cluster.trace, &mut model, opened, (events, sent));
         check_reads(sim_cluster, &states, history, shard);
         models.insert(shard, model);
@@ -44,7 +44,7 @@ pub fn check_responses(
 fn check_real_time_order(trace: &RunTrace, events: &[ReconstructedEvent]) {
     let mut latest_request_ms = 0;
     for event in events {
-        let Some((requested_ms, responded_ms)) = event.window else { continue };
+        let Some((requested_ms, responded_ms)) = event.request_interval_ms else { continue };
         if responded_ms < latest_request_ms {
             trace.record_failure(&format!(
                 "transfer {} completed before a transfer with an earlier timestamp was requested",
@@ -74,9 +74,9 @@ fn initial_model(shards: u32, accounts: &[AccountId]) -> (Model, Timestamp) {
 
 /// An account's balances after an event that affected it, with the event's request and response times.
 struct AccountState {
-    posted: (u128, u128),
-    requested_ms: u64,
-    responded_ms: u64,
+    posted_debits_credits: (u128, u128),
+    requested_at_ms: u64,
+    responded_at_ms: u64,
 }
 
 type AccountHistories = BTreeMap<AccountId, Vec<AccountState>>;
@@ -89,15 +89,18 @@ fn posted_totals(model: &Model, account: AccountId) -> (u128, u128) {
 /// Returns whether a payer had insufficient funds only because some were in flight to other shards. Such
 /// funds are reserved, and the history does not record when the reservation began.
 fn is_blocked_by_in_flight_funds(model: &Model, event: &ReconstructedEvent, sent: &[SentPayment]) -> bool {
-    let rejected = event.expected.iter().position(|status| *status == CreateTransferStatus::ExceedsCredits);
-    let (Some(rejected), Some((requested_ms, responded_ms))) = (rejected, event.window) else { return false };
+    let rejected =
+        event.expected_statuses.iter().position(|status| *status == CreateTransferStatus::ExceedsCredits);
+    let (Some(rejected), Some((requested_ms, responded_ms))) = (rejected, event.request_interval_ms) else {
+        return false;
+    };
     let (before, requested) = (&event.transfers[..rejected], &event.transfers[rejected]);
     let payer = requested.debit_account_id;
     let is_in_flight = |sent: &&SentPayment| {
         sent.payer == payer
-            && sent.window.0 <= responded_ms
-            && sent.window.1 >= requested_ms
-            && sent.posted.is_none_or(|posted| posted > event.timestamp)
+            && sent.request_interval_ms.0 <= responded_ms
+            && sent.request_interval_ms.1 >= requested_ms
+            && sent.posted_at.is_none_or(|posted| posted > event.timestamp)
     };
     let in_flight: u128 = sent.iter().filter(is_in_flight).map(|sent| sent.amount).sum();
     let balances = model.balances(payer);
@@ -139,7 +142,9 @@ fn check_shard_against_model(
         else {
             continue;
         };
-        for ((outcome, expected), transfer) in outcomes.iter().zip(&event.expected).zip(&event.transfers) {
+        for ((outcome, expected), transfer) in
+            outcomes.iter().zip(&event.expected_statuses).zip(&event.transfers)
+        {
             if outcome.status != *expected {
                 trace.record_failure(&format!(
                     "transfer {} at {}: the cluster returned {expected}, the model returned {}",
@@ -149,7 +154,7 @@ fn check_shard_against_model(
                 ));
             }
         }
-        let (requested_ms, responded_ms) = event.window.unwrap_or((0, u64::MAX));
+        let (requested_at_ms, responded_at_ms) = event.request_interval_ms.unwrap_or((0, u64::MAX));
         for transfer in &event.transfers {
             // A transfer that resolves a cross-shard reservation need not specify its accounts.
             let posts_pending = transfer.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
@@ -157,10 +162,16 @@ fn check_shard_against_model(
                 if posts_pending { model.lookup_transfers(&[transfer.pending_id])[0] } else { None };
             let effective = reserved.as_ref().unwrap_or(transfer);
             for account in [effective.debit_account_id, effective.credit_account_id] {
-                let posted = posted_totals(model, account);
+                let posted_debits_credits = posted_totals(model, account);
                 let account_states = states.entry(account).or_default();
-                if account_states.last().map_or((0, 0), |state| state.posted) != posted {
-                    account_states.push(AccountState { posted, requested_ms, responded_ms });
+                if account_states.last().map_or((0, 0), |state| state.posted_debits_credits)
+                    != posted_debits_credits
+                {
+                    account_states.push(AccountState {
+                        posted_debits_credits,
+                        requested_at_ms,
+                        responded_at_ms,
+                    });
                 }
             }
         }
@@ -172,35 +183,41 @@ fn check_shard_against_model(
 /// never an older state than an earlier read returned.
 fn check_reads(sim_cluster: &SimCluster, states: &AccountHistories, history: &ClientHistory, shard: u32) {
     let trace = &sim_cluster.trace;
-    let Some(running) = sim_cluster.hosts.iter().find_map(|running| running.running.as_ref()) else { return };
-    let directory = running.0.context().router.directory();
+    let Some(running) = sim_cluster.hosts.iter().find_map(|running| running.running_node.as_ref()) else {
+        return;
+    };
+    let directory = running.0.context().shard_router.directory();
     let mut reads: BTreeMap<AccountId, Vec<&ObservedBalance>> = BTreeMap::new();
-    for read in &history.readings {
+    for read in &history.balance_reads {
         if shard_of_account(&directory, read.account) == Some(shard) {
             reads.entry(read.account).or_default().push(read);
         }
     }
     for (account, mut reads) in reads {
-        reads.sort_by_key(|read| read.requested_ms);
+        reads.sort_by_key(|read| read.requested_at_ms);
         let changes = states.get(&account).map_or(&[][..], Vec::as_slice);
         // Zero is the initial state.
-        let state_index = |posted: (u128, u128)| match changes.iter().position(|state| state.posted == posted)
+        let state_index = |posted: (u128, u128)| match changes
+            .iter()
+            .position(|state| state.posted_debits_credits == posted)
         {
             None if posted == (0, 0) => Some(0),
             running => running.map(|running| running + 1),
         };
         for (number, read) in reads.iter().enumerate() {
-            let Some(seen) = state_index(read.posted) else {
+            let Some(seen) = state_index(read.posted_debits_credits) else {
                 trace.record_failure(&format!(
                     "a read of account {account:?} returned balances that never existed: {:?}",
-                    read.posted
+                    read.posted_debits_credits
                 ));
                 continue;
             };
-            let too_old = changes[seen..].iter().any(|later| later.responded_ms < read.requested_ms);
-            let too_new = changes[..seen].iter().any(|earlier| earlier.requested_ms > read.responded_ms);
+            let too_old = changes[seen..].iter().any(|later| later.responded_at_ms < read.requested_at_ms);
+            let too_new =
+                changes[..seen].iter().any(|earlier| earlier.requested_at_ms > read.responded_at_ms);
             let is_non_monotonic = reads[..number].iter().any(|earlier| {
-                state_index(earlier.posted) > Some(seen) && earlier.responded_ms < read.requested_ms
+                state_index(earlier.posted_debits_credits) > Some(seen)
+                    && earlier.responded_at_ms < read.requested_at_ms
             });
             if too_old || is_non_monotonic {
                 trace.record_failure(&format!("a read of account {account:?} was stale"));

@@ -5,7 +5,7 @@
 //! split starts from its parent's, at the command after which the copy was made.
 
 use super::ReplicaDigests;
-use super::grants::GrantReader;
+use super::grants::PaymentGrantChecker;
 use crate::log_recorder::{LogRecorder, ShardLog};
 use crate::rng::Rng;
 use bytes::Bytes;
@@ -41,15 +41,15 @@ pub struct ReplayedLog {
     /// The commands in the log.
     pub commands: Vec<AppliedCommand>,
     /// The business date at the end of the log.
-    pub date: Option<BusinessDate>,
+    pub final_business_date: Option<BusinessDate>,
 }
 
 impl LogRecorder {
     /// Replays a shard's log on the shadow book and returns its responses.
     pub fn replay_shard_log(&self, shard: u32, digests: &ReplicaDigests) -> ReplayedLog {
-        let logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
+        let logs = self.logs_by_shard.lock().unwrap_or_else(PoisonError::into_inner);
         let (mut book, mut commands, mut compared) = (self.initial_state(&logs, shard), Vec::new(), 0);
-        let mut grants = GrantReader::default();
+        let mut grants = PaymentGrantChecker::default();
         for (index, (_, entry_batch)) in logs.get(&shard).into_iter().flatten() {
             if let Err(fault) = apply(&mut book, entry_batch, &mut commands, &mut grants) {
                 self.trace.record_failure(&format!(
@@ -72,7 +72,7 @@ impl LogRecorder {
         for violation in &grants.violations {
             self.trace.record_failure(&format!("shard {shard}: {violation}"));
         }
-        if grants.rejected > 0 {
+        if grants.rejected_command_count > 0 {
             self.trace.record_coverage("command denied by the grants in the shard's log");
         }
         if compared == 0 && !commands.is_empty() {
@@ -83,13 +83,13 @@ impl LogRecorder {
         for _pulse in commands.iter().filter(|command| command.kind == kind::PULSE) {
             self.trace.record_coverage("pulse advanced the clock");
         }
-        ReplayedLog { commands, date: book.shard().book().loans().business_date() }
+        ReplayedLog { commands, final_business_date: book.shard().book().loans().business_date() }
     }
 
     /// Rebuilds the ledgers of all shards at a random point in the run from their logs alone, as
     /// `fen cluster restore --until` does.
     pub fn restore_at_random_time(&self, rng: &mut Rng) -> Vec<ShardLedger> {
-        let logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
+        let logs = self.logs_by_shard.lock().unwrap_or_else(PoisonError::into_inner);
         let entries = || logs.values().flat_map(|log| log.values());
         let times: Vec<u64> =
             entries().map(|(_, entry_batch)| entry_batch::entry_batch_log_time(&entry_batch.body)).collect();
@@ -101,7 +101,7 @@ impl LogRecorder {
                     break;
                 }
                 if let Err(fault) =
-                    apply(&mut book, entry_batch, &mut Vec::new(), &mut GrantReader::default())
+                    apply(&mut book, entry_batch, &mut Vec::new(), &mut PaymentGrantChecker::default())
                 {
                     self.trace.record_failure(&format!("shard {shard}: archived entry {index}: {fault}"));
                     break;
@@ -115,7 +115,8 @@ impl LogRecorder {
 
     /// Returns the state to which a shard's log was first applied: empty, or a copy of its parent.
     fn initial_state(&self, logs: &BTreeMap<u32, ShardLog>, shard: u32) -> ShardLedger {
-        let copied = self.copies.lock().unwrap_or_else(PoisonError::into_inner).get(&shard).copied();
+        let copied =
+            self.split_origin_by_shard.lock().unwrap_or_else(PoisonError::into_inner).get(&shard).copied();
         let Some((parent, applied)) = copied else { return empty_ledger(shard) };
         let (mut book, mut has_released) = (self.initial_state(logs, parent), false);
         for (_, entry_batch) in logs.get(&parent).into_iter().flatten().map(|(_, entry)| entry) {
@@ -124,7 +125,7 @@ impl LogRecorder {
                 break;
             }
             let mut replayed = Vec::new();
-            if apply(&mut book, entry_batch, &mut replayed, &mut GrantReader::default()).is_err() {
+            if apply(&mut book, entry_batch, &mut replayed, &mut PaymentGrantChecker::default()).is_err() {
                 break;
             }
             has_released |= replayed.iter().any(|replayed| {
@@ -147,7 +148,7 @@ fn apply(
     book: &mut ShardLedger,
     entry_batch: &EntryBatch,
     commands: &mut Vec<AppliedCommand>,
-    grants: &mut GrantReader,
+    grants: &mut PaymentGrantChecker,
 ) -> std::io::Result<()> {
     for command in entry_batch::unpack_entry_batch(entry_batch.body.clone()).unwrap_or_default() {
         let bytes = command.body.len();
@@ -174,6 +175,6 @@ fn empty_ledger(shard: u32) -> ShardLedger {
     let shard_book = opened.expect("opening an empty in-memory disk succeeds");
     let books = ShardLedger::new(shard, shard_book, CrossShardTable::default(), None);
     books
-        .with_behaviour(INITIAL_BEHAVIOUR, ReleaseVersions::NEXT_RELEASE.behaviour)
+        .with_behaviour(INITIAL_BEHAVIOUR, ReleaseVersions::NEXT_RELEASE.behaviour_version_max)
         .expect("the release supports the initial behaviour version")
 }

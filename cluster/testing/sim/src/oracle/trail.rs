@@ -31,12 +31,12 @@ pub struct ReconstructedEvent {
     /// A chain or a single transfer, as submitted to the ledger.
     pub transfers: Vec<Transfer>,
     /// The statuses that the ledger returned.
-    pub expected: Vec<Status>,
+    pub expected_statuses: Vec<Status>,
     /// The client's request and response times, in virtual milliseconds. `None` for an expiry, which no
     /// client requests.
-    pub window: Option<(u64, u64)>,
+    pub request_interval_ms: Option<(u64, u64)>,
     /// Whether the event left a marker after another record instead of a record of its own.
-    pub is_marker: bool,
+    pub is_stored_as_marker: bool,
 }
 
 /// A payment to another shard. Its amount was reserved from an unrecorded time until the payee's shard
@@ -48,26 +48,26 @@ pub struct SentPayment {
     /// The amount paid.
     pub amount: u128,
     /// The client's request and response times, in virtual milliseconds.
-    pub window: (u64, u64),
+    pub request_interval_ms: (u64, u64),
     /// The timestamp of its record, or `None` if it was rejected.
-    pub posted: Option<Timestamp>,
+    pub posted_at: Option<Timestamp>,
 }
 
 /// The reconstructed events. See the module documentation.
 #[derive(Default, Debug)]
 pub struct ReconstructedHistory {
     /// Events by shard, in log order.
-    pub events: BTreeMap<u32, Vec<ReconstructedEvent>>,
+    pub events_by_shard: BTreeMap<u32, Vec<ReconstructedEvent>>,
     /// Cross-shard payments that have one record on the payer's shard and one on the payee's, by the payer's shard.
-    pub sent: BTreeMap<u32, Vec<SentPayment>>,
+    pub sent_cross_shard_payments: BTreeMap<u32, Vec<SentPayment>>,
     /// For each request, the timestamp at which it was posted, if it was.
-    pub posted: Vec<Option<Timestamp>>,
+    pub posted_at_by_request: Vec<Option<Timestamp>>,
 }
 
 /// The shard or shards that a transfer is routed to.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum TransferRoute {
-    Local(u32),
+    SingleShard(u32),
     CrossShard(u32, u32),
 }
 
@@ -77,61 +77,67 @@ fn clearing_account_of(source: u32, target: u32, transfer: &Transfer) -> Account
 
 struct HistoryReconstructor<'a> {
     run_trace: &'a RunTrace,
-    history: &'a ClientHistory,
-    directory: &'a Directory,
-    records: BTreeMap<(u32, TransferId), Transfer>,
+    client_history: &'a ClientHistory,
+    cluster_directory: &'a Directory,
+    stored_transfers: BTreeMap<(u32, TransferId), Transfer>,
     /// For each reservation, the request that posted or voided it.
-    resolved_by: BTreeMap<TransferId, usize>,
-    trail: ReconstructedHistory,
+    resolving_request_by_id: BTreeMap<TransferId, usize>,
+    reconstructed_history: ReconstructedHistory,
 }
 
 /// Traces every transfer request.
-pub async fn reconstruct_history(sim_cluster: &SimCluster, history: &ClientHistory) -> ReconstructedHistory {
-    let Some(index) = sim_cluster.hosts.iter().find_map(|index| index.running.as_ref()) else {
+pub async fn reconstruct_history(
+    sim_cluster: &SimCluster,
+    client_history: &ClientHistory,
+) -> ReconstructedHistory {
+    let Some(index) = sim_cluster.hosts.iter().find_map(|index| index.running_node.as_ref()) else {
         return ReconstructedHistory::default();
     };
-    let directory = index.0.context().router.directory();
+    let directory = index.0.context().shard_router.directory();
     let mut tracer = HistoryReconstructor {
         run_trace: &sim_cluster.trace,
-        history,
-        directory: &directory,
-        records: BTreeMap::new(),
-        resolved_by: BTreeMap::new(),
-        trail: ReconstructedHistory {
-            posted: vec![None; history.transfers.len()],
+        client_history,
+        cluster_directory: &directory,
+        stored_transfers: BTreeMap::new(),
+        resolving_request_by_id: BTreeMap::new(),
+        reconstructed_history: ReconstructedHistory {
+            posted_at_by_request: vec![None; client_history.transfers.len()],
             ..ReconstructedHistory::default()
         },
     };
-    if sim_cluster.has_split {
+    if sim_cluster.has_split_shards {
         tracer.derive_posted_from_responses();
-        return tracer.trail;
+        return tracer.reconstructed_history;
     }
     let mut steps = BTreeSet::new();
-    for request in &history.transfers {
+    for request in &client_history.transfers {
         if let Some(TransferRoute::CrossShard(source, target)) = tracer.transfer_route(&request.transfer) {
             let id = request.transfer.id;
             steps.extend([(source, id), (source, step_id(id, Step::Settle)), (target, id)]);
             steps.extend([(target, step_id(id, Step::Leg)), (target, step_id(id, Step::LegEnd))]);
         }
     }
-    tracer.records = read_cross_shard_step_records(sim_cluster, &steps).await;
-    for (index, request) in history.transfers.iter().enumerate() {
+    tracer.stored_transfers = read_cross_shard_step_records(sim_cluster, &steps).await;
+    for (index, request) in client_history.transfers.iter().enumerate() {
         let status = request.response.and_then(|(_, result)| decode_transfer_status(result));
         if request.transfer.flags.intersects(POST_OR_VOID)
             && matches!(status, Some(Status::Created | Status::Exists))
         {
-            tracer.resolved_by.insert(request.transfer.pending_id, index);
+            tracer.resolving_request_by_id.insert(request.transfer.pending_id, index);
         }
     }
-    for (index, request) in history.transfers.iter().enumerate() {
-        if request.chain.start == index {
-            tracer.reconstruct_linked_chain(&history.transfers[request.chain.clone()], index);
+    for (index, request) in client_history.transfers.iter().enumerate() {
+        if request.linked_chain_indices.start == index {
+            tracer.reconstruct_linked_chain(
+                &client_history.transfers[request.linked_chain_indices.clone()],
+                index,
+            );
         }
     }
-    for events in tracer.trail.events.values_mut() {
-        events.sort_by_key(|event| (event.timestamp, event.is_marker));
+    for events in tracer.reconstructed_history.events_by_shard.values_mut() {
+        events.sort_by_key(|event| (event.timestamp, event.is_stored_as_marker));
     }
-    tracer.trail
+    tracer.reconstructed_history
 }
 
 /// Reads the records left by cross-shard steps from one replica of each shard.
@@ -140,12 +146,12 @@ async fn read_cross_shard_step_records(
     steps: &BTreeSet<(u32, TransferId)>,
 ) -> BTreeMap<(u32, TransferId), Transfer> {
     let mut records = BTreeMap::new();
-    for shard in 1..=sim_cluster.shards {
+    for shard in 1..=sim_cluster.highest_shard_number {
         let ids: Vec<TransferId> =
             steps.iter().filter(|(step_shard, _)| *step_shard == shard).map(|(_, id)| *id).collect();
-        let intact_hosts = sim_cluster.hosts.iter().filter(|host| !host.disk_corrupted);
+        let intact_hosts = sim_cluster.hosts.iter().filter(|host| !host.is_disk_corrupted);
         let mut proposers = intact_hosts
-            .filter_map(|host| host.running.as_ref()?.0.context().router.proposer(GroupId(shard)));
+            .filter_map(|host| host.running_node.as_ref()?.0.context().shard_router.proposer(GroupId(shard)));
         let Some(proposer) = proposers.next() else { continue };
         let inspection = proposer.group().read_local(move |machine| {
             let found = |id: TransferId| (id, machine.shard().find_record(id).ok().flatten());
@@ -164,18 +170,18 @@ async fn read_cross_shard_step_records(
 
 impl HistoryReconstructor<'_> {
     fn transfer_route(&self, transfer: &Transfer) -> Option<TransferRoute> {
-        let shard = |account| shard_of_account(self.directory, account);
+        let shard = |account| shard_of_account(self.cluster_directory, account);
         match (shard(transfer.debit_account_id), shard(transfer.credit_account_id)) {
             (Some(source), Some(target)) if source != target => {
                 Some(TransferRoute::CrossShard(source, target))
             }
-            (Some(shard), _) | (None, Some(shard)) => Some(TransferRoute::Local(shard)),
+            (Some(shard), _) | (None, Some(shard)) => Some(TransferRoute::SingleShard(shard)),
             (None, None) => None,
         }
     }
 
     fn add_event(&mut self, shard: u32, event: ReconstructedEvent) {
-        self.trail.events.entry(shard).or_default().push(event);
+        self.reconstructed_history.events_by_shard.entry(shard).or_default().push(event);
     }
 
     fn report_violation(&self, transfer: &Transfer, message: &str) {
@@ -186,11 +192,14 @@ impl HistoryReconstructor<'_> {
     /// directory no longer shows which shard served a request, so only the set of posted transfers is known,
     /// not their order.
     fn derive_posted_from_responses(&mut self) {
-        let history = self.history;
-        for (first, request) in
-            history.transfers.iter().enumerate().filter(|(index, request)| request.chain.start == *index)
+        let history = self.client_history;
+        for (first, request) in history
+            .transfers
+            .iter()
+            .enumerate()
+            .filter(|(index, request)| request.linked_chain_indices.start == *index)
         {
-            let requests = &history.transfers[request.chain.clone()];
+            let requests = &history.transfers[request.linked_chain_indices.clone()];
             let results = |request: &SubmittedTransfer| {
                 request
                     .response
@@ -203,7 +212,7 @@ impl HistoryReconstructor<'_> {
                 self.reconstruct_local_transfer(0, requests, first, &results, (0, u64::MAX));
             }
         }
-        self.trail.events.clear();
+        self.reconstructed_history.events_by_shard.clear();
     }
 
     /// Traces a chain or a single transfer.
@@ -223,7 +232,7 @@ impl HistoryReconstructor<'_> {
             return self.report_violation(&requests[0].transfer, "not routed to any shard");
         }
         let (responded_ms, result, status) = responses[0];
-        let window = (requests[0].requested_ms, responded_ms);
+        let window = (requests[0].requested_at_ms, responded_ms);
         let spans_shards =
             routes.iter().any(|route| *route != routes[0] || matches!(route, TransferRoute::CrossShard(..)));
         match routes[0] {
@@ -236,7 +245,7 @@ impl HistoryReconstructor<'_> {
                     );
                 }
             }
-            TransferRoute::Local(shard) => {
+            TransferRoute::SingleShard(shard) => {
                 let results: Vec<(Timestamp, Status)> =
                     responses.iter().map(|(_, result, status)| (result.timestamp, *status)).collect();
                 self.reconstruct_local_transfer(shard, requests, first, &results, window);
@@ -285,7 +294,7 @@ impl HistoryReconstructor<'_> {
         }
         // Posted by an earlier attempt whose response was lost. A chain reports this once and stops there.
         let existing_index = results.iter().position(|(_, status)| *status == Status::Exists);
-        let (last, expected) = match existing_index {
+        let (last, expected_statuses) = match existing_index {
             Some(index) => {
                 self.run_trace.record_coverage("retry after a lost response returned `exists`");
                 let following = u64::try_from(requests.len() - 1 - index).unwrap_or(0);
@@ -294,15 +303,15 @@ impl HistoryReconstructor<'_> {
             }
             None => (results[results.len() - 1].0, results.iter().map(|(_, status)| *status).collect()),
         };
-        let posted = expected.iter().all(|status| *status == Status::Created);
+        let posted = expected_statuses.iter().all(|status| *status == Status::Created);
         if requests.len() > 1 {
             self.run_trace.record_coverage(if posted { "chain posted" } else { "chain rejected" });
         }
         for (member, request) in requests.iter().enumerate() {
             let following = u64::try_from(requests.len() - 1 - member).unwrap_or(0);
             let timestamp = Timestamp::new(last.get() - following);
-            if expected[member] == Status::Created {
-                self.trail.posted[first + member] = Some(timestamp);
+            if expected_statuses[member] == Status::Created {
+                self.reconstructed_history.posted_at_by_request[first + member] = Some(timestamp);
             }
             let reserves = request.transfer.flags.contains(TransferFlags::PENDING);
             self.run_trace.record_coverage(match (posted, reserves) {
@@ -317,9 +326,9 @@ impl HistoryReconstructor<'_> {
             ReconstructedEvent {
                 timestamp: last,
                 transfers,
-                expected,
-                window: Some(window),
-                is_marker: false,
+                expected_statuses,
+                request_interval_ms: Some(window),
+                is_stored_as_marker: false,
             },
         );
     }
@@ -331,10 +340,10 @@ impl HistoryReconstructor<'_> {
         request: &SubmittedTransfer,
         index: usize,
         (client_timestamp, client_status): (Timestamp, Status),
-        window: (u64, u64),
+        request_interval_ms: (u64, u64),
     ) {
         let requested = request.transfer;
-        let hold = self.records.get(&(source, requested.id)).filter(|record| record.is_transfer());
+        let hold = self.stored_transfers.get(&(source, requested.id)).filter(|record| record.is_transfer());
         let is_reserved = hold.is_some_and(|hold| hold.flags.contains(TransferFlags::PENDING));
         if !requested.flags.contains(TransferFlags::PENDING) && !is_reserved {
             return self.reconstruct_cross_shard_payment(
@@ -342,7 +351,7 @@ impl HistoryReconstructor<'_> {
                 request,
                 index,
                 (client_timestamp, client_status),
-                window,
+                request_interval_ms,
             );
         }
         let clearing = clearing_account_of(source, target, &requested);
@@ -351,14 +360,14 @@ impl HistoryReconstructor<'_> {
             flags: requested.flags.with(TransferFlags::PENDING),
             ..requested
         };
-        let record = |tracer: &Self, shard, id| tracer.records.get(&(shard, id)).copied();
+        let record = |tracer: &Self, shard, id| tracer.stored_transfers.get(&(shard, id)).copied();
         let leg_record = record(self, target, step_id(requested.id, Step::Leg));
-        let single_event = |timestamp, transfer, status, window| ReconstructedEvent {
+        let single_event = |timestamp, transfer, status, request_interval_ms| ReconstructedEvent {
             timestamp,
             transfers: vec![transfer],
-            expected: vec![status],
-            window,
-            is_marker: false,
+            expected_statuses: vec![status],
+            request_interval_ms,
+            is_stored_as_marker: false,
         };
         let Some(held) = record(self, source, requested.id).filter(Transfer::is_transfer) else {
             if leg_record.is_some() || matches!(client_status, Status::Created | Status::Exists) {
@@ -366,11 +375,17 @@ impl HistoryReconstructor<'_> {
             }
             self.run_trace.record_coverage("cross-shard transfer rejected by the payer's shard");
             if client_status != Status::IdAlreadyFailed {
-                self.add_event(source, single_event(client_timestamp, hold, client_status, Some(window)));
+                self.add_event(
+                    source,
+                    single_event(client_timestamp, hold, client_status, Some(request_interval_ms)),
+                );
             }
             return;
         };
-        self.add_event(source, single_event(held.timestamp, hold, Status::Created, Some(window)));
+        self.add_event(
+            source,
+            single_event(held.timestamp, hold, Status::Created, Some(request_interval_ms)),
+        );
         let Some(leg_record) = leg_record else {
             return self.report_violation(&requested, "reserved but never decided");
         };
@@ -381,7 +396,10 @@ impl HistoryReconstructor<'_> {
             ..requested
         };
         if leg_record.is_transfer() {
-            self.add_event(target, single_event(leg_record.timestamp, leg, Status::Created, Some(window)));
+            self.add_event(
+                target,
+                single_event(leg_record.timestamp, leg, Status::Created, Some(request_interval_ms)),
+            );
             if !matches!(client_status, Status::Created | Status::Exists)
                 || client_timestamp != held.timestamp
             {
@@ -390,18 +408,23 @@ impl HistoryReconstructor<'_> {
                     &format!("posted, but the client received {client_status}"),
                 );
             }
-            self.trail.posted[index] = Some(held.timestamp);
+            self.reconstructed_history.posted_at_by_request[index] = Some(held.timestamp);
         } else {
             let stored_status = u16::try_from(leg_record.user_data_32).ok().and_then(Status::from_number);
             let rejection_status = stored_status.unwrap_or(Status::IdAlreadyFailed);
             let rejected = single_event(leg_record.timestamp, leg, rejection_status, None);
-            self.add_event(target, ReconstructedEvent { is_marker: true, ..rejected });
+            self.add_event(target, ReconstructedEvent { is_stored_as_marker: true, ..rejected });
             if client_status != rejection_status && client_status != Status::IdAlreadyFailed {
                 self.report_violation(&requested, &format!("the payee's shard returned {rejection_status}, but the client received {client_status}"));
             }
             self.run_trace.record_coverage("cross-shard transfer rejected by the payee's shard");
         }
-        self.reconstruct_settlement((source, target), &requested, leg_record.is_transfer(), window);
+        self.reconstruct_settlement(
+            (source, target),
+            &requested,
+            leg_record.is_transfer(),
+            request_interval_ms,
+        );
     }
 
     /// Traces a cross-shard payment that has one record on each side.
@@ -411,7 +434,7 @@ impl HistoryReconstructor<'_> {
         request: &SubmittedTransfer,
         index: usize,
         (client_timestamp, client_status): (Timestamp, Status),
-        window: (u64, u64),
+        request_interval_ms: (u64, u64),
     ) {
         let requested = request.transfer;
         let clearing = clearing_account_of(source, target, &requested);
@@ -419,16 +442,17 @@ impl HistoryReconstructor<'_> {
             Transfer { credit_account_id: clearing, ..requested },
             Transfer { debit_account_id: clearing, ..requested },
         );
-        let [paid, arrived] = [source, target].map(|shard| self.records.get(&(shard, requested.id)).copied());
-        let single_event = |timestamp, transfer, status, window| ReconstructedEvent {
+        let [paid, arrived] =
+            [source, target].map(|shard| self.stored_transfers.get(&(shard, requested.id)).copied());
+        let single_event = |timestamp, transfer, status, request_interval_ms| ReconstructedEvent {
             timestamp,
             transfers: vec![transfer],
-            expected: vec![status],
-            window,
-            is_marker: false,
+            expected_statuses: vec![status],
+            request_interval_ms,
+            is_stored_as_marker: false,
         };
         let (payer, amount) = (requested.debit_account_id, requested.amount.get());
-        let mut sent = SentPayment { payer, amount, window, posted: None };
+        let mut sent = SentPayment { payer, amount, request_interval_ms, posted_at: None };
         match (paid.filter(Transfer::is_transfer), arrived) {
             (Some(paid), Some(arrived)) if arrived.is_transfer() => {
                 if [paid.amount, arrived.amount] != [requested.amount; 2] {
@@ -445,12 +469,15 @@ impl HistoryReconstructor<'_> {
                         &format!("posted, but the client received {client_status}"),
                     );
                 }
-                sent.posted = Some(paid.timestamp);
-                self.trail.posted[index] = sent.posted;
-                self.add_event(source, single_event(paid.timestamp, outgoing, Status::Created, Some(window)));
+                sent.posted_at = Some(paid.timestamp);
+                self.reconstructed_history.posted_at_by_request[index] = sent.posted_at;
+                self.add_event(
+                    source,
+                    single_event(paid.timestamp, outgoing, Status::Created, Some(request_interval_ms)),
+                );
                 self.add_event(
                     target,
-                    single_event(arrived.timestamp, incoming, Status::Created, Some(window)),
+                    single_event(arrived.timestamp, incoming, Status::Created, Some(request_interval_ms)),
                 );
                 self.run_trace.record_coverage("cross-shard transfer settled");
             }
@@ -466,7 +493,7 @@ impl HistoryReconstructor<'_> {
                 let stored_status = u16::try_from(marker.user_data_32).ok().and_then(Status::from_number);
                 let rejection_status = stored_status.unwrap_or(Status::IdAlreadyFailed);
                 let rejected = single_event(marker.timestamp, incoming, rejection_status, None);
-                self.add_event(target, ReconstructedEvent { is_marker: true, ..rejected });
+                self.add_event(target, ReconstructedEvent { is_stored_as_marker: true, ..rejected });
                 if client_status != rejection_status && client_status != Status::IdAlreadyFailed {
                     let message = format!(
                         "the payee's shard returned {rejection_status}, but the client received \
@@ -487,13 +514,13 @@ impl HistoryReconstructor<'_> {
                 if client_status != Status::IdAlreadyFailed {
                     self.add_event(
                         source,
-                        single_event(client_timestamp, outgoing, client_status, Some(window)),
+                        single_event(client_timestamp, outgoing, client_status, Some(request_interval_ms)),
                     );
                 }
                 return;
             }
         }
-        self.trail.sent.entry(source).or_default().push(sent);
+        self.reconstructed_history.sent_cross_shard_payments.entry(source).or_default().push(sent);
     }
 
     /// Traces how both sides of a cross-shard transfer were resolved.
@@ -502,10 +529,10 @@ impl HistoryReconstructor<'_> {
         (source, target): (u32, u32),
         requested: &Transfer,
         moved: bool,
-        window: (u64, u64),
+        request_interval_ms: (u64, u64),
     ) {
-        let settle = self.records.get(&(source, step_id(requested.id, Step::Settle))).copied();
-        let leg_end = self.records.get(&(target, step_id(requested.id, Step::LegEnd))).copied();
+        let settle = self.stored_transfers.get(&(source, step_id(requested.id, Step::Settle))).copied();
+        let leg_end = self.stored_transfers.get(&(target, step_id(requested.id, Step::LegEnd))).copied();
         let reserves = requested.flags.contains(TransferFlags::PENDING);
         let expires = !requested.timeout.is_zero();
         let resolution = |posts: bool, step: Step, pending_id: TransferId, amount| Transfer {
@@ -520,12 +547,12 @@ impl HistoryReconstructor<'_> {
             ..Transfer::default()
         };
         let posts = |record: &Transfer| record.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
-        let event = |record: &Transfer, transfer, window| ReconstructedEvent {
+        let event = |record: &Transfer, transfer, request_interval_ms| ReconstructedEvent {
             timestamp: record.timestamp,
             transfers: vec![transfer],
-            expected: vec![Status::Created],
-            window,
-            is_marker: false,
+            expected_statuses: vec![Status::Created],
+            request_interval_ms,
+            is_stored_as_marker: false,
         };
         match settle {
             Some(record) => {
@@ -540,7 +567,7 @@ impl HistoryReconstructor<'_> {
                 }
                 let amount = if moved { record.amount } else { fen_book::Amount::ZERO };
                 let settle = resolution(moved, Step::Settle, requested.id, amount);
-                self.add_event(source, event(&record, settle, moved.then_some(window)));
+                self.add_event(source, event(&record, settle, moved.then_some(request_interval_ms)));
                 self.run_trace.record_coverage("cross-shard transfer settled");
             }
             None if moved && !reserves => {
@@ -564,8 +591,10 @@ impl HistoryReconstructor<'_> {
                 self.report_violation(requested, "a leg that reserved nothing has a resolution");
             }
             Some(record) => {
-                let resolver =
-                    self.resolved_by.get(&requested.id).map(|index| &self.history.transfers[*index]);
+                let resolver = self
+                    .resolving_request_by_id
+                    .get(&requested.id)
+                    .map(|index| &self.client_history.transfers[*index]);
                 let posted = resolver
                     .filter(|request| request.transfer.flags.contains(TransferFlags::POST_PENDING_TRANSFER));
                 let amount = posted.map(|request| request.transfer.amount);
@@ -576,13 +605,18 @@ impl HistoryReconstructor<'_> {
                         "the reservation was resolved differently on the two shards",
                     );
                 }
-                let requested_ms = resolver.map(|request| request.requested_ms);
-                let window = resolver.and_then(|request| Some((requested_ms?, request.response?.0)));
+                let requested_ms = resolver.map(|request| request.requested_at_ms);
+                let request_interval_ms =
+                    resolver.and_then(|request| Some((requested_ms?, request.response?.0)));
                 let pending_id = step_id(requested.id, Step::Leg);
                 let amount = amount.unwrap_or(fen_book::Amount::ZERO);
                 self.add_event(
                     target,
-                    event(&record, resolution(posted.is_some(), Step::LegEnd, pending_id, amount), window),
+                    event(
+                        &record,
+                        resolution(posted.is_some(), Step::LegEnd, pending_id, amount),
+                        request_interval_ms,
+                    ),
                 );
                 self.run_trace.record_coverage(if resolver.is_some() {
                     "cross-shard reservation resolved"

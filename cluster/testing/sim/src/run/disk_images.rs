@@ -19,16 +19,16 @@ const QUIESCENCE_TIMEOUT: Duration = Duration::from_secs(30);
 impl SimRun {
     /// Returns whether any other node rejects this one because of a stale disk.
     fn is_rejected_for_stale_disk(&self, id: u64) -> bool {
-        let others = self.sim_cluster.hosts.iter().filter(|host| host.id != id);
-        let others = others.filter_map(|host| host.running.as_ref());
-        let mut rejected = others.flat_map(|(node, _)| node.context().router.rejected_peers());
+        let others = self.sim_cluster.hosts.iter().filter(|host| host.node_id != id);
+        let others = others.filter_map(|host| host.running_node.as_ref());
+        let mut rejected = others.flat_map(|(node, _)| node.context().shard_router.rejected_peers());
         rejected.any(|(rejected, cause, _)| rejected == id && cause == PeerRejection::StaleDisk)
     }
 
     pub(super) fn make_disk_image(&mut self, node: usize) {
         let host = &mut self.sim_cluster.hosts[node];
-        if host.running.is_some() {
-            host.image = Some((host.disk.durable_copy(), host.starts));
+        if host.running_node.is_some() {
+            host.saved_disk_image = Some((host.disk.durable_copy(), host.start_count));
         }
     }
 
@@ -36,58 +36,61 @@ impl SimRun {
     /// detect the stale disk.
     fn can_restore_disk_image(&self, node: usize) -> bool {
         let disconnects = |end: &FaultToHeal| {
-            !matches!(end, FaultToHeal::Slow(_) | FaultToHeal::SlowDisk(_) | FaultToHeal::LongOutage(_))
+            !matches!(
+                end,
+                FaultToHeal::SlowNode(_) | FaultToHeal::SlowDisk(_) | FaultToHeal::LongNodeOutage(_)
+            )
         };
         let (host, directory) = (&self.sim_cluster.hosts[node], self.cluster_directory());
         let is_member =
             |id: u64| directory.as_ref().is_some_and(|directory| directory.nodes.contains_key(&id));
-        host.image.is_some()
+        host.saved_disk_image.is_some()
             // Together with a silently corrupted disk, a shard would lose a quorum of its disks.
-            && self.sim_cluster.hosts.iter().all(|host| !host.disk_corrupted || !is_member(host.id))
-            && directory.as_ref().is_some_and(|directory| directory.has_known_data_directory(NodeId(host.id)))
-            && self.sim_cluster.hosts.iter().all(|host| host.running.is_some() || !is_member(host.id))
-            && self.sim_cluster.last_start.elapsed() > PEER_CONTACT_TIMEOUT
+            && self.sim_cluster.hosts.iter().all(|host| !host.is_disk_corrupted || !is_member(host.node_id))
+            && directory.as_ref().is_some_and(|directory| directory.has_known_data_directory(NodeId(host.node_id)))
+            && self.sim_cluster.hosts.iter().all(|host| host.running_node.is_some() || !is_member(host.node_id))
+            && self.sim_cluster.last_node_start_at.elapsed() > PEER_CONTACT_TIMEOUT
             && self.can_lose_a_voter()
-            && !self.fault_ends.iter().any(|(_, end)| disconnects(end))
+            && !self.scheduled_fault_ends.iter().any(|(_, end)| disconnects(end))
     }
 
     /// Returns whether every shard tolerates the loss of any one voter. A freshly split shard has only two.
     fn can_lose_a_voter(&self) -> bool {
-        let running = self.sim_cluster.hosts.iter().filter_map(|host| host.running.as_ref());
-        let proposers = running.flat_map(|(node, _)| node.context().router.proposers());
+        let running = self.sim_cluster.hosts.iter().filter_map(|host| host.running_node.as_ref());
+        let proposers = running.flat_map(|(node, _)| node.context().shard_router.proposers());
         let mut leader_statuses =
             proposers.map(|proposer| proposer.group().status()).filter(|status| status.is_leader);
         leader_statuses.all(|status| status.voters.len() > 2)
     }
 
     pub(super) async fn restore_disk_image(&mut self, node: usize) {
-        let id = self.sim_cluster.hosts[node].id;
+        let id = self.sim_cluster.hosts[node].node_id;
         let deadline = Instant::now() + QUIESCENCE_TIMEOUT;
         while !self.can_restore_disk_image(node)
             || !self.is_reconciled().await
             || !self.can_restore_disk_image(node)
         {
-            if self.sim_cluster.hosts[node].image.is_none() || Instant::now() > deadline {
+            if self.sim_cluster.hosts[node].saved_disk_image.is_none() || Instant::now() > deadline {
                 return self.trace.record_coverage("stale disk fault skipped");
             }
             self.run_supervision_round().await;
         }
         let host = &mut self.sim_cluster.hosts[node];
-        let Some((image, starts)) = host.image.take() else { return };
-        let was_started_since = host.starts > starts;
+        let Some((image, starts)) = host.saved_disk_image.take() else { return };
+        let was_started_since = host.start_count > starts;
         self.sim_cluster.stop(node, true).await;
         self.update_client_endpoint(node);
         self.sim_cluster.hosts[node].disk = image;
         let deadline = Instant::now() + QUIESCENCE_TIMEOUT;
         self.start(node).await;
         // Its disk may fail like any other, in which case the node is restarted.
-        while self.sim_cluster.hosts[node].running.is_none()
+        while self.sim_cluster.hosts[node].running_node.is_none()
             && !self.is_rejected_for_stale_disk(id)
             && Instant::now() < deadline
         {
             self.run_supervision_round().await;
         }
-        if let Some((started, _)) = &self.sim_cluster.hosts[node].running {
+        if let Some((started, _)) = &self.sim_cluster.hosts[node].running_node {
             // A busy peer may report the rejection slightly later.
             let _timed_out = tokio::time::timeout(PEER_CONTACT_TIMEOUT, started.wait_for_fatal_error()).await;
         }
@@ -96,9 +99,9 @@ impl SimRun {
             self.sim_cluster.stop(node, true).await;
             self.pending_restarts.remove(&node);
             self.update_client_endpoint(node);
-            self.sim_cluster.hosts[node].lost = Some("its disk is a stale copy".to_owned());
+            self.sim_cluster.hosts[node].abandon_reason = Some("its disk is a stale copy".to_owned());
             let new_node = self.start_new_node().await;
-            self.spawn_request(OperatorRequest::Replace(wire::ReplaceNodeRequest {
+            self.spawn_request(OperatorRequest::ReplaceNode(wire::ReplaceNodeRequest {
                 lost: id,
                 node: Some(new_node),
             }));

@@ -18,7 +18,7 @@ impl SimRun {
     pub(super) async fn inject_fault(&mut self, fault: PlannedFault) {
         let description = format!("{fault:?}");
         let kind = description
-            .trim_start_matches("Members(")
+            .trim_start_matches("Membership(")
             .split([' ', ')'])
             .next()
             .unwrap_or_default()
@@ -36,7 +36,7 @@ impl SimRun {
                 self.stop(node, true, Duration::from_millis(down_ms)).await;
             }
             PlannedFault::PowerLoss { node, after_calls: Some(calls), .. } => {
-                if let Some((_, disk_session)) = &self.sim_cluster.hosts[node].running {
+                if let Some((_, disk_session)) = &self.sim_cluster.hosts[node].running_node {
                     disk_session.lose_power_after(calls);
                 }
             }
@@ -61,11 +61,11 @@ impl SimRun {
                 self.schedule_fault_end(duration_ms, FaultToHeal::DegradedNetwork);
             }
             PlannedFault::Slow { node, delay_ms_max, duration_ms } => {
-                self.sim_cluster.hosts[node].latency.set_delay_ms_max(delay_ms_max);
-                self.schedule_fault_end(duration_ms, FaultToHeal::Slow(node));
+                self.sim_cluster.hosts[node].job_latency.set_delay_ms_max(delay_ms_max);
+                self.schedule_fault_end(duration_ms, FaultToHeal::SlowNode(node));
             }
             PlannedFault::SlowDisk { node, delay_ms_max, duration_ms } => {
-                self.sim_cluster.hosts[node].latency.set_disk_delay_ms_max(delay_ms_max);
+                self.sim_cluster.hosts[node].job_latency.set_disk_delay_ms_max(delay_ms_max);
                 self.schedule_fault_end(duration_ms, FaultToHeal::SlowDisk(node));
             }
             PlannedFault::ClockSkew { node, skew_ms } => {
@@ -83,10 +83,10 @@ impl SimRun {
             PlannedFault::DiskError { node, after_calls, torn } => {
                 let effect =
                     if torn { InjectedFaultEffect::TornWrite(self.seed) } else { InjectedFaultEffect::Fail };
-                let call = Some(if torn { DiskCallKind::Write } else { DiskCallKind::Sync });
+                let call_kind = Some(if torn { DiskCallKind::Write } else { DiskCallKind::Sync });
                 self.sim_cluster.hosts[node].disk.inject_fault(InjectedFault {
-                    call,
-                    after: after_calls,
+                    call_kind,
+                    calls_before_fault: after_calls,
                     effect,
                 });
             }
@@ -96,7 +96,7 @@ impl SimRun {
             PlannedFault::BitRot { node, bits } => self.inject_bit_rot(node, bits).await,
             PlannedFault::LongOutage { node, down_ms } => {
                 self.stop(node, false, Duration::from_millis(down_ms)).await;
-                self.schedule_fault_end(down_ms.saturating_sub(200), FaultToHeal::LongOutage(node));
+                self.schedule_fault_end(down_ms.saturating_sub(200), FaultToHeal::LongNodeOutage(node));
             }
             PlannedFault::DiskImage { node } => self.make_disk_image(node),
             PlannedFault::RestoreDiskImage { node } => self.restore_disk_image(node).await,
@@ -107,7 +107,7 @@ impl SimRun {
 
     /// Returns whether the fault has a target.
     fn fault_has_target(&self, fault: PlannedFault) -> bool {
-        let is_running = |node: usize| self.sim_cluster.hosts[node].running.is_some();
+        let is_running = |node: usize| self.sim_cluster.hosts[node].running_node.is_some();
         match fault {
             PlannedFault::Kill { node, .. }
             | PlannedFault::PowerLoss { node, .. }
@@ -121,7 +121,9 @@ impl SimRun {
             | PlannedFault::BitRot { node, .. }
             | PlannedFault::LongOutage { node, .. }
             | PlannedFault::DiskImage { node } => is_running(node),
-            PlannedFault::RestoreDiskImage { node } => self.sim_cluster.hosts[node].image.is_some(),
+            PlannedFault::RestoreDiskImage { node } => {
+                self.sim_cluster.hosts[node].saved_disk_image.is_some()
+            }
             PlannedFault::Partition { sides, .. } => {
                 !links_between(sides, self.sim_cluster.hosts.len()).is_empty()
             }
@@ -137,10 +139,13 @@ impl SimRun {
 
     /// Returns the link from the cluster directory's leader to another node, as node ids.
     fn link_from_directory_leader(&self, random: usize) -> Option<(u64, u64)> {
-        let running =
-            self.sim_cluster.hosts.iter().filter_map(|host| Some((host.id, host.running.as_ref()?)));
+        let running = self
+            .sim_cluster
+            .hosts
+            .iter()
+            .filter_map(|host| Some((host.node_id, host.running_node.as_ref()?)));
         let is_leader = |node: &Node| {
-            node.context().router.directory_group().is_some_and(|group| group.status().is_leader)
+            node.context().shard_router.directory_group().is_some_and(|group| group.status().is_leader)
         };
         let (leaders, others): (Vec<_>, Vec<_>) = running.partition(|(_, (node, _))| is_leader(node));
         let (leader, _) = leaders.first()?;
@@ -155,8 +160,8 @@ impl SimRun {
 
     /// Injects silent corruption into the one disk that is allowed to have it.
     async fn inject_silent_corruption(&mut self, node: usize, writes: u64, mode: SilentWriteFault) {
-        self.sim_cluster.hosts[node].disk_corrupted = true;
-        if let Some((_, disk_session)) = &self.sim_cluster.hosts[node].running {
+        self.sim_cluster.hosts[node].is_disk_corrupted = true;
+        if let Some((_, disk_session)) = &self.sim_cluster.hosts[node].running_node {
             disk_session.inject_silent_write_fault(writes, mode);
         }
         self.trigger_snapshots(node).await;
@@ -164,7 +169,7 @@ impl SimRun {
 
     /// Cuts the power and flips some bits in the ledger files while the node is down.
     async fn inject_bit_rot(&mut self, node: usize, bits: u64) {
-        self.sim_cluster.hosts[node].disk_corrupted = true;
+        self.sim_cluster.hosts[node].is_disk_corrupted = true;
         self.stop(node, true, Duration::from_millis(500)).await;
         let disk = self.sim_cluster.hosts[node].disk.clone();
         let ledger_files = list_non_empty_files(&disk, "shards");
@@ -189,8 +194,8 @@ impl SimRun {
 
     async fn transfer_leadership(&self, shard: u32, to: u64) {
         for host in &self.sim_cluster.hosts {
-            let Some((node, _)) = &host.running else { continue };
-            let Some(proposer) = node.context().router.proposer(GroupId(shard)) else { continue };
+            let Some((node, _)) = &host.running_node else { continue };
+            let Some(proposer) = node.context().shard_router.proposer(GroupId(shard)) else { continue };
             let status = proposer.group().status();
             if status.is_leader && status.voters.contains(&NodeId(to)) {
                 let result = proposer.group().transfer_leadership(NodeId(to)).await;
@@ -205,9 +210,9 @@ impl SimRun {
     }
 
     pub(super) async fn trigger_snapshots(&self, node: usize) {
-        let Some((node, _)) = &self.sim_cluster.hosts[node].running else { return };
-        for shard in 1..=self.sim_cluster.shards {
-            if let Some(proposer) = node.context().router.proposer(GroupId(shard)) {
+        let Some((node, _)) = &self.sim_cluster.hosts[node].running_node else { return };
+        for shard in 1..=self.sim_cluster.highest_shard_number {
+            if let Some(proposer) = node.context().shard_router.proposer(GroupId(shard)) {
                 let result = proposer.group().trigger_snapshot().await;
                 self.trace.record_coverage(if result.is_ok() {
                     "snapshot requested"

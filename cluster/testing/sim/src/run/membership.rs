@@ -30,9 +30,9 @@ const BACKUP_TIMEOUT: Duration = Duration::from_secs(10);
 /// A request from the operator.
 #[derive(Clone, Debug)]
 pub(super) enum OperatorRequest {
-    Join(wire::Node),
-    Replace(wire::ReplaceNodeRequest),
-    Move(wire::MoveReplicaRequest),
+    AddNode(wire::Node),
+    ReplaceNode(wire::ReplaceNodeRequest),
+    MoveReplica(wire::MoveReplicaRequest),
     Upgrade(wire::UpgradeRequest),
     AddShard(wire::AddShardRequest),
     CancelSplit(wire::CancelSplitRequest),
@@ -50,9 +50,9 @@ async fn send_request(
     operator_request: OperatorRequest,
 ) -> Result<OperatorRequestOutcome, Status> {
     let response = match operator_request {
-        OperatorRequest::Join(node) => gateway.add_node(Request::new(node)).await,
-        OperatorRequest::Replace(request) => gateway.replace_node(Request::new(request)).await,
-        OperatorRequest::Move(request) => gateway.move_replica(Request::new(request)).await,
+        OperatorRequest::AddNode(node) => gateway.add_node(Request::new(node)).await,
+        OperatorRequest::ReplaceNode(request) => gateway.replace_node(Request::new(request)).await,
+        OperatorRequest::MoveReplica(request) => gateway.move_replica(Request::new(request)).await,
         OperatorRequest::Upgrade(request) => gateway.upgrade(Request::new(request)).await,
         OperatorRequest::AddShard(request) => gateway.add_shard(Request::new(request)).await,
         OperatorRequest::CancelSplit(request) => gateway.cancel_split(Request::new(request)).await,
@@ -67,27 +67,28 @@ async fn send_request(
 impl SimRun {
     /// Returns the cluster directory as seen by the first running node.
     pub(super) fn cluster_directory(&self) -> Option<Arc<Directory>> {
-        let running = self.sim_cluster.hosts.iter().find_map(|host| host.running.as_ref());
-        running.map(|(node, _)| node.context().router.directory())
+        let running = self.sim_cluster.hosts.iter().find_map(|host| host.running_node.as_ref());
+        running.map(|(node, _)| node.context().shard_router.directory())
     }
 
     pub(super) async fn change_membership(&mut self, change: MembershipChange) {
         let operator_request = match change {
             MembershipChange::Replace { node } => self.lose_and_replace_node(node, false).await,
             MembershipChange::Wipe { node } => self.lose_and_replace_node(node, true).await,
-            MembershipChange::Join => Some(OperatorRequest::Join(self.start_new_node().await)),
+            MembershipChange::Join => Some(OperatorRequest::AddNode(self.start_new_node().await)),
             MembershipChange::Move { shard, random } => self.move_request(shard, random),
             MembershipChange::InstallRelease { node } => {
-                self.sim_cluster.hosts[node].release = ReleaseVersions::NEXT_RELEASE;
+                self.sim_cluster.hosts[node].installed_release = ReleaseVersions::NEXT_RELEASE;
                 let downtime = self.rng.random_duration(0, 1_000);
                 return self.stop(node, false, downtime).await;
             }
             MembershipChange::Upgrade => Some(OperatorRequest::Upgrade(wire::UpgradeRequest::default())),
             MembershipChange::Split { random } => self.split_request(random),
             MembershipChange::KillDuringSplit { random, delay_ms, down_ms } => {
-                let nodes = self.await_split(delay_ms).await.map(|shard| shard.wanted).unwrap_or_default();
+                let nodes =
+                    self.await_split(delay_ms).await.map(|shard| shard.desired_voters).unwrap_or_default();
                 let node = nodes.get(random % nodes.len().max(1));
-                let Some(index) = self.sim_cluster.hosts.iter().position(|host| Some(&host.id) == node)
+                let Some(index) = self.sim_cluster.hosts.iter().position(|host| Some(&host.node_id) == node)
                 else {
                     return;
                 };
@@ -111,10 +112,10 @@ impl SimRun {
     async fn await_split(&mut self, delay_ms: u64) -> Option<ShardEntry> {
         for _round in 0..SPLIT_START_WAIT_ROUNDS {
             if let Some(shard_split) =
-                self.cluster_directory().and_then(|directory| directory.shard_split.clone())
+                self.cluster_directory().and_then(|directory| directory.split_in_progress.clone())
             {
                 tokio::time::sleep(Duration::from_millis(delay_ms)).await;
-                return Some(shard_split.shard);
+                return Some(shard_split.new_shard);
             }
             self.run_supervision_round().await;
         }
@@ -123,9 +124,9 @@ impl SimRun {
 
     /// Spawns an operator who retries a change until it is persisted.
     pub(super) fn spawn_request(&mut self, operator_request: OperatorRequest) {
-        let number = 300 + self.clients.len() as u64;
+        let number = 300 + self.client_tasks.len() as u64;
         let mut operator = SimClient::new(self.seed, number, self.client_context.clone());
-        self.clients.push(tokio::spawn(async move {
+        self.client_tasks.push(tokio::spawn(async move {
             let mut result = operator
                 .try_call_with_retry(|endpoint| send_request(endpoint.gateway, operator_request.clone()))
                 .await;
@@ -148,9 +149,9 @@ impl SimRun {
             operator.context.trace.record_coverage(match (&operator_request, is_rejected) {
                 (OperatorRequest::Upgrade(_), true) => "upgrade rejected because a node does not support it",
                 (_, true) => "membership change rejected",
-                (OperatorRequest::Join(_), _) => "node joined",
-                (OperatorRequest::Replace(_), _) => "lost node replaced",
-                (OperatorRequest::Move(_), _) => "replica moved",
+                (OperatorRequest::AddNode(_), _) => "node joined",
+                (OperatorRequest::ReplaceNode(_), _) => "lost node replaced",
+                (OperatorRequest::MoveReplica(_), _) => "replica moved",
                 (OperatorRequest::Upgrade(_), _) => "behaviour version upgraded",
                 (OperatorRequest::AddShard(_), _) => "shard split requested",
                 (OperatorRequest::CancelSplit(_), _) => "shard split cancelled",
@@ -160,9 +161,9 @@ impl SimRun {
 
     /// Takes backups from random nodes. A failed backup is skipped.
     pub(super) fn back_up(&mut self, count: u64) {
-        let number = 300 + self.clients.len() as u64;
+        let number = 300 + self.client_tasks.len() as u64;
         let mut operator = SimClient::new(self.seed, number, self.client_context.clone());
-        self.clients.push(tokio::spawn(async move {
+        self.client_tasks.push(tokio::spawn(async move {
             for _backup in 0..count {
                 tokio::time::sleep(operator.rng.random_duration(0, 200)).await;
                 let endpoint = operator.context.random_endpoint(&mut operator.rng);
@@ -186,11 +187,12 @@ impl SimRun {
     /// installed. The version of an abandoned node is unknown, so the old behaviour then stays active.
     pub(super) async fn is_upgraded(&self) -> bool {
         let Some(directory) = self.cluster_directory() else { return false };
-        let is_old = self.sim_cluster.hosts.iter().all(|host| host.release == ReleaseVersions::CURRENT);
+        let is_old =
+            self.sim_cluster.hosts.iter().all(|host| host.installed_release == ReleaseVersions::CURRENT);
         if is_old || self.has_unreplaced_node(&directory) {
             return true;
         }
-        let running = self.sim_cluster.hosts.iter().find_map(|host| host.running.as_ref());
+        let running = self.sim_cluster.hosts.iter().find_map(|host| host.running_node.as_ref());
         let Some((node, _)) = running else { return false };
         send_request(node.gateway().clone(), OperatorRequest::Upgrade(wire::UpgradeRequest::default()))
             .await
@@ -199,7 +201,8 @@ impl SimRun {
 
     /// Returns whether a cluster member is permanently lost and not yet replaced.
     fn has_unreplaced_node(&self, directory: &Directory) -> bool {
-        let is_lost = |host: &SimHost| host.lost.is_some() && directory.nodes.contains_key(&host.id);
+        let is_lost =
+            |host: &SimHost| host.abandon_reason.is_some() && directory.nodes.contains_key(&host.node_id);
         self.sim_cluster.hosts.iter().any(is_lost)
     }
 
@@ -208,7 +211,7 @@ impl SimRun {
         let index = self.sim_cluster.add_host();
         self.client_context.add_endpoint();
         self.start(index).await;
-        let id = self.sim_cluster.hosts[index].id;
+        let id = self.sim_cluster.hosts[index].node_id;
         let address = node_peer_address(id).to_string();
         wire::Node { id, peer_address: address.clone(), client_address: address }
     }
@@ -216,7 +219,7 @@ impl SimRun {
     /// Simulates the loss of a node and its disk, and returns the request to replace it. Does nothing while
     /// another replacement is in progress, so that a quorum of every shard keeps its disks.
     async fn lose_and_replace_node(&mut self, node: usize, restarts_empty: bool) -> Option<OperatorRequest> {
-        let id = self.sim_cluster.hosts[node].id;
+        let id = self.sim_cluster.hosts[node].node_id;
         let directory = self.cluster_directory()?;
         // The identity of its data directory is recorded shortly after it joins.
         if restarts_empty && !directory.has_known_data_directory(NodeId(id)) {
@@ -233,8 +236,8 @@ impl SimRun {
         if restarts_empty {
             self.restart_with_empty_disk(node).await;
         }
-        self.sim_cluster.hosts[node].lost = Some("its disk is lost".to_owned());
-        Some(OperatorRequest::Replace(wire::ReplaceNodeRequest {
+        self.sim_cluster.hosts[node].abandon_reason = Some("its disk is lost".to_owned());
+        Some(OperatorRequest::ReplaceNode(wire::ReplaceNodeRequest {
             lost: id,
             node: Some(self.start_new_node().await),
         }))
@@ -245,8 +248,8 @@ impl SimRun {
         self.sim_cluster.hosts[node].disk = MemoryDisk::new();
         self.sim_cluster.start(node).await;
         tokio::time::sleep(self.rng.random_duration(500, 3_000)).await;
-        let others = self.sim_cluster.hosts.iter().filter_map(|host| host.running.as_ref());
-        let mut rejected = others.flat_map(|(node, _)| node.context().router.rejected_peers());
+        let others = self.sim_cluster.hosts.iter().filter_map(|host| host.running_node.as_ref());
+        let mut rejected = others.flat_map(|(node, _)| node.context().shard_router.rejected_peers());
         if rejected.any(|(_, cause, _)| cause == PeerRejection::DifferentDataDirectory) {
             self.trace.record_coverage("node with a lost disk rejected");
         }
@@ -256,9 +259,11 @@ impl SimRun {
     /// Returns the nodes that can host new replicas, excluding lost nodes and the one with silent corruption.
     fn nodes_eligible_for_replicas(&self, directory: &Directory) -> Vec<u64> {
         let is_eligible = |node: &u64| {
-            let host = self.sim_cluster.hosts.iter().find(|host| host.id == *node);
-            !directory.leaving.contains(node)
-                && host.is_some_and(|host| host.lost.is_none() && Some(host.id) != self.plan.corrupting_node)
+            let host = self.sim_cluster.hosts.iter().find(|host| host.node_id == *node);
+            !directory.departing_nodes.contains(node)
+                && host.is_some_and(|host| {
+                    host.abandon_reason.is_none() && Some(host.node_id) != self.plan.corrupting_node
+                })
         };
         directory.nodes.keys().copied().filter(is_eligible).collect()
     }
@@ -279,17 +284,17 @@ impl SimRun {
         let Some(directory) = self.cluster_directory() else { return };
         // An abandoned split uses up a number, and may have converted reservations.
         let highest = directory.next_shard_number() - 1;
-        if highest > self.sim_cluster.shards {
-            if directory.shards.len() > self.sim_cluster.shards as usize {
+        if highest > self.sim_cluster.highest_shard_number {
+            if directory.shards.len() > self.sim_cluster.highest_shard_number as usize {
                 self.trace.record_coverage("shard created by a split");
             }
-            (self.sim_cluster.shards, self.sim_cluster.has_split) = (highest, true);
+            (self.sim_cluster.highest_shard_number, self.sim_cluster.has_split_shards) = (highest, true);
         }
     }
 
     fn move_request(&self, shard: u32, random: usize) -> Option<OperatorRequest> {
         let directory = self.cluster_directory()?;
-        let replicas = &directory.shards.iter().find(|entry| entry.group == shard)?.wanted;
+        let replicas = &directory.shards.iter().find(|entry| entry.group == shard)?.desired_voters;
         let others: Vec<u64> = self
             .nodes_eligible_for_replicas(&directory)
             .into_iter()
@@ -297,6 +302,6 @@ impl SimRun {
             .collect();
         let from = *replicas.get(random % replicas.len().max(1))?;
         let to = *others.get(random % others.len().max(1))?;
-        Some(OperatorRequest::Move(wire::MoveReplicaRequest { group: shard, from, to }))
+        Some(OperatorRequest::MoveReplica(wire::MoveReplicaRequest { group: shard, from, to }))
     }
 }

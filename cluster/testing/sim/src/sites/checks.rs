@@ -20,13 +20,13 @@ use tonic::Request;
 #[derive(Clone, Copy, Default)]
 struct SentPayment {
     /// When the client first received a success result.
-    acked_ms: Option<u64>,
+    acknowledged_at_ms: Option<u64>,
     /// When the client first received a rejection.
-    rejected_ms: Option<u64>,
+    rejected_at_ms: Option<u64>,
     /// Whether an attempt got no response.
-    is_unacknowledged: bool,
+    has_attempt_without_reply: bool,
     /// Whether the payment posts or voids a pending transfer.
-    resolves_pending: bool,
+    posts_or_voids_pending: bool,
 }
 
 impl SentPayment {
@@ -34,9 +34,9 @@ impl SentPayment {
         let mut payments: BTreeMap<TransferId, Self> = BTreeMap::new();
         for order in &history.transfers {
             let sent = payments.entry(order.transfer.id).or_default();
-            sent.resolves_pending |= order.transfer.flags.intersects(POST_OR_VOID);
+            sent.posts_or_voids_pending |= order.transfer.flags.intersects(POST_OR_VOID);
             let Some((at, result)) = order.response else {
-                sent.is_unacknowledged = true;
+                sent.has_attempt_without_reply = true;
                 continue;
             };
             let is_created = match decode_transfer_status(result) {
@@ -44,14 +44,15 @@ impl SentPayment {
                 // A chain posted by an earlier attempt reports `Exists` for one event and a linked failure
                 // for the others.
                 Some(CreateTransferStatus::LinkedEventFailed) => {
-                    let chain = &history.transfers[order.chain.clone()];
+                    let chain = &history.transfers[order.linked_chain_indices.clone()];
                     let mut statuses =
                         chain.iter().filter_map(|event| decode_transfer_status(event.response?.1));
                     statuses.any(|status| status == CreateTransferStatus::Exists)
                 }
                 _ => false,
             };
-            let first_result_ms = if is_created { &mut sent.acked_ms } else { &mut sent.rejected_ms };
+            let first_result_ms =
+                if is_created { &mut sent.acknowledged_at_ms } else { &mut sent.rejected_at_ms };
             *first_result_ms = Some(first_result_ms.map_or(at, |before| before.min(at)));
         }
         payments
@@ -64,15 +65,15 @@ impl TwoSiteRun {
     async fn is_quiescent(&self) -> bool {
         let mut applied: BTreeMap<u32, u64> = BTreeMap::new();
         for host in &self.sites[1].hosts {
-            let Some((node, _)) = &host.running else { continue };
+            let Some((node, _)) = &host.running_node else { continue };
             for group in node.context().status().groups {
                 let expected = *applied.entry(group.group).or_insert(group.last_index);
                 if group.applied_index != expected || group.last_index != expected {
                     return false;
                 }
             }
-            for shard in 1..=self.sites[1].shards {
-                let Some(proposer) = node.context().router.proposer(GroupId(shard)) else { continue };
+            for shard in 1..=self.sites[1].highest_shard_number {
+                let Some(proposer) = node.context().shard_router.proposer(GroupId(shard)) else { continue };
                 let in_flight = proposer
                     .group()
                     .read_local(|machine| machine.books().cross_shard_transfers().len())
@@ -97,7 +98,7 @@ impl TwoSiteRun {
             let found = self.look_up(chunk.iter().map(|(id, _)| *id)).await?;
             for ((id, sent), found) in chunk.iter().zip(found) {
                 let number = id.get();
-                match (sent.acked_ms, found.transfer.is_some()) {
+                match (sent.acknowledged_at_ms, found.transfer.is_some()) {
                     (Some(acked_ms), false) if acked_ms <= self.recovery_point_ms => {
                         return Err(format!(
                             "transfer {number} was acknowledged at {acked_ms} ms and is lost, \
@@ -105,18 +106,18 @@ impl TwoSiteRun {
                             self.recovery_point_ms
                         ));
                     }
-                    (Some(_), false) if !sent.resolves_pending => {
+                    (Some(_), false) if !sent.posts_or_voids_pending => {
                         missing_payments.insert(*id);
                     }
                     // Payments in flight when the site failed are decided again, so their rejections may be
                     // lost too.
                     (None, true)
-                        if !sent.is_unacknowledged
-                            && sent.rejected_ms.is_some_and(|at| at <= self.recovery_point_ms) =>
+                        if !sent.has_attempt_without_reply
+                            && sent.rejected_at_ms.is_some_and(|at| at <= self.recovery_point_ms) =>
                     {
                         return Err(format!(
                             "transfer {number} was rejected at {:?} ms but exists",
-                            sent.rejected_ms
+                            sent.rejected_at_ms
                         ));
                     }
                     (Some(_) | None, _) => {}
@@ -163,8 +164,8 @@ impl TwoSiteRun {
             }
             self.run_supervision_round().await;
         };
-        let lost = self.sites[1].hosts.iter().filter(|host| host.lost.is_some());
-        let lost: Vec<u64> = lost.map(|host| host.id).collect();
+        let lost = self.sites[1].hosts.iter().filter(|host| host.abandon_reason.is_some());
+        let lost: Vec<u64> = lost.map(|host| host.node_id).collect();
         let is_expected = |finding: &Finding| {
             finding.code == FindingCode::ReplicaUnresponsive
                 && finding.node.is_some_and(|node| lost.contains(&node))
@@ -182,14 +183,14 @@ impl TwoSiteRun {
     fn restore_first_site_from_images(&mut self) {
         let mut restored = 0;
         for host in &mut self.sites[0].hosts {
-            if let Some((image, _)) = host.image.take() {
-                self.trace.record_fault("OldDisk", &format!("node {} of the first site", host.id));
+            if let Some((image, _)) = host.saved_disk_image.take() {
+                self.trace.record_fault("OldDisk", &format!("node {} of the first site", host.node_id));
                 host.disk = image;
                 restored += 1;
             }
         }
         if restored > NODES_PER_SITE / 2 {
-            self.sites[0].log_record.clear();
+            self.sites[0].log_recorder.clear();
         }
     }
 
@@ -200,7 +201,7 @@ impl TwoSiteRun {
         missing_payments: &BTreeSet<TransferId>,
     ) -> Result<(), String> {
         let mut found = Vec::new();
-        collect_files(&self.copy, Path::new(""), &mut found);
+        collect_files(&self.standby_archive_copy, Path::new(""), &mut found);
         if found.is_empty() {
             // Nothing from its archive was ever copied, so the site must be fenced manually
             // (`fen cluster fence`).
@@ -208,7 +209,7 @@ impl TwoSiteRun {
             return Ok(());
         }
         let fence = found.iter().find(|path| path.ends_with("fence")).ok_or("the fence file is missing")?;
-        copy_file(&self.copy, fence, &self.archive);
+        copy_file(&self.standby_archive_copy, fence, &self.primary_archive);
         let has_stale_disks = self.rng.chance(300_000);
         if has_stale_disks {
             self.restore_first_site_from_images();

@@ -61,8 +61,8 @@ fn transfers_in_open_chunk(machine: &ShardMachine) -> Vec<Transfer> {
 /// Reads each shard from the replica that has applied most.
 async fn read_live_records(site: &SimCluster) -> ShardRecords {
     let mut books = ShardRecords::new();
-    for (node, _) in site.hosts.iter().filter_map(|host| host.running.as_ref()) {
-        for proposer in node.context().router.proposers() {
+    for (node, _) in site.hosts.iter().filter_map(|host| host.running_node.as_ref()) {
+        for proposer in node.context().shard_router.proposers() {
             let records = proposer
                 .group()
                 .read_local(|machine| transfers_in_open_chunk(machine))
@@ -84,12 +84,12 @@ fn read_records_from_disk(site: &SimCluster) -> std::io::Result<ShardRecords> {
     for name in disk.list(Path::new("shards"))? {
         let group: u32 = name.parse().map_err(std::io::Error::other)?;
         let directory = ShardDir::open(disk.clone(), Path::new("shards").join(name))?;
-        let (executor, space) = (Executor::Tasks(host.latency.clone()), DiskSpace::default());
+        let (executor, space) = (Executor::AsyncRuntimeTasks(host.job_latency.clone()), DiskSpace::default());
         books.insert(
             group,
             transfers_in_open_chunk(&ShardMachine::open(
                 group,
-                ReleaseVersions::CURRENT.behaviour,
+                ReleaseVersions::CURRENT.behaviour_version_max,
                 executor,
                 directory,
                 &space,
@@ -156,7 +156,7 @@ impl TwoSiteRun {
     }
 
     fn end_network_and_link_faults(&mut self) {
-        (self.network_heals_at, self.link_down_until, self.loses_files) =
+        (self.network_heals_at, self.link_down_until, self.link_drops_files) =
             (Some(Instant::now()), Instant::now(), false);
     }
 
@@ -165,8 +165,9 @@ impl TwoSiteRun {
         &mut self,
         clients: &[JoinHandle<()>],
     ) -> Result<BTreeSet<fen_book::TransferId>, String> {
-        let is_settled =
-            |run: &Self| run.cluster_directory_views(1).all(|directory| directory.shard_split.is_none());
+        let is_settled = |run: &Self| {
+            run.cluster_directory_views(1).all(|directory| directory.split_in_progress.is_none())
+        };
         self.supervise_until_condition("the recovered site has no split in progress", is_settled).await?;
         self.supervise_for(Duration::from_secs(1)).await;
         clients.iter().for_each(JoinHandle::abort);
@@ -175,7 +176,7 @@ impl TwoSiteRun {
             .map(|directory| directory.next_shard_number() - 1)
             .max()
             .unwrap_or(0);
-        self.sites[1].shards = highest;
+        self.sites[1].highest_shard_number = highest;
         self.check_second_site().await
     }
 
@@ -193,7 +194,7 @@ impl TwoSiteRun {
         let recovered =
             truncate_records_at_failover(read_live_records(&self.sites[1]).await, &takeover.feed)?;
         for host in &mut self.sites[0].hosts {
-            host.image = None;
+            host.saved_disk_image = None;
         }
         self.copy_fence_to_primary_archive();
         for index in added {
@@ -211,9 +212,9 @@ impl TwoSiteRun {
     /// Copies the standby's fence to the primary's own archive.
     fn copy_fence_to_primary_archive(&self) {
         let mut paths = Vec::new();
-        collect_files(&self.copy, Path::new(""), &mut paths);
+        collect_files(&self.standby_archive_copy, Path::new(""), &mut paths);
         for path in paths.iter().filter(|path| path.ends_with("fence")) {
-            copy_file(&self.copy, path, &self.archive);
+            copy_file(&self.standby_archive_copy, path, &self.primary_archive);
         }
     }
 
@@ -227,11 +228,11 @@ impl TwoSiteRun {
         })
         .await?;
         let has_stopped = |run: &Self| {
-            let mut nodes = run.sites[0].hosts.iter().filter_map(|host| host.running.as_ref());
+            let mut nodes = run.sites[0].hosts.iter().filter_map(|host| host.running_node.as_ref());
             nodes.any(|(node, _)| node.context().status().fence.is_some_and(|fence| fence.stopped_at > 0))
         };
         self.supervise_until_condition("the primary confirms the fence", has_stopped).await?;
-        self.sites[0].is_lost = true;
+        self.sites[0].is_site_lost = true;
         self.update_client_endpoints();
         self.retry_until_accepted(1, async |gateway| {
             Cluster::promote(gateway, fen_api::promote_request(STANDBY_SITE, false)).await.map(drop)
@@ -267,9 +268,9 @@ impl TwoSiteRun {
         self.end_network_and_link_faults();
         clients.iter().for_each(JoinHandle::abort);
         self.supervise_for(SETTLING_TIME).await;
-        let nanoseconds = self.sites[0].hosts[0].clock.now() - (self.now_ms() - until_ms) * 1_000_000;
-        let target = RestorePoint { nanoseconds, archive: directory.join("archive") };
-        export_disk(&self.archive, &target.archive).map_err(|error| error.to_string())?;
+        let target_time_ns = self.sites[0].hosts[0].clock.now() - (self.now_ms() - until_ms) * 1_000_000;
+        let target = RestorePoint { target_time_ns, log_archive_path: directory.join("archive") };
+        export_disk(&self.primary_archive, &target.log_archive_path).map_err(|error| error.to_string())?;
         let site = self.restore_site(directory, |backups, configs| {
             backup::restore_to_point_in_time(backups, (None, &target), configs, None, &|_progress| {})
         })?;
@@ -277,7 +278,7 @@ impl TwoSiteRun {
         check_recovered_is_prefix(&recovered, &read_live_records(&self.sites[0]).await)?;
         self.check_no_transfers_after(&recovered, until_ms + CLOCK_TOLERANCE_MS)?;
         self.start_site(site).await;
-        self.sites[0].is_lost = true;
+        self.sites[0].is_site_lost = true;
         self.update_client_endpoints();
         self.recovery_point_ms = until_ms.saturating_sub(CLOCK_TOLERANCE_MS);
         self.check_recovered_site(clients).await.map(drop)
@@ -287,7 +288,7 @@ impl TwoSiteRun {
         let history = self.client_context.history.lock().unwrap_or_else(PoisonError::into_inner);
         let mut first_requests = BTreeMap::new();
         for sent in &history.transfers {
-            first_requests.entry(sent.transfer.id).or_insert(sent.requested_ms);
+            first_requests.entry(sent.transfer.id).or_insert(sent.requested_at_ms);
         }
         let is_later = |record: &&Transfer| first_requests.get(&record.id).is_some_and(|at| *at > until_ms);
         match recovered.values().flatten().find(is_later) {

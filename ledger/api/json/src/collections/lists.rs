@@ -48,7 +48,7 @@ responses! {
         next_due: MinorUnits = MinorUnits(case.next_due.map_or(0, |(_, amount)| amount.get())),
         /// The date of the last reminder
         reminded_on: Option<Date> = case.reminded_on.map(Date),
-        reminders: u32,
+        reminders: u32 = case.reminder_count,
         /// The most recent promises to pay, oldest first
         promises: Vec<PaymentPromise>,
     }
@@ -97,12 +97,19 @@ impl WorkList {
 
     /// Returns a page of a book's overdue loans.
     pub fn overdue_loans_page(book: &Book, query: &WorkListQuery) -> Self {
-        let WorkListQuery { days_min, amount_min, sort, .. } = *query;
-        let overdue =
-            OverdueLoanSelection { days_min, days_max: query.days_max.unwrap_or(u32::MAX), amount_min, sort };
+        let WorkListQuery { days_past_due_min, principal_min, sort, .. } = *query;
+        let overdue = OverdueLoanSelection {
+            days_past_due_min,
+            days_past_due_max: query.days_past_due_max.unwrap_or(u32::MAX),
+            principal_min,
+            sort,
+        };
         let limit = page_size_or_default(query.limit);
-        let page =
-            book.collections().overdue_work_list(&query.filter, overdue, (query.after, to_usize(limit)));
+        let page = book.collections().overdue_work_list(
+            &query.filter,
+            overdue,
+            (query.after_cursor, to_usize(limit)),
+        );
         Self::new(book, sort.name(), limit, &page)
     }
 
@@ -111,8 +118,8 @@ impl WorkList {
         let limit = page_size_or_default(query.limit);
         let page = book.collections().list_loans_falling_due(
             &query.filter,
-            query.days,
-            (query.after, to_usize(limit)),
+            query.days_ahead,
+            (query.after_cursor, to_usize(limit)),
         );
         Self::new(book, SORT_BY_DUE_DATE, limit, &page)
     }

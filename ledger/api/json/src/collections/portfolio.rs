@@ -132,9 +132,14 @@ fn last_day_of_numbered_month(month: i32) -> Option<Day> {
 /// Returns the figures of the requested months.
 fn monthly_portfolio_totals(book: &Book, query: &PortfolioQuery) -> Vec<CollectionsReportTotal> {
     let Some(last) = query.as_of.or(business_date(book).map(|date| date.0)) else { return Vec::new() };
-    let first = last_day_of_numbered_month(month_number(last).saturating_sub_unsigned(query.months))
-        .unwrap_or(Day::MIN);
-    book.collections().monthly_report_totals((&query.filter, query.by), (first, last), query.as_of.is_none())
+    let first =
+        last_day_of_numbered_month(month_number(last).saturating_sub_unsigned(query.earlier_month_count))
+            .unwrap_or(Day::MIN);
+    book.collections().monthly_report_totals(
+        (&query.filter, query.group_by),
+        (first, last),
+        query.as_of.is_none(),
+    )
 }
 
 /// The part of a row that determines its position: currency, group (numbers in numeric order) and date.
@@ -158,7 +163,7 @@ impl QualityRow {
         match figure.measure {
             Measure::Outstanding => {
                 row.loans = figure.tally.loans;
-                *row.ageing.get_mut(usize::try_from(figure.detail).ok()?)? = amount;
+                *row.ageing.get_mut(usize::try_from(figure.measure_bucket).ok()?)? = amount;
             }
             Measure::Restructured => row.restructured = amount,
             Measure::Due => row.due = amount,
@@ -224,7 +229,8 @@ impl PortfolioQuality {
 
 impl RollRow {
     fn of(figure: &CollectionsReportTotal) -> Option<Self> {
-        let transition = usize::try_from(figure.detail).ok().filter(|_| figure.measure == Measure::Roll)?;
+        let transition =
+            usize::try_from(figure.measure_bucket).ok().filter(|_| figure.measure == Measure::Roll)?;
         Some(Self {
             ledger: figure.ledger.get(),
             group: figure.group.clone(),
@@ -290,8 +296,8 @@ impl VintagePoint {
         Some(Self {
             ledger: first.ledger.get(),
             group: first.group.clone(),
-            vintage: format!("{:04}-{:02}", first.detail / 12, first.detail % 12 + 1),
-            months_on_book: u32::try_from(month - first.detail).ok()?,
+            vintage: format!("{:04}-{:02}", first.measure_bucket / 12, first.measure_bucket % 12 + 1),
+            months_on_book: u32::try_from(month - first.measure_bucket).ok()?,
             month_end: Date(end),
             loans: selected(Measure::VintageDisbursed, true).map(|figure| figure.tally.loans).sum(),
             disbursed: total(Measure::VintageDisbursed, true),
@@ -332,12 +338,15 @@ impl VintageCurves {
         let today = business_date(book);
         let last_closed = today.map_or(0, |today| month_number(today.0) - 1);
         let last = query.as_of.map_or(last_closed, |day| month_number(day).min(last_closed));
-        let figures =
-            book.collections().monthly_report_totals((&query.filter, query.by), (Day::MIN, Day::MAX), false);
+        let figures = book.collections().monthly_report_totals(
+            (&query.filter, query.group_by),
+            (Day::MIN, Day::MAX),
+            false,
+        );
         let mut vintages: BTreeMap<(u32, &str, i32), Vec<&CollectionsReportTotal>> = BTreeMap::new();
         for figure in figures.iter().filter(|figure| figure.measure >= Measure::VintageDisbursed) {
             vintages
-                .entry((figure.ledger.get(), figure.group.as_str(), figure.detail))
+                .entry((figure.ledger.get(), figure.group.as_str(), figure.measure_bucket))
                 .or_default()
                 .push(figure);
         }

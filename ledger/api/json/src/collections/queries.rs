@@ -33,17 +33,17 @@ pub struct WorkListQuery {
     /// The loans to consider.
     pub filter: LoanFilter,
     /// The minimum days past due.
-    pub days_min: u32,
+    pub days_past_due_min: u32,
     /// The maximum days past due.
-    pub days_max: Option<u32>,
+    pub days_past_due_max: Option<u32>,
     /// The minimum outstanding principal, in minor units.
-    pub amount_min: u64,
+    pub principal_min: u64,
     /// The order.
     pub sort: WorkListSortOrder,
     /// The number of loans per page, or 0 for the default.
     pub limit: u32,
     /// The cursor that the previous page returned, if any.
-    pub after: Option<ListCursor>,
+    pub after_cursor: Option<ListCursor>,
 }
 
 /// A request for one page of the loans with an instalment due soon.
@@ -52,11 +52,11 @@ pub struct LoansDueSoonQuery {
     /// The loans to consider.
     pub filter: LoanFilter,
     /// The number of days after the business date to include.
-    pub days: u32,
+    pub days_ahead: u32,
     /// The number of loans per page, or 0 for the default.
     pub limit: u32,
     /// The cursor that the previous page returned, if any.
-    pub after: Option<ListCursor>,
+    pub after_cursor: Option<ListCursor>,
 }
 
 /// A request for a portfolio report.
@@ -65,11 +65,11 @@ pub struct PortfolioQuery {
     /// The loans to consider.
     pub filter: LoanFilter,
     /// The breakdown.
-    pub by: GroupBy,
+    pub group_by: GroupBy,
     /// A month-end, or `None` for the business date.
     pub as_of: Option<Day>,
     /// The number of earlier month-ends to include. Vintage curves always include all.
-    pub months: u32,
+    pub earlier_month_count: u32,
 }
 
 /// Returns the size of a page.
@@ -184,24 +184,24 @@ impl ReportRequest for WorkListQuery {
             field_values(fields, names)?;
         Ok(Self {
             filter: parse_loan_filter([products, officer, branch])?,
-            days_min: parse_bounded_integer(days_min, "days_min", u32::MAX)?,
-            days_max: parse_optional_field(days_max, "days_max", parse_integer::<u32>)?,
-            amount_min: parse_optional_field(amount_min, "amount_min", parse_integer::<u64>)?
+            days_past_due_min: parse_bounded_integer(days_min, "days_min", u32::MAX)?,
+            days_past_due_max: parse_optional_field(days_max, "days_max", parse_integer::<u32>)?,
+            principal_min: parse_optional_field(amount_min, "amount_min", parse_integer::<u64>)?
                 .unwrap_or_default(),
             sort: parse_optional_field(sort, "sort", parse_sort_order)?.unwrap_or_default(),
             limit: parse_bounded_integer(limit, "limit", LOANS_PER_PAGE_MAX)?,
-            after: parse_optional_field(after, "after", parse_cursor)?,
+            after_cursor: parse_optional_field(after, "after", parse_cursor)?,
         })
     }
 
     fn to_json_fields(&self) -> String {
         let further = [
-            ("days_min", Some(self.days_min.to_string())),
-            ("days_max", self.days_max.map(|days| days.to_string())),
-            ("amount_min", Some(self.amount_min.to_string())),
+            ("days_min", Some(self.days_past_due_min.to_string())),
+            ("days_max", self.days_past_due_max.map(|days| days.to_string())),
+            ("amount_min", Some(self.principal_min.to_string())),
             ("sort", Some(self.sort.name().to_owned())),
             ("limit", Some(self.limit.to_string())),
-            ("after", self.after.map(|cursor| cursor.to_string())),
+            ("after", self.after_cursor.map(|cursor| cursor.to_string())),
         ];
         format_filter_fields(&self.filter, &further)
     }
@@ -226,17 +226,17 @@ impl ReportRequest for LoansDueSoonQuery {
             field_values(fields, ["product_ids", "officer", "branch", "days", "limit", "after"])?;
         Ok(Self {
             filter: parse_loan_filter([products, officer, branch])?,
-            days: parse_bounded_integer(days, "days", DUE_SOON_DAYS_MAX)?,
+            days_ahead: parse_bounded_integer(days, "days", DUE_SOON_DAYS_MAX)?,
             limit: parse_bounded_integer(limit, "limit", LOANS_PER_PAGE_MAX)?,
-            after: parse_optional_field(after, "after", parse_cursor)?,
+            after_cursor: parse_optional_field(after, "after", parse_cursor)?,
         })
     }
 
     fn to_json_fields(&self) -> String {
         let further = [
-            ("days", Some(self.days.to_string())),
+            ("days", Some(self.days_ahead.to_string())),
             ("limit", Some(self.limit.to_string())),
-            ("after", self.after.map(|cursor| cursor.to_string())),
+            ("after", self.after_cursor.map(|cursor| cursor.to_string())),
         ];
         format_filter_fields(&self.filter, &further)
     }
@@ -257,17 +257,17 @@ impl ReportRequest for PortfolioQuery {
             field_values(fields, ["product_ids", "officer", "branch", "by", "as_of", "months"])?;
         Ok(Self {
             filter: parse_loan_filter([products, officer, branch])?,
-            by: parse_optional_field(by, "by", parse_group_by)?.unwrap_or_default(),
+            group_by: parse_optional_field(by, "by", parse_group_by)?.unwrap_or_default(),
             as_of: parse_optional_field(as_of, "as_of", parse_month_end)?,
-            months: parse_bounded_integer(months, "months", REPORT_MONTHS_MAX)?,
+            earlier_month_count: parse_bounded_integer(months, "months", REPORT_MONTHS_MAX)?,
         })
     }
 
     fn to_json_fields(&self) -> String {
         let further = [
-            ("by", Some(self.by.name().to_owned())),
+            ("by", Some(self.group_by.name().to_owned())),
             ("as_of", self.as_of.map(|day| day.to_string())),
-            ("months", Some(self.months.to_string())),
+            ("months", Some(self.earlier_month_count.to_string())),
         ];
         format_filter_fields(&self.filter, &further)
     }

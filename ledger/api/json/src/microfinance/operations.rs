@@ -75,12 +75,12 @@ fn parse_takings_loan_terms(fields: &ObjectFields) -> Result<TakingsTerms, Field
         amount: Amount::new(fields.parse_required("amount", parse_minor_units)?),
         fee: Amount::new(fields.parse_required("fee", parse_minor_units)?),
         share: fields.parse_required("share", parse_percent)?,
-        final_on: fields.parse_required("final_on", parse_date)?,
+        final_due_date: fields.parse_required("final_on", parse_date)?,
         minimum: Amount::new(minimum.unwrap_or(0)),
         period_days: fields.parse_optional("period_days", parse_integer)?.unwrap_or(30),
         yearly_takings: Amount::new(fields.parse_optional("yearly_takings", parse_minor_units)?.unwrap_or(0)),
         year_days: fields.parse_optional("year_days", parse_integer)?.unwrap_or(365),
-        sale_code: fields.parse_optional("sale_code", parse_integer)?.unwrap_or(0),
+        sale_transfer_code: fields.parse_optional("sale_code", parse_integer)?.unwrap_or(0),
     };
     let divisor: Option<u16> = fields.parse_optional("minimum_divisor", parse_integer)?;
     if divisor.is_some_and(|divisor| divisor == 0 || minimum.is_some()) {
@@ -107,7 +107,7 @@ fn parse_provision_relief_policy(fields: &ObjectFields) -> Result<ProvisionCover
         weight => Ok(weight.unwrap_or(Percent::ZERO)),
     };
     Ok(ProvisionCoverPolicy {
-        guarantee: weight("guarantee_weight")?,
+        guarantee_weight: weight("guarantee_weight")?,
         collateral: weight("collateral_weight")?,
         group: weight("group_weight")?,
     })
@@ -161,8 +161,14 @@ pub(crate) fn write_microfinance_fields(out: &mut String, action: &Action) {
             let members: Vec<String> = members.iter().map(|member| format!("\"{member}\"")).collect();
             append!(out, ",\"members\":[{}]", members.join(","));
         }
-        Action::SetCoverPolicy { policy: ProvisionCoverPolicy { guarantee, collateral, group }, .. } => {
-            append!(out, ",\"guarantee_weight\":\"{guarantee}\",\"collateral_weight\":\"{collateral}\"");
+        Action::SetCoverPolicy {
+            policy: ProvisionCoverPolicy { guarantee_weight, collateral, group },
+            ..
+        } => {
+            append!(
+                out,
+                ",\"guarantee_weight\":\"{guarantee_weight}\",\"collateral_weight\":\"{collateral}\""
+            );
             append!(out, ",\"group_weight\":\"{group}\"");
         }
         Action::WriteOff { .. }
@@ -177,21 +183,21 @@ fn write_takings_loan_terms(out: &mut String, terms: &TakingsTerms) {
         amount,
         fee,
         share,
-        final_on,
+        final_due_date,
         minimum,
         period_days,
         yearly_takings,
         year_days,
-        sale_code,
+        sale_transfer_code,
     } = terms;
     append!(
         out,
-        ",\"amount\":\"{amount}\",\"fee\":\"{fee}\",\"share\":\"{share}\",\"final_on\":\"{final_on}\""
+        ",\"amount\":\"{amount}\",\"fee\":\"{fee}\",\"share\":\"{share}\",\"final_on\":\"{final_due_date}\""
     );
     append!(out, ",\"minimum\":\"{minimum}\",\"period_days\":{period_days}");
     append!(
         out,
-        ",\"yearly_takings\":\"{yearly_takings}\",\"year_days\":{year_days},\"sale_code\":{sale_code}"
+        ",\"yearly_takings\":\"{yearly_takings}\",\"year_days\":{year_days},\"sale_code\":{sale_transfer_code}"
     );
 }
 

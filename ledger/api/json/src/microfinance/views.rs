@@ -16,7 +16,7 @@ responses! {
         ledger: u32 = loan.summary.ledger.get(),
         state: String as LoanState = takings_loan_state(&loan.summary).name().to_owned(),
         disbursed_on: Date = Date(loan.summary.disbursed_on),
-        final_on: Date = Date(loan.terms.final_on),
+        final_on: Date = Date(loan.terms.final_due_date),
         amount: MinorUnits = MinorUnits(loan.summary.amount.get()),
         fee: MinorUnits = MinorUnits(loan.terms.fee.get().cast_signed()),
         /// The share of each sale, in percent.
@@ -43,8 +43,8 @@ responses! {
         /// The amount that must still be repaid by the next due date, without arrears.
         next_due: MinorUnits = MinorUnits(loan.summary.next_due.map_or(0, |(_, amount)| amount.get())),
         /// The expected daily payment.
-        expected_payment: MinorUnits,
-        expected_payments: u32,
+        expected_payment: MinorUnits = MinorUnits(loan.expected_daily_payment.get()),
+        expected_payments: u32 = loan.expected_payment_count,
         /// The effective daily interest rate, as a fraction.
         daily_rate: String as decimal = format!("{}.{:08}", loan.daily_rate / 100_000_000, loan.daily_rate % 100_000_000),
         /// The effective annual cost in percent, if the takings are as expected.
@@ -61,7 +61,7 @@ responses! {
         /// The amount currently on hold.
         held: MinorUnits,
         /// The amount that the guarantor has paid.
-        called: MinorUnits,
+        called: MinorUnits = MinorUnits(guarantee.paid_by_guarantor.get()),
     }
 
     /// A pledge of collateral for a loan.
@@ -71,7 +71,7 @@ responses! {
         collateral_id: Id,
         amount: MinorUnits,
         /// The part that the item's value covers; zero once the loan is repaid.
-        cover: MinorUnits,
+        cover: MinorUnits = MinorUnits(pledge.covered_amount.get()),
     }
 
     /// The security of a loan.
@@ -84,18 +84,18 @@ responses! {
         /// The amount for which security can be called.
         overdue: MinorUnits,
         /// The guarantors' held savings plus the cover from collateral.
-        secured: MinorUnits,
+        secured: MinorUnits = MinorUnits(security.secured_amount.get()),
         /// The secured amount in percent of the principal.
         coverage: Option<String> as decimal = security_coverage_percent(security),
         /// The part of the principal that the product exempts from provisioning.
-        recognised: MinorUnits,
+        recognised: MinorUnits = MinorUnits(security.provision_exempt_principal.get()),
         /// The posted reduction of the provision.
         provision_relief: MinorUnits,
         guarantees: Vec<GuaranteeResponse>,
         pledges: Vec<PledgeResponse>,
         group_leader_account_id: Option<Id>,
         /// The amount that the group has paid.
-        group_called: MinorUnits,
+        group_called: MinorUnits = MinorUnits(security.paid_by_group.get()),
     }
 
     /// A valuation of collateral.
@@ -135,7 +135,8 @@ fn takings_loan_state(loan: &TakingsLoanSummary) -> LoanState {
 }
 
 fn security_coverage_percent(security: &LoanSecurityView) -> Option<String> {
-    let hundredths = security.secured.get().saturating_mul(10_000).checked_div(security.principal.get())?;
+    let hundredths =
+        security.secured_amount.get().saturating_mul(10_000).checked_div(security.principal.get())?;
     Some(format!("{}.{:02}", hundredths / 100, hundredths % 100))
 }
 

@@ -49,9 +49,9 @@ pub enum ReportSubject {
     /// Loans.
     Loan,
     /// Credit decisions.
-    Decision,
+    CreditDecision,
     /// Totals over all loans by credit model.
-    Model,
+    CreditModel,
     /// Terms shared by many accounts.
     Product,
     /// Totals over many loans.
@@ -68,9 +68,9 @@ pub struct ReportRoute {
     /// A description of the report.
     pub description: &'static str,
     /// The report's parameters.
-    pub form: ReportParameters,
+    pub parameters: ReportParameters,
     /// The schema of one result.
-    pub schema: fn() -> Value,
+    pub result_schema: fn() -> Value,
 }
 
 /// A report query with a statically typed result. [`report_query`] has one for each report.
@@ -138,8 +138,8 @@ macro_rules! reports {
                 op: $op,
                 path: $path,
                 description: concat!($($doc),+),
-                form: <$type as ReportRequest>::PARAMETERS,
-                schema: <$found as HasSchema>::schema,
+                parameters: <$type as ReportRequest>::PARAMETERS,
+                result_schema: <$found as HasSchema>::schema,
             }),*];
 
             /// Returns the report's operation name.
@@ -292,13 +292,13 @@ reports! {
     };
 
     /// Credit decisions.
-    "lookup_decisions" "/v1/decisions/{id}" Decision
+    "lookup_decisions" "/v1/decisions/{id}" CreditDecision
     Decisions(ids: Vec<u128>) -> DecisionResponse, MERGE_BY_ID, |book| {
         lookup_each(ids, |id| book.decisions().get(*id))
     };
 
     /// The performance of each credit model.
-    "lookup_models" "/v1/models" Model
+    "lookup_models" "/v1/models" CreditModel
     Models(no_parameters: ()) -> ModelReport, MERGE_BY_DECISION_MODEL, |book| convert_to_results(&book.model_performance());
 
     /// Deposit products with their current terms.
@@ -318,7 +318,7 @@ reports! {
 
     /// Applications that were referred for manual review and are still undecided. Newest first, at most 100
     /// per shard.
-    "lookup_referred" "/v1/referred-decisions" Decision
+    "lookup_referred" "/v1/referred-decisions" CreditDecision
     ReferredDecisions(no_parameters: ()) -> DecisionResponse, MERGE_BY_CONCATENATION, |book| {
         lookup_each(&book.decisions().referred(LIST_ENTRIES_PER_SHARD_MAX), |id| book.decisions().get(*id))
     };
@@ -507,7 +507,7 @@ fn keep_newest_versions(parts: ShardJsonResults) -> serde_json::Result<Vec<Optio
 }
 
 impl ReportRequest for () {
-    const PARAMETERS: ReportParameters = ReportParameters::Nothing;
+    const PARAMETERS: ReportParameters = ReportParameters::NoParameters;
 
     fn parse_request_fields(fields: &[JsonField]) -> Result<Self, FieldError> {
         field_values(fields, []).map(|[]| ())
@@ -540,7 +540,7 @@ impl<I: From<u128> + Display + Copy> ReportRequest for Vec<I> {
 }
 
 impl ReportRequest for AccountId {
-    const PARAMETERS: ReportParameters = ReportParameters::Account;
+    const PARAMETERS: ReportParameters = ReportParameters::AccountId;
 
     fn parse_request_fields(fields: &[JsonField]) -> Result<Self, FieldError> {
         id(sole_operation_field(fields, "account_id")?, &FieldPath::Root.field("account_id")).map(Self::new)
@@ -576,7 +576,10 @@ mod tests {
             Report::Deposits(ids.clone()),
             Report::Rules(ids),
             Report::Loans(vec![3]),
-            Report::LoanQuote(PayoffQuoteRequest { loan_id: 3, on: fen_terms::Day::parse("2026-06-30") }),
+            Report::LoanQuote(PayoffQuoteRequest {
+                loan_id: 3,
+                settlement_date: fen_terms::Day::parse("2026-06-30"),
+            }),
             Report::LoanPreview(ReschedulePreviewRequest {
                 loan_id: 3,
                 effective_on: None,
@@ -600,13 +603,13 @@ mod tests {
             Report::AccountReceivables(AccountId::new(9)),
             Report::OverdueLoans(WorkListQuery {
                 filter: filter.clone(),
-                days_max: Some(30),
-                after: "c-5.7".parse().ok(),
+                days_past_due_max: Some(30),
+                after_cursor: "c-5.7".parse().ok(),
                 ..WorkListQuery::default()
             }),
-            Report::Dues(LoansDueSoonQuery { days: 7, ..LoansDueSoonQuery::default() }),
+            Report::Dues(LoansDueSoonQuery { days_ahead: 7, ..LoansDueSoonQuery::default() }),
             Report::CollectionCases(vec![3]),
-            Report::Quality(PortfolioQuery { filter, months: 3, ..PortfolioQuery::default() }),
+            Report::Quality(PortfolioQuery { filter, earlier_month_count: 3, ..PortfolioQuery::default() }),
             Report::Rolls(PortfolioQuery {
                 as_of: fen_terms::Day::parse("2026-02-28"),
                 ..Default::default()

@@ -15,9 +15,9 @@ use fen_terms::{Currency, Day};
 struct CamtDateTime {
     day: Day,
     /// Seconds since midnight, if a time is given.
-    seconds: Option<i64>,
+    seconds_since_midnight: Option<i64>,
     /// UTC offset in seconds.
-    offset: Option<i64>,
+    utc_offset_seconds: Option<i64>,
 }
 
 impl CamtDateTime {
@@ -26,23 +26,24 @@ impl CamtDateTime {
         let day = Day::parse(text.get(..10)?)?;
         let pair = |text: &str, from: usize| text.get(from..from + 2)?.parse::<i64>().ok();
         let time = text.get(10..)?.strip_prefix('T');
-        let seconds = time
+        let seconds_since_midnight = time
             .and_then(|time| Some(pair(time, 0)? * 3_600 + pair(time, 3)? * 60 + pair(time, 6).unwrap_or(0)));
         let zone = time.and_then(|time| time.find(['Z', '+', '-']).map(|index| &time[index..]));
-        let offset = zone.and_then(|zone| {
+        let utc_offset_seconds = zone.and_then(|zone| {
             let sign = if zone.starts_with('-') { -1 } else { 1 };
             if zone == "Z" { Some(0) } else { Some(sign * (pair(zone, 1)? * 3_600 + pair(zone, 4)? * 60)) }
         });
-        Some(Self { day, seconds, offset })
+        Some(Self { day, seconds_since_midnight, utc_offset_seconds })
     }
 
     fn is_midnight(self) -> bool {
-        self.seconds == Some(0)
+        self.seconds_since_midnight == Some(0)
     }
 
     /// Returns the date at the given UTC offset.
     fn day_at_utc_offset(self, offset: Option<i64>) -> Day {
-        let (Some(seconds), Some(own_offset), Some(target_offset)) = (self.seconds, self.offset, offset)
+        let (Some(seconds), Some(own_offset), Some(target_offset)) =
+            (self.seconds_since_midnight, self.utc_offset_seconds, offset)
         else {
             return self.day;
         };
@@ -55,15 +56,15 @@ impl CamtDateTime {
 struct PartialEntryOrBalance {
     amount: Option<i128>,
     is_debit: bool,
-    on: Option<CamtDateTime>,
+    date: Option<CamtDateTime>,
     /// Balance type (`OPBD`, `CLBD`) or entry status (`BOOK`, `PDNG`).
-    code: String,
+    type_or_status_code: String,
     /// Balance subtype: `ITBD` for the intermediate balance of a page.
-    kind: String,
+    balance_subtype: String,
     references: Vec<String>,
     text: Vec<String>,
     /// The individual payments of an entry.
-    parts: Vec<BankStatementEntry>,
+    batched_payments: Vec<BankStatementEntry>,
 }
 
 impl PartialEntryOrBalance {
@@ -73,7 +74,7 @@ impl PartialEntryOrBalance {
 
     /// Returns the individual payments of a batch entry.
     fn take_batch_payments(&mut self, amount: i128) -> Vec<BankStatementEntry> {
-        let parts = std::mem::take(&mut self.parts);
+        let parts = std::mem::take(&mut self.batched_payments);
         let sum = parts.iter().try_fold(0_i128, |sum, part| sum.checked_add(part.amount));
         if parts.len() < 2 || sum != Some(amount) { Vec::new() } else { parts }
     }
@@ -84,8 +85,8 @@ impl PartialEntryOrBalance {
 struct CamtStatement {
     statement: BankStatement,
     entries: Vec<(Option<CamtDateTime>, Option<UnbookedReason>, BankStatementEntry)>,
-    opening: Option<(Option<CamtDateTime>, i128)>,
-    closing: Option<(Option<CamtDateTime>, i128)>,
+    opening_balance: Option<(Option<CamtDateTime>, i128)>,
+    closing_balance: Option<(Option<CamtDateTime>, i128)>,
     /// Creation time, and the end of the reporting period.
     created_at: Option<CamtDateTime>,
     period_end: Option<CamtDateTime>,
@@ -95,19 +96,24 @@ struct CamtStatement {
 impl CamtStatement {
     /// Returns the last day that the statement covers.
     fn last_day(&self, offset: Option<i64>) -> Option<Day> {
-        let closing = self.closing.and_then(|(on, _)| on);
+        let closing = self.closing_balance.and_then(|(on, _)| on);
         let Some(closing) = closing else {
             return self.period_end.or(self.created_at).map(|date_time| date_time.day_at_utc_offset(offset));
         };
         // A bank that writes dates as midnight timestamps does so for all of them.
-        let mut times =
-            self.entries.iter().filter_map(|(on, ..)| *on).filter(|on| on.seconds.is_some()).peekable();
+        let mut times = self
+            .entries
+            .iter()
+            .filter_map(|(on, ..)| *on)
+            .filter(|on| on.seconds_since_midnight.is_some())
+            .peekable();
         let uses_midnight_dates = times.peek().is_some() && times.all(CamtDateTime::is_midnight);
         let has_entry_on_day = self
             .entries
             .iter()
             .any(|(on, ..)| on.is_some_and(|on| on.day_at_utc_offset(offset) >= closing.day));
-        let opens_on_day = self.opening.and_then(|(on, _)| on).is_some_and(|on| on.day >= closing.day);
+        let opens_on_day =
+            self.opening_balance.and_then(|(on, _)| on).is_some_and(|on| on.day >= closing.day);
         if closing.is_midnight() && !uses_midnight_dates && !has_entry_on_day && !opens_on_day {
             return closing.day.plus_days(-1);
         }
@@ -116,9 +122,9 @@ impl CamtStatement {
 
     fn finish(self) -> Result<BankStatement, StatementContentError> {
         let utc_offset = self
-            .closing
-            .and_then(|(on, _)| on?.offset)
-            .or(self.created_at.and_then(|created_at| created_at.offset));
+            .closing_balance
+            .and_then(|(on, _)| on?.utc_offset_seconds)
+            .or(self.created_at.and_then(|created_at| created_at.utc_offset_seconds));
         let last = self.last_day(utc_offset);
         let last_entry_day = || {
             self.entries.iter().filter_map(|(on, ..)| *on).map(|on| on.day_at_utc_offset(utc_offset)).max()
@@ -130,18 +136,19 @@ impl CamtStatement {
                 .map(|on| on.day_at_utc_offset(utc_offset))
                 .or(last)
                 .ok_or(StatementContentError::EntryWithoutDate)?;
-            for part in &mut entry.parts {
+            for part in &mut entry.batched_payments {
                 part.booked_on = entry.booked_on;
             }
             match if self.is_interim { Some(UnbookedReason::Interim) } else { reason } {
-                Some(reason) => statement.skipped.push((reason, entry)),
+                Some(reason) => statement.unbooked_entries.push((reason, entry)),
                 None => statement.entries.push(entry),
             }
         }
         if !self.is_interim {
             let day = last.unwrap_or(Day::MIN);
-            statement.opening = self.opening.map(|(on, balance)| (on.map_or(day, |on| on.day), balance));
-            statement.closing = self.closing.map(|(_, balance)| (day, balance));
+            statement.opening_balance =
+                self.opening_balance.map(|(on, balance)| (on.map_or(day, |on| on.day), balance));
+            statement.closing_balance = self.closing_balance.map(|(_, balance)| (day, balance));
         }
         Ok(statement)
     }
@@ -203,7 +210,7 @@ fn read_document(text: &str, statements: &mut Vec<BankStatement>) -> Result<(), 
     let (first, mut page, mut has_next_page) = (statements.len(), None, false);
     loop {
         match xml.next().map_err(BankStatementError::Xml)? {
-            XmlToken::End => {
+            XmlToken::EndOfDocument => {
                 if let Some(last) = statements[first..].last_mut() {
                     last.has_next_page |= has_next_page;
                 }
@@ -212,7 +219,7 @@ fn read_document(text: &str, statements: &mut Vec<BankStatement>) -> Result<(), 
                 }
                 return Ok(());
             }
-            XmlToken::Open => {
+            XmlToken::StartTag => {
                 let name = xml.name();
                 let name = name.rsplit_once(':').map_or(name, |(_, name)| name).to_owned();
                 match &name[..] {
@@ -232,12 +239,12 @@ fn read_document(text: &str, statements: &mut Vec<BankStatement>) -> Result<(), 
                 }
                 path.push(name);
             }
-            XmlToken::Close => {
+            XmlToken::EndTag => {
                 let at = path.iter().position(|name| matches!(&name[..], "Stmt" | "Rpt" | "Ntfctn"));
                 let subpath: Vec<&str> =
                     path[at.map_or(path.len(), |index| index + 1)..].iter().map(String::as_str).collect();
                 let error_at_position =
-                    |error| BankStatementError::Element { offset: xml.byte_offset(), error };
+                    |error| BankStatementError::InvalidCamtElement { offset: xml.byte_offset(), error };
                 let text = xml.text().trim();
                 if let Some(current) = &mut statement {
                     let value = (text, xml.attribute("Ccy"));
@@ -294,12 +301,12 @@ fn handle_payment_element(
         }
         [] => {
             if let Some(amount) = part.signed_amount() {
-                entry.parts.push(BankStatementEntry {
+                entry.batched_payments.push(BankStatementEntry {
                     booked_on: Day::MIN,
                     amount,
                     references: std::mem::take(&mut part.references),
                     text: part.text.join(" "),
-                    parts: Vec::new(),
+                    batched_payments: Vec::new(),
                 });
             }
         }
@@ -330,33 +337,35 @@ fn handle_element(
         }
         ["Bal" | "Ntry", "CdtDbtInd"] => item.is_debit = text == "DBIT",
         ["Bal", "Tp", "CdOrPrtry", "Cd"] | ["Ntry", "Sts"] | ["Ntry", "Sts", "Cd"] if !text.is_empty() => {
-            text.clone_into(&mut item.code);
+            text.clone_into(&mut item.type_or_status_code);
         }
-        ["Bal", "Tp", "SubTp", "Cd"] => text.clone_into(&mut item.kind),
-        ["Bal", "Dt", _] | ["Ntry", "BookgDt", _] => item.on = CamtDateTime::parse(text),
-        ["Ntry", "ValDt", _] => item.on = item.on.or_else(|| CamtDateTime::parse(text)),
+        ["Bal", "Tp", "SubTp", "Cd"] => text.clone_into(&mut item.balance_subtype),
+        ["Bal", "Dt", _] | ["Ntry", "BookgDt", _] => item.date = CamtDateTime::parse(text),
+        ["Ntry", "ValDt", _] => item.date = item.date.or_else(|| CamtDateTime::parse(text)),
         ["Ntry", "NtryRef" | "AcctSvcrRef"] if !text.is_empty() && text != "NOTPROVIDED" => {
             item.references.push(text.to_owned());
         }
         ["Ntry", "AddtlNtryInf"] => item.text.push(text.to_owned()),
         ["Bal"] => {
             let balance = item.signed_amount().ok_or(StatementContentError::BalanceWithoutAmount)?;
-            match &item.code[..] {
-                "OPBD" | "PRCD" => current.opening = Some((item.on, balance)),
+            match &item.type_or_status_code[..] {
+                "OPBD" | "PRCD" => current.opening_balance = Some((item.date, balance)),
                 "CLBD" => {
-                    statement.has_next_page |= item.kind == "ITBD";
-                    current.closing = Some((item.on, balance));
+                    statement.has_next_page |= item.balance_subtype == "ITBD";
+                    current.closing_balance = Some((item.date, balance));
                 }
                 _ => {}
             }
         }
         ["Ntry"] => {
             let amount = item.signed_amount().ok_or(StatementContentError::EntryWithoutAmount)?;
-            let reason = (!item.code.is_empty() && item.code != "BOOK").then_some(UnbookedReason::Expected);
+            let reason = (!item.type_or_status_code.is_empty() && item.type_or_status_code != "BOOK")
+                .then_some(UnbookedReason::Expected);
             let (references, text) = (std::mem::take(&mut item.references), item.text.join(" "));
-            let parts = item.take_batch_payments(amount);
-            let entry = BankStatementEntry { booked_on: Day::MIN, amount, references, text, parts };
-            current.entries.push((item.on, reason, entry));
+            let batched_payments = item.take_batch_payments(amount);
+            let entry =
+                BankStatementEntry { booked_on: Day::MIN, amount, references, text, batched_payments };
+            current.entries.push((item.date, reason, entry));
         }
         _ => {}
     }

@@ -26,7 +26,7 @@ pub enum BankStatementError {
     Xml(FileError),
     /// An element of a `camt` document is invalid.
     #[error("byte {offset}: {error}")]
-    Element {
+    InvalidCamtElement {
         /// The byte offset of the element's end in its document.
         offset: u64,
         /// The cause.
@@ -34,7 +34,7 @@ pub enum BankStatementError {
     },
     /// A field of an MT940 message is invalid.
     #[error("line {line}: {error}")]
-    Field {
+    InvalidMt940Field {
         /// The 1-based line on which the field starts.
         line: usize,
         /// The cause.
@@ -42,7 +42,7 @@ pub enum BankStatementError {
     },
     /// An MT940 message is invalid as a whole.
     #[error(transparent)]
-    SwiftMessage(StatementContentError),
+    InvalidMt940Message(StatementContentError),
     /// The file contains no statement.
     #[error("the file contains no statement")]
     NoStatement,
@@ -51,7 +51,7 @@ pub enum BankStatementError {
         "this is an interim report or a notification (MT942, camt.052, camt.054): its entries are repeated \
          in the end-of-day statement; download that instead (MT940, camt.053)"
     )]
-    InterimReport,
+    OnlyInterimReports,
     /// The opening balance plus the entries differs from the closing balance.
     #[error(
         "the entries of account {account} do not add up to the difference between its opening and closing \

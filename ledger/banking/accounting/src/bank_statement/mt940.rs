@@ -91,23 +91,24 @@ impl SwiftMessage {
     /// statement.
     fn finish(self) -> Result<Option<BankStatement>, StatementContentError> {
         let Self { mut statement, entries, has_interim_fields } = self;
-        let is_interim = has_interim_fields && statement.opening.is_none() && statement.closing.is_none();
-        let day = statement.closing.or(statement.opening).map(|(day, _)| day);
+        let is_interim =
+            has_interim_fields && statement.opening_balance.is_none() && statement.closing_balance.is_none();
+        let day = statement.closing_balance.or(statement.opening_balance).map(|(day, _)| day);
         let day = day.or(entries.iter().find_map(|(_, (day, _))| *day));
         for (is_booked, (entry_day, entry)) in entries {
             let booked_on = entry_day.or(day).ok_or(StatementContentError::EntryWithoutDate)?;
             let entry = BankStatementEntry { booked_on, ..entry };
             match (is_interim, is_booked) {
-                (true, _) => statement.skipped.push((UnbookedReason::Interim, entry)),
-                (false, false) => statement.skipped.push((UnbookedReason::Expected, entry)),
+                (true, _) => statement.unbooked_entries.push((UnbookedReason::Interim, entry)),
+                (false, false) => statement.unbooked_entries.push((UnbookedReason::Expected, entry)),
                 (false, true) => statement.entries.push(entry),
             }
         }
-        statement.is_truncated = statement.opening.is_some() && statement.closing.is_none();
-        let has_content = statement.closing.is_some()
-            || statement.opening.is_some()
+        statement.is_truncated = statement.opening_balance.is_some() && statement.closing_balance.is_none();
+        let has_content = statement.closing_balance.is_some()
+            || statement.opening_balance.is_some()
             || !statement.entries.is_empty()
-            || !statement.skipped.is_empty();
+            || !statement.unbooked_entries.is_empty();
         Ok(has_content.then_some(statement))
     }
 
@@ -121,20 +122,21 @@ impl SwiftMessage {
                 let (currency, day, balance) = parse_balance(value)?;
                 statement.currency = currency;
                 // The first opening balance of a new account may have no date.
-                statement.opening = Some((day.unwrap_or(Day::MIN), balance));
+                statement.opening_balance = Some((day.unwrap_or(Day::MIN), balance));
             }
             "61" => self.entries.push(parse_entry(value, statement.currency)?),
             "62F" | "62M" => {
                 let (currency, day, balance) = parse_balance(value)?;
                 statement.currency = statement.currency.or(currency);
                 let last = self.entries.iter().filter_map(|(_, (day, _))| *day).max();
-                let day = day.or(last).or(statement.opening.map(|(day, _)| day));
-                statement.closing = Some((day.unwrap_or(Day::MIN), balance));
+                let day = day.or(last).or(statement.opening_balance.map(|(day, _)| day));
+                statement.closing_balance = Some((day.unwrap_or(Day::MIN), balance));
                 statement.has_next_page = field.tag == "62M";
             }
             "13" | "13D" | "34F" | "90C" | "90D" => self.has_interim_fields = true,
             "86" => {
-                if let Some((_, (_, entry))) = self.entries.last_mut().filter(|_| statement.closing.is_none())
+                if let Some((_, (_, entry))) =
+                    self.entries.last_mut().filter(|_| statement.closing_balance.is_none())
                 {
                     let (text, references) = parse_entry_details(&value.replace('\n', ""));
                     let separator = if entry.text.is_empty() || text.is_empty() { "" } else { " " };
@@ -152,10 +154,10 @@ pub(super) fn read(text: &str) -> Result<Vec<BankStatement>, BankStatementError>
     let mut statements = Vec::new();
     let mut message: Option<SwiftMessage> = None;
     let finish = |message: Option<SwiftMessage>| {
-        message.map_or(Ok(None), SwiftMessage::finish).map_err(BankStatementError::SwiftMessage)
+        message.map_or(Ok(None), SwiftMessage::finish).map_err(BankStatementError::InvalidMt940Message)
     };
     for field in split_fields(text) {
-        let field_error = |error| BankStatementError::Field { line: field.line, error };
+        let field_error = |error| BankStatementError::InvalidMt940Field { line: field.line, error };
         match (field.tag, &mut message) {
             ("940" | "942", _) => {}
             ("20", _) => statements.extend(finish(message.replace(SwiftMessage::default()))?),
@@ -270,7 +272,7 @@ fn parse_entry_line(
         amount: sign * parse_amount(amount_text, currency)?,
         references: references.collect(),
         text: String::new(),
-        parts: Vec::new(),
+        batched_payments: Vec::new(),
     };
     Ok((is_booked, (booked_on, entry)))
 }

@@ -13,9 +13,9 @@ use std::collections::BTreeMap;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct UnmappedBalance {
     /// The mapping key that is not in the chart.
-    pub source: ChartMappingKey,
+    pub mapping_key: ChartMappingKey,
     /// Number of accounts affected.
-    pub accounts: u64,
+    pub account_count: u64,
     /// Their total across all ledgers.
     pub sum: DebitsAndCredits,
 }
@@ -23,10 +23,10 @@ pub struct UnmappedBalance {
 impl UnmappedBalance {
     /// Describes the mapping key.
     pub fn description(&self) -> String {
-        match self.source {
-            ChartMappingKey::Code(code) => format!("code {code}"),
-            ChartMappingKey::Loans { role, product: None } => format!("role {}", role.name()),
-            ChartMappingKey::Loans { role, product: Some(product) } => {
+        match self.mapping_key {
+            ChartMappingKey::AccountCode(code) => format!("code {code}"),
+            ChartMappingKey::LoanControlAccount { role, product: None } => format!("role {}", role.name()),
+            ChartMappingKey::LoanControlAccount { role, product: Some(product) } => {
                 format!("role {} of product {product}", role.name())
             }
         }
@@ -34,21 +34,23 @@ impl UnmappedBalance {
 
     /// Guesses the account kind.
     fn guess_account_kind(&self) -> AccountKind {
-        match self.source {
-            ChartMappingKey::Loans { role, .. } => AccountKind::for_role(role),
-            ChartMappingKey::Code(internal::REVALUATION_ACCOUNT_CODE | internal::MARGIN_ACCOUNT_CODE) => {
-                AccountKind::Income
+        match self.mapping_key {
+            ChartMappingKey::LoanControlAccount { role, .. } => AccountKind::for_role(role),
+            ChartMappingKey::AccountCode(
+                internal::REVALUATION_ACCOUNT_CODE | internal::MARGIN_ACCOUNT_CODE,
+            ) => AccountKind::Income,
+            ChartMappingKey::AccountCode(_) if self.sum.net_balance().0 == PostingSide::Debit => {
+                AccountKind::Asset
             }
-            ChartMappingKey::Code(_) if self.sum.net_balance().0 == PostingSide::Debit => AccountKind::Asset,
-            ChartMappingKey::Code(_) => AccountKind::Liability,
+            ChartMappingKey::AccountCode(_) => AccountKind::Liability,
         }
     }
 
     /// Returns a TOML snippet that would add the mapping key to the chart.
     pub fn suggested_toml(&self) -> String {
-        let key = match self.source {
-            ChartMappingKey::Code(code) => format!("codes = [{code}]"),
-            ChartMappingKey::Loans { role, .. } => format!("roles = [\"{}\"]", role.name()),
+        let key = match self.mapping_key {
+            ChartMappingKey::AccountCode(code) => format!("codes = [{code}]"),
+            ChartMappingKey::LoanControlAccount { role, .. } => format!("roles = [\"{}\"]", role.name()),
         };
         format!(
             "[[account]]\nnumber = \"...\"\nname = \"...\"\nkind = \"{}\"\n{key}",
@@ -61,12 +63,15 @@ impl Chart {
     /// Returns the ledger balances that the chart does not map, grouped by mapping key.
     pub fn unmapped_balances(&self, balances: &[MappingKeyBalance]) -> Vec<UnmappedBalance> {
         let mut missing: BTreeMap<ChartMappingKey, UnmappedBalance> = BTreeMap::new();
-        for balances in balances.iter().filter(|balances| self.index_of(balances.source).is_none()) {
-            let empty =
-                UnmappedBalance { source: balances.source, accounts: 0, sum: DebitsAndCredits::default() };
-            let missing = missing.entry(balances.source).or_insert(empty);
-            missing.accounts += balances.accounts;
-            missing.sum.add_totals(&balances.sum);
+        for balances in balances.iter().filter(|balances| self.index_of(balances.mapping_key).is_none()) {
+            let empty = UnmappedBalance {
+                mapping_key: balances.mapping_key,
+                account_count: 0,
+                sum: DebitsAndCredits::default(),
+            };
+            let missing = missing.entry(balances.mapping_key).or_insert(empty);
+            missing.account_count += balances.account_count;
+            missing.sum.add_totals(&balances.turnover);
         }
         missing.into_values().collect()
     }
@@ -74,13 +79,14 @@ impl Chart {
     /// Returns the chart's codes that no ledger account uses, which is either harmless or a typo. Omits the
     /// general ledger's internal codes.
     pub fn unused_codes(&self, balances: &[MappingKeyBalance]) -> Vec<u16> {
-        let is_used =
-            |code: &u16| balances.iter().any(|balances| balances.source == ChartMappingKey::Code(*code));
+        let is_used = |code: &u16| {
+            balances.iter().any(|balances| balances.mapping_key == ChartMappingKey::AccountCode(*code))
+        };
         let is_internal = |code: &u16| {
             (CONTROL_CODE..=internal::MARGIN_ACCOUNT_CODE).contains(code)
                 || *code == self.retained_earnings_code()
         };
-        self.codes.keys().filter(|code| !is_used(code) && !is_internal(code)).copied().collect()
+        self.index_by_code.keys().filter(|code| !is_used(code) && !is_internal(code)).copied().collect()
     }
 
     /// Returns a message with the line number for each product in the chart that the ledger does not have.
@@ -92,7 +98,7 @@ impl Chart {
                 .iter()
                 .filter(|id| !ledger_products.contains(&control_account_product_bits(**id)))
             {
-                let line = account.line;
+                let line = account.source_line;
                 unknown.push(format!(
                     "line {line}: product {product} is not in the ledger: remove it, or register it with \
                      `fen product`"
@@ -108,10 +114,11 @@ impl Chart {
         let mut known: BTreeMap<&str, &ChartAccount> = BTreeMap::new();
         let mut lines: BTreeMap<(&str, &str), usize> = BTreeMap::new();
         for account in &self.accounts {
-            let ChartAccount { number, line, .. } = account;
-            if let Some(other_line) = lines.insert((number, &account.branch), *line) {
-                errors
-                    .push(ChartAccountError::Duplicate { number: number.clone(), other_line }.at_line(*line));
+            let ChartAccount { number, source_line, .. } = account;
+            if let Some(other_line) = lines.insert((number, &account.branch), *source_line) {
+                errors.push(
+                    ChartAccountError::Duplicate { number: number.clone(), other_line }.at_line(*source_line),
+                );
             }
             let first = *known.entry(number).or_insert(account);
             if (&first.name, first.kind) != (&account.name, account.kind) {
@@ -119,14 +126,14 @@ impl Chart {
                     number: number.clone(),
                     name: first.name.clone(),
                     kind: first.kind,
-                    other_line: first.line,
+                    other_line: first.source_line,
                 };
-                errors.push(error.at_line(*line));
+                errors.push(error.at_line(*source_line));
             }
-            errors.extend(account_inconsistencies(account).map(|error| error.at_line(*line)));
+            errors.extend(account_inconsistencies(account).map(|error| error.at_line(*source_line)));
         }
-        errors.extend(self.check_account_setting("retained_earnings", &self.retained_earnings, true));
-        let between = self.between_branches.as_ref();
+        errors.extend(self.check_account_setting("retained_earnings", &self.retained_earnings_account, true));
+        let between = self.inter_branch_account.as_ref();
         errors
             .extend(between.and_then(|number| self.check_account_setting("between_branches", number, false)));
         errors
@@ -147,7 +154,7 @@ impl Chart {
             return Some(ChartError::RetainedEarningsNotEquity { number: number.to_owned(), kind });
         }
         let has_code = !is_retained_earnings
-            || self.accounts_with_number(number).any(|(_, account)| !account.codes.is_empty());
+            || self.accounts_with_number(number).any(|(_, account)| !account.ledger_account_codes.is_empty());
         (!has_code).then(|| ChartError::RetainedEarningsWithoutCode(number.to_owned()))
     }
 }
@@ -156,8 +163,8 @@ impl Chart {
 fn account_inconsistencies(account: &ChartAccount) -> impl Iterator<Item = ChartAccountError> + '_ {
     let ChartAccount { number, name, kind, .. } = account;
     let is_nameless = number.is_empty() || name.is_empty();
-    let has_products_without_roles = !account.products.is_empty() && account.roles.is_empty();
-    let kind_mismatches = account.roles.iter().filter_map(move |role| {
+    let has_products_without_roles = !account.products.is_empty() && account.control_account_roles.is_empty();
+    let kind_mismatches = account.control_account_roles.iter().filter_map(move |role| {
         let natural = AccountKind::for_role(*role);
         (natural.is_profit_and_loss() != kind.is_profit_and_loss())
             .then(|| ChartAccountError::RoleKindMismatch { role: *role, number: number.clone(), kind: *kind })

@@ -14,7 +14,7 @@ pub enum ChartError {
     Toml(#[from] TomlError),
     /// The file is not valid CSV.
     #[error(transparent)]
-    Table(#[from] TableError),
+    Csv(#[from] TableError),
     /// A name matches several CSV columns.
     #[error(transparent)]
     AmbiguousColumn(#[from] AmbiguousColumnError),
@@ -58,7 +58,7 @@ pub enum ChartError {
     RetainedEarningsWithoutCode(String),
     /// An account's definition is invalid.
     #[error("line {line}: {error}")]
-    Account {
+    InvalidAccount {
         /// The 1-based line of the definition.
         line: usize,
         /// The cause.
@@ -120,7 +120,7 @@ pub enum ChartAccountError {
     },
     /// This number, given for overdrawn balances, is not that of a balance sheet account.
     #[error("overdrawn: '{0}' is not a balance sheet account")]
-    InvalidOverdrawn(String),
+    InvalidOverdraftAccount(String),
     /// The account is defined twice in one branch.
     #[error("account {number} is also defined on line {other_line}: merge them, or specify `branch`")]
     Duplicate {
@@ -146,12 +146,14 @@ pub enum ChartAccountError {
         other_line: usize,
     },
     /// A code or role is mapped twice.
-    #[error("{key} is already mapped to {other} (line {other_line}); remove it from one of the two accounts")]
+    #[error(
+        "{key} is already mapped to {other_account} (line {other_line}); remove it from one of the two accounts"
+    )]
     AlreadyMapped {
         /// The code or role.
         key: MappingKey,
         /// The title of the other account.
-        other: String,
+        other_account: String,
         /// The line of the other account.
         other_line: usize,
     },
@@ -159,7 +161,7 @@ pub enum ChartAccountError {
 
 impl ChartAccountError {
     pub(super) fn at_line(self, line: usize) -> ChartError {
-        ChartError::Account { line, error: self }
+        ChartError::InvalidAccount { line, error: self }
     }
 }
 

@@ -18,9 +18,11 @@ struct RawChart {
     name: String,
     currency: String,
     retained_earnings: String,
-    between_branches: Option<String>,
+    #[serde(rename = "between_branches")]
+    inter_branch_account: Option<String>,
     #[serde(default = "january")]
-    year_begins: u32,
+    #[serde(rename = "year_begins")]
+    fiscal_year_start_month: u32,
     account: Vec<RawChartAccount>,
 }
 
@@ -42,7 +44,8 @@ struct RawChartAccount {
     roles: Vec<String>,
     #[serde(default)]
     products: Vec<Id>,
-    overdrawn: Option<String>,
+    #[serde(rename = "overdrawn")]
+    overdraft_account_number: Option<String>,
 }
 
 /// An id, given as a number or a string.
@@ -67,9 +70,9 @@ const FUNDER_PAYABLE_ROLE: &str = "funder_payable";
 struct ChartHeader {
     name: String,
     currency: String,
-    retained_earnings: String,
-    between_branches: Option<String>,
-    year_begins: u32,
+    retained_earnings_account: String,
+    inter_branch_account: Option<String>,
+    fiscal_year_start_month: u32,
 }
 
 impl Chart {
@@ -82,7 +85,7 @@ impl Chart {
         let (mut accounts, mut errors) = (Vec::new(), Vec::new());
         for raw in file.account {
             let before = text.get(..raw.number.span().start).unwrap_or_default();
-            let line = before.matches('\n').count() + 1;
+            let source_line = before.matches('\n').count() + 1;
             let mut products = Vec::new();
             for id in raw.products {
                 let id = match id {
@@ -91,24 +94,32 @@ impl Chart {
                 };
                 match id {
                     Some(id) => products.push(id),
-                    None => errors.push(ChartAccountError::InvalidProductId.at_line(line)),
+                    None => errors.push(ChartAccountError::InvalidProductId.at_line(source_line)),
                 }
             }
-            let roles = roles(raw.roles.iter().map(String::as_str), line, &mut errors);
+            let roles = roles(raw.roles.iter().map(String::as_str), source_line, &mut errors);
             accounts.push(ChartAccount {
                 number: raw.number.into_inner(),
                 name: raw.name,
                 kind: raw.kind,
                 branch: raw.branch,
-                codes: raw.codes,
-                roles,
+                ledger_account_codes: raw.codes,
+                control_account_roles: roles,
                 products,
-                overdrawn: raw.overdrawn,
-                line,
+                overdraft_account_number: raw.overdraft_account_number,
+                source_line,
             });
         }
-        let RawChart { name, currency, retained_earnings, between_branches, year_begins, .. } = file;
-        let header = ChartHeader { name, currency, retained_earnings, between_branches, year_begins };
+        let RawChart {
+            name, currency, retained_earnings, inter_branch_account, fiscal_year_start_month, ..
+        } = file;
+        let header = ChartHeader {
+            name,
+            currency,
+            retained_earnings_account: retained_earnings,
+            inter_branch_account,
+            fiscal_year_start_month,
+        };
         Self::build(header, accounts, errors)
     }
 
@@ -119,9 +130,10 @@ impl Chart {
     /// # Errors
     /// Same as [`Chart::parse`].
     pub fn parse_csv(name: &str, bytes: &[u8]) -> Result<Self, Vec<ChartError>> {
-        let columns = CSV_COLUMNS.map(str::to_owned).to_vec();
+        let expected_column_names = CSV_COLUMNS.map(str::to_owned).to_vec();
         let encoding = TextEncoding::guess_legacy_encoding(bytes);
-        let form = TableConfig { encoding, columns, allow_short_rows: true, ..TableConfig::default() };
+        let form =
+            TableConfig { encoding, expected_column_names, allow_short_rows: true, ..TableConfig::default() };
         let mut table = TableReader::open(bytes, &form).map_err(|error| vec![error.into()])?;
         let mut positions = [None; CSV_COLUMNS.len()];
         for (position, column) in positions.iter_mut().zip(CSV_COLUMNS) {
@@ -148,11 +160,18 @@ impl Chart {
                 String::new()
             })
         };
-        let (currency, retained_earnings) = (required("currency"), required("retained_earnings"));
-        let between_branches = settings.remove("between_branches");
-        let year_begins = settings.remove("year_begins").map_or(Ok(1), |month| month.parse()).unwrap_or(0);
+        let (currency, retained_earnings_account) = (required("currency"), required("retained_earnings"));
+        let inter_branch_account = settings.remove("between_branches");
+        let fiscal_year_start_month =
+            settings.remove("year_begins").map_or(Ok(1), |month| month.parse()).unwrap_or(0);
         let name = name.to_owned();
-        let header = ChartHeader { name, currency, retained_earnings, between_branches, year_begins };
+        let header = ChartHeader {
+            name,
+            currency,
+            retained_earnings_account,
+            inter_branch_account,
+            fiscal_year_start_month,
+        };
         Self::build(header, accounts, errors)
     }
 
@@ -168,15 +187,15 @@ impl Chart {
         let mut chart = Self {
             name: header.name,
             currency,
-            retained_earnings: header.retained_earnings,
-            between_branches: header.between_branches,
-            year_begins: header.year_begins,
+            retained_earnings_account: header.retained_earnings_account,
+            inter_branch_account: header.inter_branch_account,
+            fiscal_year_start_month: header.fiscal_year_start_month,
             accounts,
-            codes: BTreeMap::new(),
-            roles: BTreeMap::new(),
-            overdrawn: BTreeMap::new(),
+            index_by_code: BTreeMap::new(),
+            index_by_role: BTreeMap::new(),
+            overdraft_account_indexes: BTreeMap::new(),
         };
-        if !(1..=12).contains(&chart.year_begins) {
+        if !(1..=12).contains(&chart.fiscal_year_start_month) {
             errors.push(ChartError::InvalidYearStart);
         }
         errors.append(&mut chart.build_index());
@@ -189,12 +208,13 @@ impl Chart {
 /// Parses an account from the cells of its row.
 fn parse_account_row(
     cells: [&str; CSV_COLUMNS.len()],
-    line: usize,
+    source_line: usize,
     errors: &mut Vec<ChartError>,
 ) -> Option<ChartAccount> {
-    let [number, name, kind, branch, codes, roles_cell, products, overdrawn] = cells;
+    let [number, name, kind, branch, ledger_account_codes, roles_cell, products, overdraft_account_number] =
+        cells;
     let Some(kind) = AccountKind::ALL.into_iter().find(|known| same_name(known.name(), kind)) else {
-        errors.push(ChartAccountError::UnknownKind(kind.to_owned()).at_line(line));
+        errors.push(ChartAccountError::UnknownKind(kind.to_owned()).at_line(source_line));
         return None;
     };
     let mut parse_ids = |text: &str, column: &'static str| {
@@ -204,20 +224,34 @@ fn parse_account_row(
         };
         let ids: Option<Vec<u128>> = text.split_whitespace().map(number).collect();
         ids.unwrap_or_else(|| {
-            errors.push(ChartAccountError::InvalidList { text: text.to_owned(), column }.at_line(line));
+            errors
+                .push(ChartAccountError::InvalidList { text: text.to_owned(), column }.at_line(source_line));
             Vec::new()
         })
     };
-    let (codes, products) = (parse_ids(codes, "codes"), parse_ids(products, "products"));
-    let codes: Result<Vec<u16>, _> = codes.into_iter().map(u16::try_from).collect();
-    let codes = codes.unwrap_or_else(|_| {
-        errors.push(ChartAccountError::CodeTooLarge.at_line(line));
+    let (ledger_account_codes, products) =
+        (parse_ids(ledger_account_codes, "codes"), parse_ids(products, "products"));
+    let ledger_account_codes: Result<Vec<u16>, _> =
+        ledger_account_codes.into_iter().map(u16::try_from).collect();
+    let ledger_account_codes = ledger_account_codes.unwrap_or_else(|_| {
+        errors.push(ChartAccountError::CodeTooLarge.at_line(source_line));
         Vec::new()
     });
-    let roles = roles(roles_cell.split_whitespace(), line, errors);
+    let roles = roles(roles_cell.split_whitespace(), source_line, errors);
     let [number, name, branch] = [number, name, branch].map(str::to_owned);
-    let overdrawn = (!overdrawn.is_empty()).then(|| overdrawn.to_owned());
-    Some(ChartAccount { number, name, kind, branch, codes, roles, products, overdrawn, line })
+    let overdraft_account_number =
+        (!overdraft_account_number.is_empty()).then(|| overdraft_account_number.to_owned());
+    Some(ChartAccount {
+        number,
+        name,
+        kind,
+        branch,
+        ledger_account_codes,
+        control_account_roles: roles,
+        products,
+        overdraft_account_number,
+        source_line,
+    })
 }
 
 fn roles<'a>(names: impl Iterator<Item = &'a str>, line: usize, errors: &mut Vec<ChartError>) -> Vec<Role> {

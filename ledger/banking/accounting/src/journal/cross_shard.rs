@@ -14,7 +14,7 @@ pub(super) struct UnpairedLegs {
     /// Keyed by clearing account and the id of the transfer on the payee's shard.
     legs: BTreeMap<(AccountId, TransferId), Transfer>,
     /// Whether any posting had a clearing account.
-    pub(super) has_seen_any: bool,
+    pub(super) has_seen_clearing_posting: bool,
 }
 
 impl UnpairedLegs {
@@ -32,7 +32,7 @@ impl UnpairedLegs {
         } else {
             return Some(record);
         };
-        self.has_seen_any = true;
+        self.has_seen_clearing_posting = true;
         let other = self.legs.insert(key, record)?;
         let (sent, received) =
             if record.credit_account_id == key.0 { (record, other) } else { (other, record) };

@@ -21,7 +21,7 @@ pub enum RatesFileError {
 pub enum RatesError {
     /// The file is not valid CSV.
     #[error(transparent)]
-    Table(#[from] TableError),
+    Csv(#[from] TableError),
     /// A name matches several columns.
     #[error(transparent)]
     AmbiguousColumn(#[from] AmbiguousColumnError),
@@ -69,7 +69,7 @@ pub enum RateRowError {
         "the column '{column}' has {cell}: if this is the number of units the rate is for, rename the \
          column to `per`; otherwise remove it"
     )]
-    PossibleUnits {
+    PossibleUnitsColumn {
         /// The column's name.
         column: String,
         /// The row's value in that column.
@@ -78,13 +78,13 @@ pub enum RateRowError {
     /// An earlier row has a different rate for the same currency and day.
     #[error(
         "{currency} has another rate{} on line {other_line}: keep only the correct one",
-        .on.map_or_else(String::new, |day| format!(" on {day}"))
+        .date.map_or_else(String::new, |day| format!(" on {day}"))
     )]
-    Conflict {
+    ConflictingRate {
         /// The currency.
         currency: Currency,
         /// The day, if the rates are dated.
-        on: Option<Day>,
+        date: Option<Day>,
         /// The line of the earlier row.
         other_line: u64,
     },

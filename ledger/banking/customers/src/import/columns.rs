@@ -91,7 +91,7 @@ pub(super) const KNOWN_COLUMN_NAMES: &[(CustomerColumn, &[&str])] = &[
         ],
     ),
     (
-        CustomerColumn::Field(DetailField::Identity),
+        CustomerColumn::Field(DetailField::IdentityNumber),
         &[
             "identity",
             "identity number",

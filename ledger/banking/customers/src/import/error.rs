@@ -9,7 +9,7 @@ use thiserror::Error;
 pub enum HeaderError {
     /// The header cannot be read.
     #[error("line {}: {}", .0.line(), error_message(.0))]
-    Table(TableError),
+    Csv(TableError),
     /// None of these columns holds the customer's number.
     #[error(
         "no column for the customer's number: name one 'customer number' or '客户号'; the file has: {}",
@@ -26,7 +26,7 @@ pub enum HeaderError {
 pub enum RowError {
     /// The row cannot be read.
     #[error("{}", row_error_message(.0))]
-    Table(TableError),
+    Csv(TableError),
     /// This customer number is not a positive integer.
     #[error("'{0}' is not a valid customer number")]
     InvalidNumber(String),
@@ -46,7 +46,7 @@ pub enum RowError {
         "identity: '{number}' ends in zeros after the {precision}th digit and was probably rounded by a \
          spreadsheet: save the column as text and copy the numbers from their source again"
     )]
-    RoundedIdentity {
+    RoundedIdentityNumber {
         /// The identity number.
         number: String,
         /// The number of significant digits that a spreadsheet preserves.
@@ -54,7 +54,7 @@ pub enum RowError {
     },
     /// The details cannot be stored.
     #[error(transparent)]
-    Details(DetailError),
+    InvalidDetails(DetailError),
     /// An earlier row has the same number with a different name.
     #[error("customer {customer} has a different name on line {other_line}")]
     ConflictingName {
@@ -69,8 +69,8 @@ pub enum RowError {
 fn row_error_message(error: &TableError) -> String {
     let message = error_message(error);
     match error {
-        TableError::Columns { .. } | TableError::Truncated { .. } => message,
-        TableError::Encoding(_) | TableError::TooLong { .. } | TableError::Unreadable { .. } => {
+        TableError::TooManyCells { .. } | TableError::Truncated { .. } => message,
+        TableError::Encoding(_) | TableError::RowTooLong { .. } | TableError::Unreadable { .. } => {
             format!("{message} (the rest of the file was not read)")
         }
     }
@@ -79,15 +79,15 @@ fn row_error_message(error: &TableError) -> String {
 fn error_message(error: &TableError) -> String {
     match error {
         TableError::Encoding(error) => {
-            let likely = error.likely;
+            let likely = error.likely_encoding;
             format!(
                 "the file is not valid {}; it looks like {likely}: use --encoding {likely}",
                 error.encoding
             )
         }
-        TableError::Columns { .. }
+        TableError::TooManyCells { .. }
         | TableError::Truncated { .. }
-        | TableError::TooLong { .. }
+        | TableError::RowTooLong { .. }
         | TableError::Unreadable { .. } => error.message(),
     }
 }

@@ -31,18 +31,18 @@ pub(super) struct BalanceMovement {
     pub(super) id: TransferId,
     /// The amount credited, or negative if it was debited.
     pub(super) amount: i128,
-    pub(super) postings: usize,
+    pub(super) posting_count: usize,
     /// Whether it is a cash payment, as opposed to a posting of the loan.
     pub(super) is_cash: bool,
     /// The business date, unless day-end or the ledger's first loan event moved the money.
-    pub(super) on: Option<Day>,
+    pub(super) business_date: Option<Day>,
 }
 
 /// A rate that the loan was given.
 struct AgreedRate {
     /// The event, or `None` for a repricing or the initial rate.
-    event: Option<u128>,
-    from: Day,
+    event_id: Option<u128>,
+    effective_from: Day,
     percent: Percent,
 }
 
@@ -52,33 +52,33 @@ pub(super) struct TestBank {
     /// harness's own book.
     scenario: LoanHarness,
     /// The balance that the borrower keeps between events.
-    kept: i128,
+    resting_balance: i128,
     journal_end: Timestamp,
     pub(super) movements: Vec<BalanceMovement>,
     /// The business dates on which the test acted, each with the number of movements booked before it.
-    pub(super) days: Vec<(Day, usize)>,
+    pub(super) business_dates: Vec<(Day, usize)>,
     /// The rates that were not reversed, in the order in which they take effect.
     rates: Vec<AgreedRate>,
     /// The amounts of the disbursements that were not reversed, by event id.
-    pub(super) draws: BTreeMap<u128, i128>,
-    pub(super) reversed: BTreeSet<u128>,
+    pub(super) disbursements: BTreeMap<u128, i128>,
+    pub(super) reversed_event_ids: BTreeSet<u128>,
     /// The commands so far, for failure messages.
-    pub(super) log: Vec<String>,
+    pub(super) command_log: Vec<String>,
 }
 
 impl TestBank {
-    pub(super) fn with_disbursed_loan(setup: &LoanSetup, kept: i128) -> Self {
+    pub(super) fn with_disbursed_loan(setup: &LoanSetup, resting_balance: i128) -> Self {
         let mut bank = Self {
             ledger: Ledger::in_memory(Timestamp::new(1_700_000_000_000_000_000)),
             scenario: LoanHarness::new(setup, Behaviour::NEWEST),
-            kept,
+            resting_balance,
             journal_end: Timestamp::ZERO,
             movements: Vec::new(),
-            days: vec![(setup.starts_on, 0)],
+            business_dates: vec![(setup.starts_on, 0)],
             rates: Vec::new(),
-            draws: BTreeMap::new(),
-            reversed: BTreeSet::new(),
-            log: vec![format!("{setup:?}")],
+            disbursements: BTreeMap::new(),
+            reversed_event_ids: BTreeSet::new(),
+            command_log: vec![format!("{setup:?}")],
         };
         let borrower =
             json!({"id": "1", "ledger": 156, "code": 1, "flags": ["debits_must_not_exceed_credits"]});
@@ -86,10 +86,12 @@ impl TestBank {
         assert!(bank.execute(&json!({"op": "create_accounts", "events": [borrower, cash]})));
         let product = LoanCommand::PutProduct(Box::new(bank.scenario.product.clone()));
         bank.connection().execute_loan_command(&product).unwrap();
-        let (amount, options) = (Some(setup.amount), setup.terms.clone());
-        assert!(bank.submit(&Operation { op: "disburse", amount, on: setup.starts_on, options }, None));
+        let (amount, options) = (Some(setup.amount), setup.loan_terms.clone());
+        assert!(
+            bank.submit(&Operation { op: "disburse", amount, effective_on: setup.starts_on, options }, None)
+        );
         bank.record_rate(None, Day::MIN, bank.loan_view().rate.percent);
-        bank.set_balance(kept);
+        bank.set_balance(resting_balance);
         bank
     }
 
@@ -125,22 +127,29 @@ impl TestBank {
 
     /// Returns the rate on a day, according to the accepted commands and the repricings so far.
     pub(super) fn rate_on(&self, day: Day) -> Percent {
-        self.rates.iter().rfind(|rate| rate.from <= day).unwrap().percent
+        self.rates.iter().rfind(|rate| rate.effective_from <= day).unwrap().percent
     }
 
     /// Returns the date of the last change of the rate.
     pub(super) fn rate_changed_on(&self) -> Option<Day> {
-        self.rates.windows(2).rfind(|pair| pair[0].percent != pair[1].percent).map(|pair| pair[1].from)
+        self.rates
+            .windows(2)
+            .rfind(|pair| pair[0].percent != pair[1].percent)
+            .map(|pair| pair[1].effective_from)
     }
 
     /// Returns the date of an announced repricing, unless day-end has closed it.
     pub(super) fn pending_repricing_date(&self) -> Option<Day> {
-        self.scenario.announced.last().map(|change| change.from).filter(|from| *from >= self.today())
+        self.scenario
+            .announced_repricings
+            .last()
+            .map(|change| change.from)
+            .filter(|from| *from >= self.today())
     }
 
-    fn record_rate(&mut self, event: Option<u128>, from: Day, percent: Percent) {
-        let index = self.rates.partition_point(|rate| rate.from <= from);
-        self.rates.insert(index, AgreedRate { event, from, percent });
+    fn record_rate(&mut self, event_id: Option<u128>, effective_from: Day, percent: Percent) {
+        let index = self.rates.partition_point(|rate| rate.effective_from <= effective_from);
+        self.rates.insert(index, AgreedRate { event_id, effective_from, percent });
     }
 
     /// Returns the number of days that a step closes, or `None` if it is not a day-end.
@@ -161,7 +170,7 @@ impl TestBank {
 
     /// Runs a step. Returns `false` if it does not apply to the loan's state, so that no command was sent.
     pub(super) fn run_step(&mut self, step: &Step) -> bool {
-        let commands = self.log.len();
+        let commands = self.command_log.len();
         if let Some(days) = self.days_closed_by_step(step) {
             self.wait(days);
         } else if step.kind == LoanStepKind::Reprice {
@@ -169,9 +178,9 @@ impl TestBank {
         } else if let Some(operation) = step.operation(&self.scenario, &self.loan_view()) {
             self.set_balance(AMPLE_BALANCE);
             self.submit(&operation, Some(self.scenario.today));
-            self.set_balance(self.kept);
+            self.set_balance(self.resting_balance);
         }
-        self.log.len() > commands
+        self.command_log.len() > commands
     }
 
     /// Announces a rate from one of the next days, unless an earlier one is still to come.
@@ -185,33 +194,40 @@ impl TestBank {
         self.scenario.announce_rate_change(Repricing { rate, from });
         let product = self.scenario.book.loans().product(self.product().id).unwrap().clone();
         let status = self.connection().put_product(product).unwrap().status;
-        self.log.push(format!("reprice {} from {from}: {status:?}", rate.percent));
+        self.command_log.push(format!("reprice {} from {from}: {status:?}", rate.percent));
     }
 
     /// Prepays an amount today. Returns whether the ledger accepted it.
     pub(super) fn prepay(&mut self, amount: i128) -> bool {
-        let on = self.scenario.today;
-        self.submit(&Operation { op: "prepay", amount: Some(amount), on, options: Vec::new() }, Some(on))
+        let effective_on = self.scenario.today;
+        self.submit(
+            &Operation { op: "prepay", amount: Some(amount), effective_on, options: Vec::new() },
+            Some(effective_on),
+        )
     }
 
     /// Pays an amount of a written-off loan today. Returns whether the ledger accepted it.
     pub(super) fn repay_written_off_loan(&mut self, amount: i128) -> bool {
-        let on = self.scenario.today;
-        self.submit(&Operation { op: "recover", amount: Some(amount), on, options: Vec::new() }, Some(on))
+        let effective_on = self.scenario.today;
+        self.submit(
+            &Operation { op: "recover", amount: Some(amount), effective_on, options: Vec::new() },
+            Some(effective_on),
+        )
     }
 
     /// Closes a number of business days.
     pub(super) fn wait(&mut self, days: i64) {
         let through = self.scenario.today.plus_days(days - 1).unwrap();
-        self.log.push(format!("day-end {through}"));
+        self.command_log.push(format!("day-end {through}"));
         let command = LoanCommand::DayEnd { through: BusinessDate::new(through.number()), loans_max: 0 };
         while matches!(self.connection().execute_loan_command(&command).unwrap(), LoanReply::DayEnd(reply) if !reply.is_done)
         {
         }
         self.scenario.today = through.plus_days(1).unwrap();
         self.record_new_balance_movements(None);
-        self.days.push((self.today(), self.movements.len()));
-        if let Some(change) = self.scenario.announced.iter().rfind(|change| change.from <= through) {
+        self.business_dates.push((self.today(), self.movements.len()));
+        if let Some(change) = self.scenario.announced_repricings.iter().rfind(|change| change.from <= through)
+        {
             let (from, percent) = (change.from, self.loan_view().rate.percent);
             if percent != self.rate_on(through) {
                 self.record_rate(None, from, percent);
@@ -225,7 +241,7 @@ impl TestBank {
         loop {
             let (view, on) = (self.loan_view(), self.today());
             if let Some(repayment) = Step::of(LoanStepKind::RepayDue, 0).operation(&self.scenario, &view) {
-                assert!(self.submit(&repayment, Some(on)), "{:#?}", self.log);
+                assert!(self.submit(&repayment, Some(on)), "{:#?}", self.command_log);
             }
             if on == end {
                 return;
@@ -246,7 +262,7 @@ impl TestBank {
             assert!(
                 self.execute(&json!({"op": "create_transfers", "events": [transfer]})),
                 "{:#?}",
-                self.log
+                self.command_log
             );
             self.record_new_balance_movements(Some(self.scenario.today));
         }
@@ -256,13 +272,13 @@ impl TestBank {
     fn execute(&mut self, line: &Value) -> bool {
         let reply = self.connection().execute_line(&line.to_string()).unwrap();
         let is_created = reply.contains(&format!("\"{}\"", LoanStatus::Created.name()));
-        self.log.push(format!("{line} {is_created}").replace('"', ""));
+        self.command_log.push(format!("{line} {is_created}").replace('"', ""));
         is_created
     }
 
     fn submit(&mut self, operation: &Operation, booked_on: Option<Day>) -> bool {
-        self.scenario.events += 1;
-        let (id, on) = (u128::from(self.scenario.events), operation.on.to_string());
+        self.scenario.event_count += 1;
+        let (id, on) = (u128::from(self.scenario.event_count), operation.effective_on.to_string());
         let mut line = json!({"op": operation.op, "id": id.to_string(), "loan_id": LOAN_ID.to_string(), "effective_on": on});
         for (key, value) in &operation.options {
             line[*key] = if value == "yes" { json!(true) } else { json!(value) };
@@ -277,20 +293,20 @@ impl TestBank {
         let is_created = self.execute(&line);
         self.record_new_balance_movements(booked_on);
         if is_created && operation.op == "disburse" {
-            self.draws.insert(id, operation.amount.unwrap());
+            self.disbursements.insert(id, operation.amount.unwrap());
         } else if is_created && operation.op == "reverse" {
             let event: u128 = operation.option("event_id").unwrap().parse().unwrap();
-            self.draws.remove(&event);
-            self.rates.retain(|rate| rate.event != Some(event));
-            self.reversed.insert(event);
+            self.disbursements.remove(&event);
+            self.rates.retain(|rate| rate.event_id != Some(event));
+            self.reversed_event_ids.insert(event);
         } else if is_created && let Some(rate) = operation.option("rate") {
-            self.record_rate(Some(id), operation.on, Percent::parse(rate).unwrap());
+            self.record_rate(Some(id), operation.effective_on, Percent::parse(rate).unwrap());
         }
         is_created
     }
 
     /// Records the new chains that changed the borrower's balance.
-    fn record_new_balance_movements(&mut self, on: Option<Day>) {
+    fn record_new_balance_movements(&mut self, business_date: Option<Day>) {
         let timestamp_min = Timestamp::new(self.journal_end.get() + 1);
         let filter = QueryFilter { timestamp_min, limit: 8_000, ..QueryFilter::default() };
         let transfers = self.ledger.query_transfers(&filter).unwrap();
@@ -307,9 +323,9 @@ impl TestBank {
                 self.movements.push(BalanceMovement {
                     id: chain[0].id,
                     amount: amounts.iter().sum(),
-                    postings: amounts.len(),
+                    posting_count: amounts.len(),
                     is_cash: [chain[0].debit_account_id, chain[0].credit_account_id].contains(&CASH_ACCOUNT),
-                    on,
+                    business_date,
                 });
             }
         }

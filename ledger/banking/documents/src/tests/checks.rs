@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 #[derive(Default)]
 pub(super) struct DocumentChecker {
     settings: DocumentSettings,
-    pub(super) checked: BTreeMap<&'static str, u64>,
+    pub(super) counts_by_kind: BTreeMap<&'static str, u64>,
 }
 
 /// Parses the amount at the start of a text, in minor units. An empty cell is zero.
@@ -29,7 +29,7 @@ pub(super) fn parse_minor_units(text: &str) -> i128 {
 
 /// Returns the value of the summary field whose label starts with `label`, if there is one.
 pub(super) fn find_summary_field<'a>(document: &'a CustomerDocument, label: &str) -> Option<&'a str> {
-    document.facts.iter().find(|(name, _)| name.starts_with(label)).map(|(_, value)| value.as_str())
+    document.summary_fields.iter().find(|(name, _)| name.starts_with(label)).map(|(_, value)| value.as_str())
 }
 
 pub(super) fn expect_summary_field<'a>(document: &'a CustomerDocument, label: &str) -> &'a str {
@@ -80,7 +80,12 @@ fn check_control_accounts(schedule: &CustomerDocument, bank: &TestBank, view: &L
     // A loan that was sold or charged off is still owed, but is no longer an asset.
     let is_asset = view.owner.is_none() && view.given_up.is_none();
     let booked = [Role::Principal, Role::PenaltyReceivable].map(|role| bank.control_balance(role));
-    assert_eq!(booked, if is_asset { [own, penalties] } else { [0, 0] }, "control accounts: {:#?}", bank.log);
+    assert_eq!(
+        booked,
+        if is_asset { [own, penalties] } else { [0, 0] },
+        "control accounts: {:#?}",
+        bank.command_log
+    );
 }
 
 /// A business date, and the number of movements that were booked before it.
@@ -89,24 +94,30 @@ type DayStart = (Day, usize);
 impl DocumentChecker {
     pub(super) fn document_source<'a>(&'a self, bank: &'a TestBank) -> DocumentSource<'a> {
         let (connection, settings) = (bank.connection(), &self.settings);
-        DocumentSource { connection, customers: None, files: None, settings, language: Language::English }
+        DocumentSource {
+            connection,
+            customers: None,
+            payment_files_dir: None,
+            settings,
+            language: Language::English,
+        }
     }
 
     pub(super) fn increment_checked_count(&mut self, kind: &'static str) {
-        *self.checked.entry(kind).or_default() += 1;
+        *self.counts_by_kind.entry(kind).or_default() += 1;
     }
 
     /// Checks the statement, the letters, and the receipts that the last step may have created or changed.
     pub(super) fn check_amounts(&mut self, bank: &TestBank, rng: &mut Rng) {
         self.check_statement(bank, (None, None));
-        let mut days = [(); 2].map(|()| rng.choose(&bank.days));
+        let mut days = [(); 2].map(|()| rng.choose(&bank.business_dates));
         days.sort_unstable();
         let [first, end] = days.map(Some);
         let periods = [(first, None), (None, end), (first, end.filter(|_| first != end))];
         self.check_statement(bank, rng.choose(&periods));
         let recent = bank.movements.len().saturating_sub(3);
         for (index, movement) in bank.movements.iter().enumerate() {
-            if index >= recent || bank.reversed.contains(&movement.id.get()) {
+            if index >= recent || bank.reversed_event_ids.contains(&movement.id.get()) {
                 self.check_receipt(bank, movement);
             }
         }
@@ -116,7 +127,11 @@ impl DocumentChecker {
         let expected = [true, is_open && view.overdue.total().is_positive()];
         for (letter, is_expected) in letters.iter().zip(expected) {
             let is_withheld = matches!(letter, Err(DocumentError::NothingToReport(_)));
-            assert!(if is_expected { letter.is_ok() } else { is_withheld }, "{letter:?}: {:#?}", bank.log);
+            assert!(
+                if is_expected { letter.is_ok() } else { is_withheld },
+                "{letter:?}: {:#?}",
+                bank.command_log
+            );
         }
         if is_open && let Ok(schedule) = &letters[0] {
             self.check_schedule(bank, &view, schedule);
@@ -131,7 +146,7 @@ impl DocumentChecker {
     fn check_statement(&mut self, bank: &TestBank, (first, end): (Option<DayStart>, Option<DayStart>)) {
         let days = (first.map(|(day, _)| day), end.and_then(|(day, _)| day.plus_days(-1)));
         let (statement, log) =
-            (self.document_source(bank).build_statement(BORROWER_ACCOUNT, days).unwrap(), &bank.log);
+            (self.document_source(bank).build_statement(BORROWER_ACCOUNT, days).unwrap(), &bank.command_log);
         let until_end = &bank.movements[..end.map_or(bank.movements.len(), |(_, count)| count)];
         let (earlier, movements) = until_end.split_at(first.map_or(0, |(_, count)| count));
         let total =
@@ -168,7 +183,7 @@ impl DocumentChecker {
     }
 
     fn check_receipt(&mut self, bank: &TestBank, movement: &BalanceMovement) {
-        let (id, log) = (movement.id.get(), &bank.log);
+        let (id, log) = (movement.id.get(), &bank.command_log);
         let receipt = self
             .document_source(bank)
             .build_receipt(movement.id)
@@ -183,16 +198,16 @@ impl DocumentChecker {
             movement.amount.abs(),
             "{receipt:?}"
         );
-        let is_reversed = bank.reversed.contains(&id);
+        let is_reversed = bank.reversed_event_ids.contains(&id);
         assert_eq!(receipt.title.contains("reversed"), is_reversed, "receipt {id}: {log:#?}");
-        if let Some(on) = movement.on {
+        if let Some(on) = movement.business_date {
             assert_eq!(
                 expect_summary_field(&receipt, "Date"),
                 format_day(Language::English, on),
                 "receipt {id}: {log:#?}"
             );
         }
-        self.increment_checked_count(if movement.postings > 1 {
+        self.increment_checked_count(if movement.posting_count > 1 {
             "receipt of several postings"
         } else {
             "receipt"
@@ -203,7 +218,7 @@ impl DocumentChecker {
     }
 
     fn check_schedule(&mut self, bank: &TestBank, view: &LoanView, schedule: &CustomerDocument) {
-        let (log, lent) = (&bank.log, bank.draws.values().sum::<i128>());
+        let (log, lent) = (&bank.command_log, bank.disbursements.values().sum::<i128>());
         assert_eq!(parse_minor_units(expect_summary_field(schedule, "Amount lent")), lent, "{log:#?}");
         assert_eq!(
             parse_minor_units(expect_summary_field(schedule, "To settle")),
@@ -219,7 +234,7 @@ impl DocumentChecker {
     }
 
     fn check_reminder(&mut self, bank: &TestBank, view: &LoanView, reminder: &CustomerDocument) {
-        let (text, log) = (&reminder.text[1], &bank.log);
+        let (text, log) = (&reminder.opening_paragraphs[1], &bank.command_log);
         let overdue: Vec<&Row> = view
             .rows
             .iter()
@@ -243,12 +258,13 @@ impl DocumentChecker {
         bank.set_balance(AMPLE_BALANCE);
         if let Ok(reminder) = reminder {
             bank.wait(1);
-            let (collected, text) = (AMPLE_BALANCE - bank.borrower_balance(), &reminder.text[1]);
+            let (collected, text) =
+                (AMPLE_BALANCE - bank.borrower_balance(), &reminder.opening_paragraphs[1]);
             let is_promised = text.contains("we collect");
             assert!(
                 if is_promised { collected >= parse_minor_units(text) } else { collected == 0 },
                 "{collected}, {text}: {:#?}",
-                bank.log
+                bank.command_log
             );
             self.increment_checked_count(if is_promised { "collection" } else { "no collection" });
         }
@@ -258,17 +274,20 @@ impl DocumentChecker {
                 &self.document_source(bank).build_schedule(LOAN_ID).unwrap(),
                 "To settle",
             ));
-            assert!(bank.prepay(payoff), "{:#?}", bank.log);
-            assert_eq!(bank.loan_view().state, LoanState::Closed, "{:#?}", bank.log);
+            assert!(bank.prepay(payoff), "{:#?}", bank.command_log);
+            assert_eq!(bank.loan_view().state, LoanState::Closed, "{:#?}", bank.command_log);
             self.increment_checked_count("payoff");
         }
         if before.state == LoanState::WrittenOff {
             let schedule = self.document_source(bank).build_schedule(LOAN_ID).unwrap();
             let owed = expect_summary_field(&schedule, "To settle");
-            assert!(schedule.table.is_none() && schedule.text[0].contains(owed), "{schedule:?}");
+            assert!(
+                schedule.table.is_none() && schedule.opening_paragraphs[0].contains(owed),
+                "{schedule:?}"
+            );
             let accepted = [parse_minor_units(owed) + 1, parse_minor_units(owed)]
                 .map(|amount| bank.repay_written_off_loan(amount));
-            assert_eq!(accepted, [false, parse_minor_units(owed) > 0], "{owed}: {:#?}", bank.log);
+            assert_eq!(accepted, [false, parse_minor_units(owed) > 0], "{owed}: {:#?}", bank.command_log);
             assert_eq!(
                 parse_minor_units(expect_summary_field(
                     &self.document_source(bank).build_schedule(LOAN_ID).unwrap(),

@@ -55,11 +55,12 @@ impl DocumentChecker {
         let schedule = self.document_source(&bank).build_schedule(LOAN_ID).unwrap();
         let last = bank.loan_view().rows.iter().map(|row| row.due_on).max().unwrap();
         bank.close_days_paying_on_time(bank.today().days_until(last).max(0).into());
-        assert_eq!(bank.loan_view().outstanding.total().get(), 0, "{:#?}", bank.log);
+        assert_eq!(bank.loan_view().outstanding.total().get(), 0, "{:#?}", bank.command_log);
         let of_loan = bank.movements.iter().filter(|movement| !movement.is_cash);
-        let flows: Vec<(Day, i128)> =
-            of_loan.map(|movement| (movement.on.unwrap_or(setup.starts_on), -movement.amount)).collect();
-        check_annual_cost(&schedule, &flows, &bank.log);
+        let flows: Vec<(Day, i128)> = of_loan
+            .map(|movement| (movement.business_date.unwrap_or(setup.starts_on), -movement.amount))
+            .collect();
+        check_annual_cost(&schedule, &flows, &bank.command_log);
         self.increment_checked_count("annual cost of a punctual loan");
     }
 }

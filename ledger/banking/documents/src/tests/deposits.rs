@@ -62,8 +62,11 @@ fn promised_interest(letter: &CustomerDocument, from: Day, balance: i128) -> i12
     let (mut rates, mut total) = ("", 0);
     for day in (0..ACCRUAL_DAYS).map(|offset| from.plus_days(offset).unwrap()) {
         let start = format!("From {} on", format_day(Language::English, day));
-        if let Some(sentence) =
-            letter.text.iter().chain(&letter.closing).find(|text| text.starts_with(&start))
+        if let Some(sentence) = letter
+            .opening_paragraphs
+            .iter()
+            .chain(&letter.closing_paragraphs)
+            .find(|text| text.starts_with(&start))
         {
             rates = sentence.split_once(" earns ").unwrap().1;
         }
@@ -107,7 +110,7 @@ fn check_deposit_rate_notice(seed: u64) {
     let source = DocumentSource {
         connection: &ledger,
         customers: None,
-        files: None,
+        payment_files_dir: None,
         settings,
         language: Language::English,
     };

@@ -83,7 +83,11 @@ fn documents_agree_with_the_ledger_after_random_events() {
         "payoff",
         "written-off schedule",
     ] {
-        assert!(checker.checked.contains_key(kind), "no {kind} was checked: {:?}", checker.checked);
+        assert!(
+            checker.counts_by_kind.contains_key(kind),
+            "no {kind} was checked: {:?}",
+            checker.counts_by_kind
+        );
     }
-    println!("{:?}", checker.checked);
+    println!("{:?}", checker.counts_by_kind);
 }

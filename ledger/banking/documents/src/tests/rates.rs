@@ -23,7 +23,8 @@ pub(super) fn parse_rate(text: &str) -> Rate {
 fn stated_rate(letter: &CustomerDocument, from: Day) -> Rate {
     let start =
         format!("From {}, the interest rate of your loan {LOAN_ID} is ", format_day(Language::English, from));
-    let rate = parse_rate(letter.text[1].strip_prefix(&start).expect(&letter.text[1]));
+    let rate =
+        parse_rate(letter.opening_paragraphs[1].strip_prefix(&start).expect(&letter.opening_paragraphs[1]));
     assert_eq!(parse_rate(expect_summary_field(letter, "Interest rate")), rate, "{letter:?}");
     rate
 }
@@ -40,7 +41,7 @@ impl DocumentChecker {
     }
 
     fn check_rate_letter(&mut self, bank: &TestBank, view: &LoanView, date: Option<Day>) {
-        let (from, log) = (date.unwrap_or(view.as_of), &bank.log);
+        let (from, log) = (date.unwrap_or(view.as_of), &bank.command_log);
         let is_superseded = bank.rate_changed_on().is_some_and(|on| from < on);
         let is_written_off = view.state == LoanState::WrittenOff;
         match self.document_source(bank).build_loan_rate_notice(LOAN_ID, date) {
@@ -77,7 +78,7 @@ impl DocumentChecker {
                 stated_rate(&letter, last).percent,
                 bank.rate_on(last),
                 "from {last}: {:#?}",
-                bank.log
+                bank.command_log
             );
             self.increment_checked_count("advance notice of a rate");
         }

@@ -18,10 +18,10 @@ struct TakingsLoanFixture {
     ledger: Ledger,
     today: Day,
     disbursed_on: Day,
-    final_on: Day,
+    maturity_date: Day,
     period_days: i32,
-    minimum: i128,
-    transfers: u32,
+    minimum_per_period: i128,
+    transfer_count: u32,
     /// The account's balance after the last command.
     balance: i128,
     owed: i128,
@@ -36,26 +36,27 @@ impl TakingsLoanFixture {
     fn with_random_loan(rng: &mut Rng) -> Self {
         let ledger = Ledger::in_memory(Timestamp::new(1_700_000_000_000_000_000));
         let today = Day::parse("2026-03-02").unwrap();
-        let [amount, fee, minimum] = [(500_000, 900_000), (1, 90_000), (20_000, 200_000)]
+        let [amount, fee, minimum_per_period] = [(500_000, 900_000), (1, 90_000), (20_000, 200_000)]
             .map(|(low, high)| i128::from(rng.between(low, high)));
-        let (period_days, final_on) = (rng.choose(&[7, 9]), today.plus_days(rng.between(12, 30)).unwrap());
+        let (period_days, maturity_date) =
+            (rng.choose(&[7, 9]), today.plus_days(rng.between(12, 30)).unwrap());
         let accounts = [1, 2].map(|id| json!({"id": id, "ledger": 156, "code": id}));
         execute(&ledger, &json!({"op": "create_accounts", "events": accounts}));
         execute(&ledger, &json!({"op": "put_product", "id": "120", "ledger": 156}));
         ledger.close_day(today.plus_days(-1).unwrap()).unwrap();
         let line = json!({"op": "disburse_takings_loan", "account_id": 1, "loan_id": LOAN_ID.to_string(),
             "product_id": 120, "amount": amount.to_string(), "fee": fee.to_string(), "share": "13",
-            "final_on": final_on.to_string(), "minimum": minimum.to_string(), "period_days": period_days,
+            "final_on": maturity_date.to_string(), "minimum": minimum_per_period.to_string(), "period_days": period_days,
             "sale_code": SALE_CODE});
         execute(&ledger, &line);
         let mut vendor = Self {
             ledger,
             today,
             disbursed_on: today,
-            final_on,
+            maturity_date,
             period_days,
-            minimum,
-            transfers: 0,
+            minimum_per_period,
+            transfer_count: 0,
             balance: amount,
             owed: amount + fee,
             arrears: Vec::new(),
@@ -67,9 +68,9 @@ impl TakingsLoanFixture {
 
     /// Credits the account, or debits it if the amount is negative.
     fn adjust_balance(&mut self, amount: i128, code: u16) {
-        self.transfers += 1;
+        self.transfer_count += 1;
         let (debit, credit) = if amount < 0 { (1, 2) } else { (2, 1) };
-        let transfer = json!({"id": 100 + self.transfers, "debit_account_id": debit, "credit_account_id": credit,
+        let transfer = json!({"id": 100 + self.transfer_count, "debit_account_id": debit, "credit_account_id": credit,
             "amount": amount.abs().to_string(), "ledger": 156, "code": code});
         execute(&self.ledger, &json!({"op": "create_transfers", "events": [transfer]}));
         self.balance += amount;
@@ -96,8 +97,8 @@ impl TakingsLoanFixture {
         self.ledger.close_day(self.today).unwrap();
         self.record_repayment();
         let age = self.disbursed_on.days_until(self.today);
-        if age > 0 && age % self.period_days == 0 && self.today <= self.final_on {
-            let unpaid = self.minimum - std::mem::take(&mut self.paid_in_period);
+        if age > 0 && age % self.period_days == 0 && self.today <= self.maturity_date {
+            let unpaid = self.minimum_per_period - std::mem::take(&mut self.paid_in_period);
             self.arrears.extend((unpaid > 0).then_some((self.today, unpaid)));
         }
         self.today = self.today.plus_days(1).unwrap();
@@ -105,13 +106,19 @@ impl TakingsLoanFixture {
 
     fn overdue_amount(&self) -> i128 {
         let minimums: i128 = self.arrears.iter().map(|(_, unpaid)| unpaid).sum();
-        if self.today > self.final_on { self.owed } else { minimums.min(self.owed) }
+        if self.today > self.maturity_date { self.owed } else { minimums.min(self.owed) }
     }
 
     fn build_reminder(&self) -> Result<CustomerDocument, DocumentError> {
         let (connection, settings) = (&self.ledger, &DocumentSettings::default());
-        DocumentSource { connection, customers: None, files: None, settings, language: Language::English }
-            .build_reminder(LOAN_ID)
+        DocumentSource {
+            connection,
+            customers: None,
+            payment_files_dir: None,
+            settings,
+            language: Language::English,
+        }
+        .build_reminder(LOAN_ID)
     }
 
     fn check_amounts(&self, seed: u64) {
@@ -121,7 +128,8 @@ impl TakingsLoanFixture {
             return;
         }
         let reminder = reminder.unwrap_or_else(|error| panic!("seed {seed}: {error}"));
-        let (text, since) = (&reminder.text[1], self.arrears.first().map_or(self.final_on, |(on, _)| *on));
+        let (text, since) =
+            (&reminder.opening_paragraphs[1], self.arrears.first().map_or(self.maturity_date, |(on, _)| *on));
         assert_eq!(parse_minor_units(text), self.overdue_amount(), "seed {seed}: {reminder:?}");
         assert_eq!(
             parse_minor_units(expect_summary_field(&reminder, "Still to pay")),
@@ -154,7 +162,7 @@ impl TakingsLoanFixture {
             }
             _ => {}
         }
-        let (text, owed) = (self.build_reminder().unwrap().text.remove(1), self.owed);
+        let (text, owed) = (self.build_reminder().unwrap().opening_paragraphs.remove(1), self.owed);
         if !is_closed {
             self.adjust_balance(parse_minor_units(&text), 1);
         }

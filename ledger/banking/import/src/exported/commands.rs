@@ -28,11 +28,11 @@ pub(super) struct LoanExportReader {
 /// A command to replay.
 pub(super) struct ExportedCommand {
     pub(super) line: u64,
-    pub(super) applied: Applied,
+    pub(super) command: Applied,
     /// Everything booked before this timestamp must be replayed first.
-    pub(super) after: u64,
+    pub(super) replay_after_timestamp: u64,
     /// The clock value at which the command is replayed.
-    pub(super) now: u64,
+    pub(super) clock_timestamp: u64,
 }
 
 /// A line of the file.
@@ -104,10 +104,10 @@ impl LoanExportReader {
         }
         let record =
             parse_record(&value).ok_or_else(|| self.error_at_line("not a valid `fen export` record"))?;
-        let applied = record.applied().map_err(|reason| self.error_at_line(&reason))?;
+        let command = record.applied().map_err(|reason| self.error_at_line(&reason))?;
         let timestamp = record.stamp.get();
         let chunk = u64::try_from(TIMESTAMPS_PER_CHUNK).unwrap_or_default();
-        let (after, now) = match &applied {
+        let (replay_after_timestamp, clock_timestamp) = match &command {
             // A day-end has the timestamp of the last posting before the new date.
             Applied::Loans(LoanCommand::DayEnd { .. }) => (timestamp + 1, timestamp + chunk),
             Applied::Loans(LoanCommand::Orders(_))
@@ -122,7 +122,12 @@ impl LoanExportReader {
             | Applied::Caller(_)
             | Applied::Grants(_) => (timestamp, timestamp),
         };
-        Ok(Some(LoanExportLine::Command(ExportedCommand { line: self.line, applied, after, now })))
+        Ok(Some(LoanExportLine::Command(ExportedCommand {
+            line: self.line,
+            command,
+            replay_after_timestamp,
+            clock_timestamp,
+        })))
     }
 }
 
@@ -150,10 +155,10 @@ impl ControlAccounts {
         let mut products = HashSet::new();
         let mut lines = LoanExportReader::open(path)?;
         while let Some(line) = lines.next()? {
-            let LoanExportLine::Command(ExportedCommand { applied, .. }) = line else { continue };
-            let product = if let Applied::Loans(LoanCommand::PutProduct(product)) = &applied {
+            let LoanExportLine::Command(ExportedCommand { command, .. }) = line else { continue };
+            let product = if let Applied::Loans(LoanCommand::PutProduct(product)) = &command {
                 product.id
-            } else if let Applied::Agreements(AgreementCommand::PutProduct(product)) = &applied {
+            } else if let Applied::Agreements(AgreementCommand::PutProduct(product)) = &command {
                 product.id
             } else {
                 continue;

@@ -38,14 +38,14 @@ const LOANS_PER_LOOKUP_MAX: usize = 500;
 
 /// The state of a replay in progress.
 pub(super) struct Replay<'a> {
-    books: &'a ImportTarget,
+    target: &'a ImportTarget,
     /// The ledger's clock, if it can be set.
     clock: Option<&'a ReplayClock>,
-    controls: ControlAccounts,
+    control_accounts: ControlAccounts,
     /// Whether there is a loans file whose commands are replayed.
-    has_commands: bool,
+    has_loan_commands: bool,
     /// The timestamps of reservations that were still open and can expire.
-    expiring: VecDeque<u64>,
+    expiring_reservations: VecDeque<u64>,
     /// The latest timestamp assigned to a transfer.
     last_timestamp: u64,
     summary: ImportSummary,
@@ -71,10 +71,18 @@ impl<T> LookaheadReader<T> {
 }
 
 impl<'a> Replay<'a> {
-    pub(super) fn new(books: &'a ImportTarget, clock: Option<&'a ReplayClock>) -> Self {
-        let (controls, expiring, summary) =
+    pub(super) fn new(target: &'a ImportTarget, clock: Option<&'a ReplayClock>) -> Self {
+        let (control_accounts, expiring_reservations, summary) =
             (ControlAccounts::default(), VecDeque::new(), ImportSummary::default());
-        Self { books, clock, controls, has_commands: false, expiring, last_timestamp: 0, summary }
+        Self {
+            target,
+            clock,
+            control_accounts,
+            has_loan_commands: false,
+            expiring_reservations,
+            last_timestamp: 0,
+            summary,
+        }
     }
 
     pub(super) fn run(mut self, files: &[(ExportKind, PathBuf)]) -> Result<ImportSummary, ImportError> {
@@ -103,10 +111,10 @@ impl<'a> Replay<'a> {
                     "fen export --what accounts; fen export; fen import accounts.csv all.csv loans.ndjson",
                 ));
             }
-            (self.controls, self.has_commands) = (ControlAccounts::read_from(loans)?, true);
+            (self.control_accounts, self.has_loan_commands) = (ControlAccounts::read_from(loans)?, true);
         }
         if let (Some(transfers), Some(_)) = (transfers, self.clock) {
-            self.expiring = unresolved_expiring_reservations(transfers)?;
+            self.expiring_reservations = unresolved_expiring_reservations(transfers)?;
         }
         self.replay_all(accounts, transfers, loans)?;
         if let Some(accounts) = accounts {
@@ -141,8 +149,8 @@ impl<'a> Replay<'a> {
         let has_loans = loans.is_some();
         let mut command = next_command(&mut lines)?;
         loop {
-            let command_after = command.as_ref().map_or(u64::MAX, |command| command.after);
-            let next_expiring = self.expiring.front().copied().unwrap_or(u64::MAX);
+            let command_after = command.as_ref().map_or(u64::MAX, |command| command.replay_after_timestamp);
+            let next_expiring = self.expiring_reservations.front().copied().unwrap_or(u64::MAX);
             let until = command_after.min(next_expiring);
             self.open_accounts_until(until, &mut account_rows, has_loans)?;
             self.book_transfers_until(until, &mut transfer_rows)?;
@@ -150,7 +158,7 @@ impl<'a> Replay<'a> {
                 return Ok(());
             }
             if next_expiring < command_after {
-                self.expiring.pop_front();
+                self.expiring_reservations.pop_front();
                 self.replay_reservation(&mut transfer_rows)?;
             } else if let Some(due) = command.take() {
                 self.execute(due)?;
@@ -177,25 +185,25 @@ impl<'a> Replay<'a> {
                 return Ok(());
             }
             let next = account_rows.advance(ExportedRows::parse_account)?;
-            batch.extend(next.filter(|next| !self.controls.contains(next.account.id)));
+            batch.extend(next.filter(|next| !self.control_accounts.contains(next.account.id)));
         }
     }
 
     fn open_accounts(&mut self, batch: &[ExportedAccount], has_loans: bool) -> Result<(), ImportError> {
         let events: Vec<Account> = batch.iter().map(|opened| opened.account).collect();
         self.set_clock(events.last().map_or(0, |last_timestamp| last_timestamp.timestamp.get() + 1));
-        for (opened, outcome) in batch.iter().zip(self.books.create_accounts(&events)?) {
+        for (opened, outcome) in batch.iter().zip(self.target.create_accounts(&events)?) {
             let mut status = outcome.status;
             if status == CreateAccountStatus::ImportedEventTimestampMustNotRegress {
                 // The ledger opened its internal accounts slightly later than originally.
                 let flags = opened.account.flags.without(AccountFlags::IMPORTED);
                 let retimed = Account { flags, timestamp: Timestamp::ZERO, ..opened.account };
                 status =
-                    self.books.create_accounts(&[retimed])?.first().map_or(status, |outcome| outcome.status);
+                    self.target.create_accounts(&[retimed])?.first().map_or(status, |outcome| outcome.status);
             }
             match status == CreateAccountStatus::Created {
-                true => self.summary.accounts += 1,
-                false if exists_in_same_ledger(status) => self.summary.present += 1,
+                true => self.summary.accounts_created += 1,
+                false if exists_in_same_ledger(status) => self.summary.existing_count += 1,
                 false => self.summary.record_rejection(opened.line, status.name()),
             }
         }
@@ -214,7 +222,7 @@ impl<'a> Replay<'a> {
     fn set_limits(&mut self, limits: &[(u64, LimitChange)]) -> Result<(), ImportError> {
         for limits in limits.chunks(EVENTS_MAX) {
             let events: Vec<LimitChange> = limits.iter().map(|(_, change)| *change).collect();
-            for ((line, _), status) in limits.iter().zip(self.books.set_limits(&events)?) {
+            for ((line, _), status) in limits.iter().zip(self.target.set_limits(&events)?) {
                 if status != SetLimitStatus::Set.name() {
                     self.summary.record_rejection(*line, &format!("cannot set the limit: {status}"));
                 }
@@ -249,11 +257,11 @@ impl<'a> Replay<'a> {
                 *is_automatic
                     || (receivables::CLAIM_PAYMENT_CODES.contains(&transfer.code.get())
                         && transfer.user_data_128 != 0)
-                    || (sides.into_iter().any(|account| self.controls.contains(account))
+                    || (sides.into_iter().any(|account| self.control_accounts.contains(account))
                         && fen_ledger::loan_posting(transfer).is_some())
             };
             // Without the loans file, all of these are imported as plain transfers.
-            batch.extend(next.filter(|next| !self.has_commands || !is_recreated(next)));
+            batch.extend(next.filter(|next| !self.has_loan_commands || !is_recreated(next)));
         }
     }
 
@@ -282,7 +290,7 @@ impl<'a> Replay<'a> {
         };
         let events: Vec<Transfer> = batch.iter().map(|booked| to_event(booked, is_late)).collect();
         self.set_clock(last_timestamp.transfer.timestamp.get() + 1);
-        for (booked, outcome) in batch.iter().zip(self.books.create_transfers(&events)?) {
+        for (booked, outcome) in batch.iter().zip(self.target.create_transfers(&events)?) {
             let (mut timestamp, mut status) = (outcome.timestamp, outcome.status);
             if matches!(
                 status,
@@ -290,7 +298,7 @@ impl<'a> Replay<'a> {
                     | CreateTransferStatus::ExistsWithDifferentFlags
             ) {
                 // An earlier import may have booked it in the other timestamp mode.
-                let other = self.books.create_transfers(&[to_event(booked, !is_late)])?;
+                let other = self.target.create_transfers(&[to_event(booked, !is_late)])?;
                 (timestamp, status) =
                     other.first().map_or((timestamp, status), |other| (other.timestamp, other.status));
             }
@@ -304,10 +312,10 @@ impl<'a> Replay<'a> {
 
     fn count_transfer_status(&mut self, booked: &ExportedTransfer, status: CreateTransferStatus) {
         match status == CreateTransferStatus::Created {
-            true => self.summary.transfers += 1,
-            false if status == CreateTransferStatus::Exists => self.summary.present += 1,
+            true => self.summary.transfers_created += 1,
+            false if status == CreateTransferStatus::Exists => self.summary.existing_count += 1,
             false if booked.is_expiry && status == CreateTransferStatus::PendingTransferExpired => {
-                self.summary.present += 1;
+                self.summary.existing_count += 1;
             }
             false => self.summary.record_rejection(booked.line, status.name()),
         }
@@ -320,7 +328,7 @@ impl<'a> Replay<'a> {
     ) -> Result<(), ImportError> {
         let Some(next) = transfer_rows.advance(ExportedRows::parse_transfer)? else { return Ok(()) };
         self.set_clock(next.transfer.timestamp.get());
-        for outcome in self.books.create_transfers(&[reservation_with_timeout(&next)])? {
+        for outcome in self.target.create_transfers(&[reservation_with_timeout(&next)])? {
             self.last_timestamp = self.last_timestamp.max(outcome.timestamp.get());
             self.count_transfer_status(&next, outcome.status);
         }
@@ -328,13 +336,13 @@ impl<'a> Replay<'a> {
     }
 
     fn execute(&mut self, command: ExportedCommand) -> Result<(), ImportError> {
-        let ExportedCommand { line, applied, now, .. } = command;
-        self.set_clock(now);
+        let ExportedCommand { line, command: applied, clock_timestamp, .. } = command;
+        self.set_clock(clock_timestamp);
         match applied {
             Applied::Limit(change) => self.set_limits(&[(line, change)]),
             Applied::Loans(LoanCommand::DayEnd { through, .. }) => self.close_day(line, through),
             Applied::Loans(command) => {
-                let statuses: Vec<&str> = match self.books.execute_loan_command(&command)? {
+                let statuses: Vec<&str> = match self.target.execute_loan_command(&command)? {
                     LoanReply::Product(outcome) => vec![outcome.status.name()],
                     LoanReply::Orders(outcomes) => {
                         let created = outcomes.iter().filter(|outcome| outcome.status == LoanStatus::Created);
@@ -355,7 +363,7 @@ impl<'a> Replay<'a> {
                 Ok(())
             }
             Applied::Agreements(command) => {
-                let statuses = self.books.submit_agreement_command(&command)?;
+                let statuses = self.target.submit_agreement_command(&command)?;
                 self.count_command_statuses(line, &statuses);
                 Ok(())
             }
@@ -367,8 +375,8 @@ impl<'a> Replay<'a> {
     fn count_command_statuses(&mut self, line: u64, statuses: &[&str]) {
         for status in statuses {
             match *status {
-                "created" => self.summary.loans += 1,
-                "exists" => self.summary.present += 1,
+                "created" => self.summary.loan_events_applied += 1,
+                "exists" => self.summary.existing_count += 1,
                 other => self.summary.record_rejection(line, other),
             }
         }
@@ -378,7 +386,7 @@ impl<'a> Replay<'a> {
     fn close_day(&mut self, line: u64, through: BusinessDate) -> Result<(), ImportError> {
         loop {
             let LoanReply::DayEnd(step) =
-                self.books.execute_loan_command(&LoanCommand::DayEnd { through, loans_max: 0 })?
+                self.target.execute_loan_command(&LoanCommand::DayEnd { through, loans_max: 0 })?
             else {
                 return Ok(());
             };
@@ -429,7 +437,7 @@ impl<'a> Replay<'a> {
 
     fn compare_accounts(&mut self, batch: &[ExportedAccount]) -> Result<(), ImportError> {
         let ids: Vec<AccountId> = batch.iter().map(|opened| opened.account.id).collect();
-        for (opened, account) in batch.iter().zip(self.books.accounts(ids.clone())?) {
+        for (opened, account) in batch.iter().zip(self.target.accounts(ids.clone())?) {
             let Some(account) = account else { continue };
             let actual = [
                 ("debits_posted", account.debits_posted),
@@ -462,7 +470,7 @@ impl<'a> Replay<'a> {
                 // No loan has the id 0, so an invalid id is reported as a mismatch.
                 let id = |loan: &Value| loan["id"].as_str().and_then(|id| fen_json::parse_id(id).ok());
                 let ids = batch.iter().map(|(_, loan)| id(loan).unwrap_or(0)).collect();
-                let mut found = self.books.run_report(report_query::Loans(ids))?.into_iter();
+                let mut found = self.target.run_report(report_query::Loans(ids))?.into_iter();
                 for (line, loan) in batch.drain(..) {
                     if let Some(mismatch) = first_field_difference(&loan, &json!(found.next().flatten())) {
                         self.summary.record_rejection(line, &format!("loan {}: {mismatch}", loan["id"]));

@@ -42,16 +42,16 @@ const DATE_FORMATS: [&str; 15] = [
 /// A mapping inferred from a sample of a file.
 pub struct MappingDraft {
     header: Vec<String>,
-    rows: Vec<Vec<String>>,
+    sample_rows: Vec<Vec<String>>,
     delimiter: char,
     encoding: Option<TextEncoding>,
     namespace: String,
-    date: (usize, &'static str),
-    amount: AmountColumns,
-    signs: Option<Separators>,
+    date_column: (usize, &'static str),
+    amount_columns: AmountColumns,
+    separators: Option<Separators>,
     currency: Option<Currency>,
     /// The currency column and its currencies, if it has several.
-    currencies: Option<(usize, BTreeMap<String, Currency>)>,
+    currency_column: Option<(usize, BTreeMap<String, Currency>)>,
     warnings: Vec<String>,
 }
 
@@ -60,7 +60,7 @@ enum AmountColumns {
     Signed(usize),
     /// An amount column and a direction column. `other` holds values that mean neither credit nor debit: such
     /// rows moved no money or need the user's decision.
-    BySign {
+    WithDirectionColumn {
         amount: usize,
         sign: usize,
         credit: BTreeSet<String>,
@@ -79,9 +79,9 @@ impl MappingDraft {
         let rejection =
             |detail: String| ImportError::rejected(format!("{}: {detail}", display_path.display()));
         let mut assumed_encoding = None;
-        let (table, rows) = match read_sample(path, assumed_encoding) {
+        let (table, sample_rows) = match read_sample(path, assumed_encoding) {
             Err(TableError::Encoding(error)) => {
-                assumed_encoding = Some(error.likely);
+                assumed_encoding = Some(error.likely_encoding);
                 read_sample(path, assumed_encoding).map_err(|error| rejection(error.to_string()))?
             }
             other => other.map_err(|error| rejection(error.to_string()))?,
@@ -97,33 +97,35 @@ impl MappingDraft {
             ))
         };
         let mut warnings = Vec::new();
-        let date = detect_date(&header, &rows, &mut warnings).ok_or_else(|| missing("the date"))?;
-        let amount = AmountColumns::infer_from_rows(&header, &rows).ok_or_else(|| missing("the amount"))?;
+        let date_column =
+            detect_date(&header, &sample_rows, &mut warnings).ok_or_else(|| missing("the date"))?;
+        let amount =
+            AmountColumns::infer_from_rows(&header, &sample_rows).ok_or_else(|| missing("the amount"))?;
         let mut seen = SeparatorDetector::default();
         let amount_columns = amount.columns();
-        for cell in rows.iter().flat_map(|row| amount_columns.iter().map(|column| &row[*column])) {
+        for cell in sample_rows.iter().flat_map(|row| amount_columns.iter().map(|column| &row[*column])) {
             seen.observe(cell);
         }
-        let signs = seen.separators().unwrap_or_default();
+        let separators = seen.separators().unwrap_or_default();
         let stem =
             display_path.file_stem().map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default();
         if let Some(encoding) = assumed_encoding {
             warnings
                 .push(format!("the encoding is assumed to be {encoding}; check the non-ASCII characters"));
         }
-        warnings.extend(amount.ambiguous_sign_warning(&header, &rows));
+        warnings.extend(amount.ambiguous_sign_warning(&header, &sample_rows));
         warnings.extend(amount.duplicate_name_warning(&header));
         let mut draft = Self {
             delimiter: char::from(table.delimiter()),
             encoding: assumed_encoding,
             namespace: stem,
             currency: None,
-            currencies: None,
+            currency_column: None,
             header,
-            rows,
-            date,
-            amount,
-            signs,
+            sample_rows,
+            date_column,
+            amount_columns: amount,
+            separators,
             warnings,
         };
         draft.currency = draft.detect_currency();
@@ -147,7 +149,7 @@ impl MappingDraft {
 
     /// Returns whether the file gives no indication of its currency.
     pub fn is_currency_unknown(&self) -> bool {
-        self.currency.is_none() && self.currencies.is_none()
+        self.currency.is_none() && self.currency_column.is_none()
     }
 
     /// Uses the currency column, if it contains several currencies.
@@ -156,7 +158,7 @@ impl MappingDraft {
             return;
         };
         let values: BTreeSet<&str> =
-            self.rows.iter().map(|row| row[column].as_str()).filter(|code| !code.is_empty()).collect();
+            self.sample_rows.iter().map(|row| row[column].as_str()).filter(|code| !code.is_empty()).collect();
         if values.is_empty() {
             return;
         }
@@ -179,7 +181,7 @@ impl MappingDraft {
                  currencies with [[skip]], and import them with a mapping for a separate account"
             ));
         }
-        self.currencies = Some((column, known));
+        self.currency_column = Some((column, known));
     }
 
     /// Sets the currency from its alphabetic code.
@@ -192,7 +194,7 @@ impl MappingDraft {
     /// Returns the currency that all rows share, or the one in the amount column's heading.
     fn detect_currency(&self) -> Option<Currency> {
         let in_heading = || {
-            let names = self.amount.columns().into_iter().map(|column| &self.header[column]);
+            let names = self.amount_columns.columns().into_iter().map(|column| &self.header[column]);
             let mut tokens =
                 names.flat_map(|name| name.split(|character: char| !character.is_ascii_alphabetic()));
             tokens.find_map(Currency::from_code)
@@ -200,7 +202,7 @@ impl MappingDraft {
         let column = column_names::candidate_columns(ColumnRole::Currency, &self.header).into_iter().next();
         let Some(column) = column else { return in_heading() };
         let codes: BTreeSet<&str> =
-            self.rows.iter().map(|row| row[column].as_str()).filter(|code| !code.is_empty()).collect();
+            self.sample_rows.iter().map(|row| row[column].as_str()).filter(|code| !code.is_empty()).collect();
         let mut codes = codes.into_iter().map(Currency::from_code);
         codes.next().flatten().filter(|_| codes.next().is_none())
     }
@@ -216,7 +218,7 @@ impl MappingDraft {
 
     /// Returns the first column with this role that has a value in every row.
     fn find_fully_populated_column(&self, role: ColumnRole) -> Option<usize> {
-        let is_filled = |column: &usize| self.rows.iter().all(|row| !row[*column].is_empty());
+        let is_filled = |column: &usize| self.sample_rows.iter().all(|row| !row[*column].is_empty());
         column_names::candidate_columns(role, &self.header).into_iter().find(is_filled)
     }
 
@@ -224,13 +226,13 @@ impl MappingDraft {
     /// vary by row are theirs.
     fn own_account_column(&self) -> Option<usize> {
         let column = self.find_fully_populated_column(ColumnRole::Account)?;
-        let accounts: BTreeSet<&str> = self.rows.iter().map(|row| row[column].as_str()).collect();
+        let accounts: BTreeSet<&str> = self.sample_rows.iter().map(|row| row[column].as_str()).collect();
         let has_party_columns = self.header.iter().any(|name| column_names::is_counterparty_column(name));
         // A file with a different account in every row is unlikely to be one customer's statement.
-        let is_varied = accounts.len() * 2 > self.rows.len() && self.rows.len() > 1;
+        let is_varied = accounts.len() * 2 > self.sample_rows.len() && self.sample_rows.len() > 1;
         let is_own = column_names::is_own_account_column(&self.header[column])
             || !has_party_columns && !is_varied
-            || accounts.len() == 1 && self.rows.len() > 1;
+            || accounts.len() == 1 && self.sample_rows.len() > 1;
         is_own.then_some(column)
     }
 
@@ -238,17 +240,22 @@ impl MappingDraft {
     /// distinguish most payments.
     fn key_columns(&self) -> Vec<usize> {
         let is_unique = |column: &usize| {
-            let values: BTreeSet<&str> = self.rows.iter().map(|row| row[*column].as_str()).collect();
-            values.len() == self.rows.len() && !values.contains("")
+            let values: BTreeSet<&str> = self.sample_rows.iter().map(|row| row[*column].as_str()).collect();
+            values.len() == self.sample_rows.len() && !values.contains("")
         };
         if let Some(reference) =
-            column_names::candidate_columns(ColumnRole::Key, &self.header).into_iter().find(is_unique)
+            column_names::candidate_columns(ColumnRole::RowKey, &self.header).into_iter().find(is_unique)
         {
             return vec![reference];
         }
         let account = self.own_account_column();
-        let text = column_names::candidate_columns(ColumnRole::Text, &self.header).into_iter();
-        [self.date.0].into_iter().chain(account).chain(self.amount.columns()).chain(text).collect()
+        let text = column_names::candidate_columns(ColumnRole::Description, &self.header).into_iter();
+        [self.date_column.0]
+            .into_iter()
+            .chain(account)
+            .chain(self.amount_columns.columns())
+            .chain(text)
+            .collect()
     }
 
     /// Renders the mapping, with a comment on each part that may need changing.
@@ -277,7 +284,7 @@ impl MappingDraft {
         if let Some(encoding) = self.encoding {
             writeln!(out, "encoding = {}", quoted(&encoding.name().to_lowercase()))?;
         }
-        match (self.currency, &self.currencies) {
+        match (self.currency, &self.currency_column) {
             (Some(currency), _) => writeln!(out, "\n[ledger]\nnumber = {} # {currency}", currency.number())?,
             (None, Some((column, known))) => {
                 let values = known
@@ -297,8 +304,8 @@ impl MappingDraft {
         writeln!(
             out,
             "\n[date]\ncolumn = {}\nformat = {}",
-            self.column_reference(self.date.0),
-            quoted(self.date.1)
+            self.column_reference(self.date_column.0),
+            quoted(self.date_column.1)
         )?;
         self.write_amount(out)?;
         match self.own_account_column() {
@@ -332,8 +339,8 @@ impl MappingDraft {
 
     fn write_amount(&self, out: &mut String) -> std::fmt::Result {
         writeln!(out, "\n[amount]")?;
-        match &self.amount {
-            AmountColumns::Signed(column) | AmountColumns::BySign { amount: column, .. } => {
+        match &self.amount_columns {
+            AmountColumns::Signed(column) | AmountColumns::WithDirectionColumn { amount: column, .. } => {
                 writeln!(out, "column = {}", self.column_reference(*column))?;
             }
             AmountColumns::TwoColumns { credit, debit } => {
@@ -345,13 +352,13 @@ impl MappingDraft {
                 )?;
             }
         }
-        let currencies = self.currencies.iter().flat_map(|(_, known)| known.values());
+        let currencies = self.currency_column.iter().flat_map(|(_, known)| known.values());
         let decimals = self.currency.iter().chain(currencies).map(|currency| currency.decimals()).next();
         writeln!(out, "decimals = {}", decimals.unwrap_or(2))?;
-        if let Some(Separators { decimal, thousands }) = self.signs {
+        if let Some(Separators { decimal, thousands }) = self.separators {
             writeln!(out, "decimal = \"{decimal}\"\nthousands = \"{thousands}\"")?;
         }
-        if let AmountColumns::BySign { sign, credit, debit, other, .. } = &self.amount {
+        if let AmountColumns::WithDirectionColumn { sign, credit, debit, other, .. } = &self.amount_columns {
             let list = |values: &BTreeSet<String>| {
                 let values: Vec<String> =
                     values.iter().map(|value| toml::Value::String(value.clone()).to_string()).collect();
@@ -374,7 +381,7 @@ impl MappingDraft {
 
     /// Writes rules that skip rows which were reversed, are still pending or moved no money.
     fn write_skip_rules(&self, out: &mut String) -> std::fmt::Result {
-        if let AmountColumns::BySign { sign, other, .. } = &self.amount {
+        if let AmountColumns::WithDirectionColumn { sign, other, .. } = &self.amount_columns {
             let neutral = other.iter().filter(|word| column_names::is_neutral_indicator(word));
             let neutral: Vec<String> =
                 neutral.map(|word| toml::Value::String(word.clone()).to_string()).collect();
@@ -389,9 +396,9 @@ impl MappingDraft {
                 writeln!(out, "when = {{ {key} = [{}] }}", neutral.join(", "))?;
             }
         }
-        let states = column_names::candidate_columns(ColumnRole::State, &self.header);
+        let states = column_names::candidate_columns(ColumnRole::TransactionStatus, &self.header);
         for column in 0..self.header.len() {
-            let values: BTreeSet<&str> = self.rows.iter().map(|row| row[column].as_str()).collect();
+            let values: BTreeSet<&str> = self.sample_rows.iter().map(|row| row[column].as_str()).collect();
             let is_skipped = |value: &&str| {
                 column_names::is_pending(value)
                     || states.contains(&column) && column_names::is_not_executed(value)
@@ -435,14 +442,15 @@ impl AmountColumns {
                 values.into_iter().partition(|value| column_names::is_credit(value).is_some());
             let (credit, debit) =
                 direction_count.into_iter().partition(|value| column_names::is_credit(value) == Some(true));
-            Self::BySign { amount, sign, credit, debit, other }
+            Self::WithDirectionColumn { amount, sign, credit, debit, other }
         };
-        let candidates =
-            column_names::candidate_columns(ColumnRole::Sign, header).into_iter().chain(0..header.len());
+        let candidates = column_names::candidate_columns(ColumnRole::DebitCreditIndicator, header)
+            .into_iter()
+            .chain(0..header.len());
         // Choose the column with the most direction values, even if it has no header.
         let direction_count =
             |sign: &usize| rows.iter().filter(|row| column_names::is_credit(&row[*sign]).is_some()).count();
-        let sign_columns = column_names::candidate_columns(ColumnRole::Sign, header);
+        let sign_columns = column_names::candidate_columns(ColumnRole::DebitCreditIndicator, header);
         let is_confident = |sign: &usize| {
             let direction_count = direction_count(sign);
             direction_count > 0 && (direction_count == rows.len() || sign_columns.contains(sign))
@@ -476,7 +484,7 @@ impl AmountColumns {
                     header[*amount]
                 ))
             }
-            Self::BySign { sign, other, .. } if !other.is_empty() => {
+            Self::WithDirectionColumn { sign, other, .. } if !other.is_empty() => {
                 let values: Vec<&str> = other.iter().take(5).map(String::as_str).collect();
                 Some(format!(
                     "column {} contains {}, which may mean neither credit nor debit: check \
@@ -485,13 +493,13 @@ impl AmountColumns {
                     values.join(", ")
                 ))
             }
-            Self::Signed(_) | Self::BySign { .. } | Self::TwoColumns { .. } => None,
+            Self::Signed(_) | Self::WithDirectionColumn { .. } | Self::TwoColumns { .. } => None,
         }
     }
 
     fn columns(&self) -> Vec<usize> {
         match self {
-            Self::Signed(column) | Self::BySign { amount: column, .. } => vec![*column],
+            Self::Signed(column) | Self::WithDirectionColumn { amount: column, .. } => vec![*column],
             Self::TwoColumns { credit, debit } => vec![*credit, *debit],
         }
     }
@@ -499,8 +507,8 @@ impl AmountColumns {
 
 /// Returns whether an amount is itself marked as a debit.
 fn is_negative(amount: &str) -> bool {
-    let marks = AmountFormat { marks: true, ..AmountFormat::with_decimals(2) };
-    let comma = AmountFormat { decimal: Some(','), thousands: Some('.'), ..marks };
+    let marks = AmountFormat { allows_cr_dr_suffix: true, ..AmountFormat::with_decimals(2) };
+    let comma = AmountFormat { decimal_separator: Some(','), thousands_separator: Some('.'), ..marks };
     marks.read(amount).or_else(|_| comma.read(amount)).is_ok_and(|minor| minor < 0)
 }
 
@@ -536,8 +544,8 @@ fn read_sample(path: &Path, encoding: Option<TextEncoding>) -> Result<ColumnSamp
         File::open(path).map_err(|error| TableError::Unreadable { line: 1, message: error.to_string() })?;
     let form = TableConfig {
         encoding,
-        columns: column_names::all_column_names(),
-        width: UNNAMED_COLUMNS_MAX,
+        expected_column_names: column_names::all_column_names(),
+        numbered_column_count: UNNAMED_COLUMNS_MAX,
         allow_short_rows: true,
         ..TableConfig::default()
     };
@@ -556,7 +564,7 @@ fn read_sample(path: &Path, encoding: Option<TextEncoding>) -> Result<ColumnSamp
                     rows.push((0..width).map(|column| row.cell(column).to_owned()).collect());
                 }
             }
-            Err(TableError::Columns { .. }) => {}
+            Err(TableError::TooManyCells { .. }) => {}
             Err(error) => return Err(error),
         }
     }

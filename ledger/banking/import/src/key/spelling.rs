@@ -56,7 +56,7 @@ fn normalize_integer(cell: &str) -> Option<Cow<'_, str>> {
         .into_iter()
         .find_map(|end| cell.strip_suffix(end).map(|integer| (integer, end.chars().next())))?;
     match parse_formatted_integer(integer)? {
-        (digits, IntegerFormat::Grouped(group)) if Some(group) != separator => Some(digits),
+        (digits, IntegerFormat::WithThousandsSeparator(group)) if Some(group) != separator => Some(digits),
         _ => None,
     }
 }

@@ -45,10 +45,12 @@ pub(crate) struct LoanMapping {
 struct Columns {
     id: String,
     account: String,
-    paid_out_on: String,
+    #[serde(rename = "paid_out_on")]
+    disbursed_on: String,
     principal: String,
     /// The total paid on the loan: principal, interest and fees.
-    paid: Option<String>,
+    #[serde(rename = "paid")]
+    total_repaid: Option<String>,
     annual_rate: Option<String>,
     periods: Option<String>,
     first_due_on: Option<String>,
@@ -60,7 +62,7 @@ pub(super) struct ColumnIndexes {
     pub(super) account: usize,
     pub(super) date: usize,
     pub(super) amount: usize,
-    pub(super) paid: Option<usize>,
+    pub(super) total_repaid: Option<usize>,
     pub(super) annual_rate: Option<usize>,
     pub(super) periods: Option<usize>,
     pub(super) first_due_on: Option<usize>,
@@ -103,10 +105,18 @@ impl LoanMapping {
     }
 
     pub(super) fn column_names(&self) -> Vec<String> {
-        let Columns { id, account, paid_out_on, principal, paid, annual_rate, periods, first_due_on } =
-            &self.columns;
-        let optional = [paid, annual_rate, periods, first_due_on].into_iter().flatten();
-        [id, account, paid_out_on, principal].into_iter().chain(optional).cloned().collect()
+        let Columns {
+            id,
+            account,
+            disbursed_on,
+            principal,
+            total_repaid,
+            annual_rate,
+            periods,
+            first_due_on,
+        } = &self.columns;
+        let optional = [total_repaid, annual_rate, periods, first_due_on].into_iter().flatten();
+        [id, account, disbursed_on, principal].into_iter().chain(optional).cloned().collect()
     }
 }
 
@@ -124,9 +134,9 @@ impl ColumnIndexes {
         Ok(Self {
             id: index_of(&columns.id)?,
             account: index_of(&columns.account)?,
-            date: index_of(&columns.paid_out_on)?,
+            date: index_of(&columns.disbursed_on)?,
             amount: index_of(&columns.principal)?,
-            paid: optional_index(&columns.paid)?,
+            total_repaid: optional_index(&columns.total_repaid)?,
             annual_rate: optional_index(&columns.annual_rate)?,
             periods: optional_index(&columns.periods)?,
             first_due_on: optional_index(&columns.first_due_on)?,

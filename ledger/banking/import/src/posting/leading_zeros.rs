@@ -21,17 +21,17 @@ impl BatchPoster<'_> {
         &mut self,
         mut requested: Vec<QueuedTransfer>,
     ) -> Result<Vec<QueuedTransfer>, ImportError> {
-        let until = self.timestamps.until;
+        let until = self.timestamps.latest_in_ledger;
         let may_exist = |(transfer, pending): &QueuedTransfer| {
-            pending.alternatives.as_ref().is_some_and(|alternatives| alternatives.has_bare_numbers)
-                && (until.only_now || transfer.timestamp <= until.transfers)
+            pending.alternative_ids.as_ref().is_some_and(|alternatives| alternatives.has_bare_numbers)
+                && (until.requires_current_time || transfer.timestamp <= until.transfers)
         };
         while requested.iter().any(may_exist) {
             let padded_ids_of = |(_, pending): &QueuedTransfer| -> Vec<TransferId> {
                 let alternatives =
-                    pending.alternatives.iter().filter(|alternatives| alternatives.has_bare_numbers);
+                    pending.alternative_ids.iter().filter(|alternatives| alternatives.has_bare_numbers);
                 let ids = alternatives.flat_map(|alternatives| {
-                    self.paddings.iter().flat_map(|padding| alternatives.padded_ids(padding))
+                    self.known_zero_paddings.iter().flat_map(|padding| alternatives.padded_ids(padding))
                 });
                 ids.map(TransferId::new).collect()
             };
@@ -39,15 +39,16 @@ impl BatchPoster<'_> {
             let existing = self.lookup_transfers(&ids)?;
             let mut new = Vec::with_capacity(requested.len());
             for row in requested {
-                let ids = padded_ids_of(&row).into_iter().filter(|id| !self.claimed.contains(id));
+                let ids =
+                    padded_ids_of(&row).into_iter().filter(|id| !self.claimed_transfer_ids.contains(id));
                 let same = ids
                     .filter_map(|id| Some((id, Transfer { id: row.0.id, ..*existing.get(&id)? })))
                     .find(|(_, existing)| self.is_same_transfer(existing, &row.0));
                 match same {
                     Some((id, existing)) => {
-                        self.claimed.insert(id);
+                        self.claimed_transfer_ids.insert(id);
                         let row_outcome = RowOutcome::for_existing_transfer(
-                            self.day_field.belongs_to_day(&existing, row.1.day),
+                            self.original_date_field.belongs_to_day(&existing, row.1.day),
                         );
                         self.counts.count_outcome(row_outcome, row.1, "exists");
                     }
@@ -57,7 +58,7 @@ impl BatchPoster<'_> {
             requested = new;
             let rows: Vec<&QueuedTransfer> = requested.iter().filter(|row| may_exist(row)).collect();
             let Some(padding) = self.detect_zero_padding(&rows)? else { break };
-            self.paddings.push(padding);
+            self.known_zero_paddings.push(padding);
         }
         Ok(requested)
     }
@@ -66,17 +67,17 @@ impl BatchPoster<'_> {
     fn detect_zero_padding(&mut self, rows: &[&QueuedTransfer]) -> Result<Option<ZeroPadding>, ImportError> {
         let mut candidates: Vec<(TransferId, ZeroPadding, &Transfer)> = Vec::new();
         for (index, (transfer, pending)) in rows.iter().enumerate() {
-            let Some(alternatives) = &pending.alternatives else { continue };
+            let Some(alternatives) = &pending.alternative_ids else { continue };
             for padding in alternatives.possible_zero_paddings(index < TWO_NUMBER_PADDING_PROBE_ROWS) {
                 let ids = alternatives.padded_ids(&padding).into_iter().map(TransferId::new);
-                let ids = ids.filter(|id| !self.claimed.contains(id));
+                let ids = ids.filter(|id| !self.claimed_transfer_ids.contains(id));
                 candidates.extend(ids.map(|id| (id, padding.clone(), transfer)));
             }
-            let is_last = index + 1 == rows.len() || candidates.len() >= self.probes;
+            let is_last = index + 1 == rows.len() || candidates.len() >= self.padding_lookups_left;
             if candidates.len() < EVENTS_MAX && !is_last {
                 continue;
             }
-            self.probes = self.probes.saturating_sub(candidates.len());
+            self.padding_lookups_left = self.padding_lookups_left.saturating_sub(candidates.len());
             let ids: Vec<TransferId> = candidates.iter().map(|(id, ..)| *id).collect();
             let existing = self.lookup_transfers(&ids)?;
             let found = candidates.drain(..).find(|(id, _, transfer)| {
@@ -86,7 +87,7 @@ impl BatchPoster<'_> {
             if let Some((_, padding, _)) = found {
                 return Ok(Some(padding));
             }
-            if self.probes == 0 {
+            if self.padding_lookups_left == 0 {
                 break;
             }
         }

@@ -20,35 +20,35 @@ const DATE_FIELDS: [usize; 2] = [9, 13];
 pub(super) struct ColumnHints {
     /// The order of day and month in dates with slashes, as set by the rules or inferred from an unambiguous
     /// date.
-    order: Option<DateOrder>,
-    is_configured: bool,
-    has_both_orders: bool,
+    date_order: Option<DateOrder>,
+    is_date_order_configured: bool,
+    has_mixed_date_orders: bool,
     /// For each field, whether a number was seen that a spreadsheet has not rounded.
-    is_exact: [bool; ITEM_FIELDS.len()],
+    has_unrounded_number: [bool; ITEM_FIELDS.len()],
 }
 
 impl ColumnHints {
-    pub(super) fn with_date_order(order: Option<DateOrder>) -> Self {
-        Self { order, is_configured: order.is_some(), ..Self::default() }
+    pub(super) fn with_date_order(date_order: Option<DateOrder>) -> Self {
+        Self { date_order, is_date_order_configured: date_order.is_some(), ..Self::default() }
     }
 
     /// Updates the inferred properties from a row.
     pub(super) fn observe_row(&mut self, cells: &[String; ITEM_FIELDS.len()]) {
         for index in NUMBER_FIELDS {
-            self.is_exact[index] |= is_spreadsheet_rounded(&cells[index]) == Some(false);
+            self.has_unrounded_number[index] |= is_spreadsheet_rounded(&cells[index]) == Some(false);
         }
         for observed in
             DATE_FIELDS.iter().filter_map(|index| year_last_date(&cells[*index])?.infer_date_order())
         {
-            if !self.is_configured && *self.order.get_or_insert(observed) != observed {
-                self.has_both_orders = true;
+            if !self.is_date_order_configured && *self.date_order.get_or_insert(observed) != observed {
+                self.has_mixed_date_orders = true;
             }
         }
     }
 
     /// Returns the order of day and month, if it is certain.
     pub(super) fn date_order(&self) -> Option<DateOrder> {
-        self.order.filter(|_| !self.has_both_orders)
+        self.date_order.filter(|_| !self.has_mixed_date_orders)
     }
 
     /// Returns an error if the row has an ambiguous date that needs a rule for the order of day and month.
@@ -63,7 +63,7 @@ impl ColumnHints {
         let ambiguous =
             |index: &&usize| year_last_date(&cells[**index]).is_some_and(YearLastDate::is_ambiguous);
         let text = &cells[*DATE_FIELDS.iter().find(ambiguous)?];
-        let cause = if self.has_both_orders {
+        let cause = if self.has_mixed_date_orders {
             "some dates in the file have the day first, and others the month"
         } else {
             "no other date in the file shows which comes first"
@@ -81,8 +81,9 @@ impl ColumnHints {
     /// Returns an error if a spreadsheet has rounded one of the row's numbers, so that the original cannot be
     /// identified.
     pub(super) fn rounded_number_error(&self, cells: &[String; ITEM_FIELDS.len()]) -> Option<ItemError> {
-        let looks_rounded =
-            |index: &usize| !self.is_exact[*index] && is_spreadsheet_rounded(&cells[*index]) == Some(true);
+        let looks_rounded = |index: &usize| {
+            !self.has_unrounded_number[*index] && is_spreadsheet_rounded(&cells[*index]) == Some(true)
+        };
         let number = &cells[NUMBER_FIELDS.into_iter().find(looks_rounded)?];
         let message = format!(
             "'{}' is a number that a spreadsheet has rounded to {SPREADSHEET_PRECISION_DIGITS} digits: format \

@@ -38,11 +38,12 @@ pub(super) fn write_staging_directory(
     extract.finish().map_err(io_error_at(&extract_path))?;
     texts.finish().map_err(io_error_at(&texts_path))?;
     index.finish().map_err(io_error_at(&index_path))?;
-    let names = FileIds::from_key(inspected.file.key);
-    let CheckedFile { shared_ids: shared, duplicates: twice, .. } = &inspected.checked;
+    let names = FileIds::from_key(inspected.registry_record.key);
+    let CheckedFile { repeated_id_hashes: shared, duplicate_hashes: twice, .. } =
+        &inspected.validation_summary;
     if !shared.is_empty() {
         // The items that share an id are known only after the first pass.
-        let shared = RepeatedIdHashes { names: shared.clone(), duplicates: Some(twice.clone()) };
+        let shared = RepeatedIdHashes { end_to_end_ids: shared.clone(), full_keys: Some(twice.clone()) };
         let filed = StoredFile { directory: draft.to_owned(), rules: rules.clone(), ids: names };
         filed.write_texts(
             &mut RepeatedIdMarkingSource::new(filed.open_original_file()?, shared),
@@ -51,9 +52,9 @@ pub(super) fn write_staging_directory(
     }
     texts::build_text_index(draft, names).map_err(io_error_at(&texts_path))?;
     let (shared, duplicates) = (encode_hashes(shared), encode_hashes(twice));
-    let [_, disbursements, repayments] = inspected.checked.action_counts;
+    let [_, disbursements, repayments] = inspected.validation_summary.action_counts;
     let loans = (disbursements + repayments > 0).then_some((texts::HAS_LOANS_MARKER_FILE, &b""[..]));
-    let BatchFile { items, sum, ledger, .. } = inspected.file;
+    let BatchFile { items, sum, ledger, .. } = inspected.registry_record;
     let totals = format_totals(items, sum, ledger);
     let parts = [
         ("rules.toml", rules_text.as_bytes()),

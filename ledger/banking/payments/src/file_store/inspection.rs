@@ -25,18 +25,18 @@ use std::rc::Rc;
 
 /// A reader that hashes its input, optionally copies it, and reports progress.
 struct HashingReader<'a> {
-    from: Box<dyn Read>,
-    copy: Option<StorePartWriter>,
-    hash: Rc<RefCell<Sha256>>,
+    reader: Box<dyn Read>,
+    copy_writer: Option<StorePartWriter>,
+    hasher: Rc<RefCell<Sha256>>,
     on_progress: &'a mut dyn FnMut(u64),
 }
 
 impl Read for HashingReader<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let size = self.from.read(buffer)?;
+        let size = self.reader.read(buffer)?;
         let chunk = buffer.get(..size).unwrap_or_default();
-        self.hash.borrow_mut().update(chunk);
-        if let Some(copy) = &mut self.copy {
+        self.hasher.borrow_mut().update(chunk);
+        if let Some(copy) = &mut self.copy_writer {
             copy.write_all(chunk)?;
         }
         (self.on_progress)(u64::try_from(size).unwrap_or(0));
@@ -55,16 +55,16 @@ pub fn inspect_file(
     submission: &Submission<'_>,
     on_progress: &mut dyn FnMut(u64),
 ) -> Result<FileInspection, FileStoreError> {
-    let books = LedgerQueries { commands: &|| 0, known: &|_| Ok(HashSet::new()) };
+    let books = LedgerQueries { read_command_count: &|| 0, existing_accounts: &|_| Ok(HashSet::new()) };
     inspect_and_copy(path, rules, submission, None, &books, on_progress)
 }
 
 /// The ledger queries that are needed while a file is read.
 pub(super) struct LedgerQueries<'b> {
     /// Returns the number of commands the ledger has received, so that reading can yield to other clients.
-    pub(super) commands: &'b dyn Fn() -> u64,
+    pub(super) read_command_count: &'b dyn Fn() -> u64,
     /// Looks up which accounts exist.
-    pub(super) known: &'b ExistingAccountsLookup<'b>,
+    pub(super) existing_accounts: &'b ExistingAccountsLookup<'b>,
 }
 
 /// Inspects a file. `outputs` receives a copy of the file, its parse cache, the payer texts and a payment index.
@@ -77,28 +77,30 @@ pub(super) fn inspect_and_copy(
     on_progress: &mut dyn FnMut(u64),
 ) -> Result<FileInspection, FileStoreError> {
     let from = uploads::open(path).map_err(io_error_at(path))?;
-    let (copy, outputs) = match outputs {
-        Some([copy, extract, texts, index]) => (Some(copy), Some((extract, texts, index))),
+    let (copy_writer, outputs) = match outputs {
+        Some([copy_writer, extract, texts, index]) => (Some(copy_writer), Some((extract, texts, index))),
         None => (None, None),
     };
     let hash = Rc::new(RefCell::new(Sha256::new()));
-    let reader = HashingReader { from, copy, hash: Rc::clone(&hash), on_progress };
-    let source =
-        AccountResolvingSource::new(open(BufReader::with_capacity(1 << 20, reader), rules)?, books.known);
-    let mut source = ThrottledSource::new(source, books.commands);
-    let checked = match outputs {
+    let reader = HashingReader { reader: from, copy_writer, hasher: Rc::clone(&hash), on_progress };
+    let source = AccountResolvingSource::new(
+        open(BufReader::with_capacity(1 << 20, reader), rules)?,
+        books.existing_accounts,
+    );
+    let mut source = ThrottledSource::new(source, books.read_command_count);
+    let validation_summary = match outputs {
         Some((extract, texts, index)) => {
             let extracting = ParseCacheWriter::new(source, extract, texts);
             let mut indexing = IndexWritingSource::new(extracting, index).map_err(io_error_at(path))?;
-            let checked = validate_file(&mut indexing, &mut |_| {})?;
+            let validation_summary = validate_file(&mut indexing, &mut |_| {})?;
             indexing.finish().and_then(ParseCacheWriter::finish).map_err(io_error_at(path))?;
-            checked
+            validation_summary
         }
         None => validate_file(&mut source, &mut |_| {})?,
     };
     let content: [u8; 32] = hash.borrow_mut().finalize_reset().into();
-    let file = build_registry_record(&checked, content, rules, submission)?;
-    Ok(FileInspection { checked, file, starts_on: None })
+    let registry_record = build_registry_record(&validation_summary, content, rules, submission)?;
+    Ok(FileInspection { validation_summary, registry_record, initial_business_date: None })
 }
 
 /// Builds the registry record for a file.
@@ -108,21 +110,24 @@ fn build_registry_record(
     rules: &PaymentFileRules,
     submission: &Submission<'_>,
 ) -> Result<BatchFile, FileError> {
-    let head = &checked.head;
+    let head = &checked.header;
     let header_id = Some(head.message_id.as_str()).filter(|id| !id.is_empty());
-    let message_id = match header_id.or(submission.message_id) {
+    let message_id = match header_id.or(submission.default_message_id) {
         Some(id) => id.to_owned(),
         None => HEXLOWER.encode(&content[..16]),
     };
-    let acceptance = match head.acceptance {
+    let acceptance = match head.acceptance_mode {
         Acceptance::Items => Acceptance::Items,
-        Acceptance::Whole | Acceptance::Held => check_all_or_nothing(checked, submission.chain_max)?,
+        Acceptance::Whole | Acceptance::Held => {
+            check_all_or_nothing(checked, submission.linked_transfers_max)?
+        }
     };
-    let earliest = rules.earliest_business_day(submission.today, submission.now);
+    let earliest = rules.earliest_business_day(submission.today, submission.local_time);
     // A payment due on a holiday is made on the next business day.
     let rolled = |day| rules.holiday_calendar().map_or(day, |holidays| holidays.rolled(day));
-    let first_on = checked.first_on.map_or(earliest, |requested| rolled(requested).max(earliest));
-    let first_instant_on = checked.instant_days.keys().next().filter(|_| checked.executes_instantly());
+    let first_on = checked.first_execution_date.map_or(earliest, |requested| rolled(requested).max(earliest));
+    let first_instant_on =
+        checked.instant_counts_by_date.keys().next().filter(|_| checked.executes_instantly());
     let first_on =
         first_instant_on.map_or(first_on, |requested| first_on.min(submission.today.max(*requested)));
     Ok(BatchFile {
@@ -131,20 +136,20 @@ fn build_registry_record(
         // The key is derived from the full name; the registry stores the name truncated to its limit.
         initiator: head.initiator[..head.initiator.floor_char_boundary(TEXT_BYTES_MAX)].to_owned(),
         format: checked.format.name().to_owned(),
-        content: if submission.only_new { new_payments_content_hash(content) } else { content },
+        content: if submission.skips_duplicates { new_payments_content_hash(content) } else { content },
         acceptance,
-        items: checked.items,
+        items: checked.item_count,
         sum: file_total_for_registry(checked),
         ledger: LedgerCode::new(checked.ledger),
         first_on: BusinessDate::new(first_on.number()),
-        submitted_by: submission.by.to_owned(),
-        needs_release: rules.needs_approval(checked.sum),
+        submitted_by: submission.submitted_by.to_owned(),
+        needs_release: rules.needs_approval(checked.control_sum),
     })
 }
 
 /// Returns a file's total as the registry records it.
 pub(super) fn file_total_for_registry(checked: &CheckedFile) -> Amount {
-    let sum = if checked.ledger == 0 { checked.sum.0 } else { checked.minor };
+    let sum = if checked.ledger == 0 { checked.control_sum.0 } else { checked.total_minor_units };
     Amount::new(if checked.requests_amount_due { 0 } else { sum })
 }
 
@@ -163,13 +168,13 @@ pub fn new_payments_content_hash(content: [u8; 32]) -> [u8; 32] {
 /// linked command if it fits, and through reservations otherwise.
 fn check_all_or_nothing(checked: &CheckedFile, chain_max: usize) -> Result<Acceptance, FileError> {
     let rejected = |reason, message: String| Err(FileError::with_reason(reason, "group header", message));
-    if let Some((position, id, error)) = checked.listed_errors.first() {
+    if let Some((position, id, error)) = checked.error_samples.first() {
         return rejected(
             error.reason,
             format!("item {position} '{id}': {}, and the file is all-or-nothing", error.message),
         );
     }
-    if !checked.duplicates.is_empty() {
+    if !checked.duplicate_hashes.is_empty() {
         return rejected(
             Reason::EndToEndDuplicate,
             "an id occurs twice, and the file is all-or-nothing".into(),
@@ -180,10 +185,10 @@ fn check_all_or_nothing(checked: &CheckedFile, chain_max: usize) -> Result<Accep
         let message = "all-or-nothing is supported for transfers only, not for loans".to_owned();
         return rejected(Reason::OperationInvalid, message);
     }
-    if !checked.is_one_day {
+    if !checked.has_single_execution_date {
         let message = "all items of an all-or-nothing file must be for the same day".to_owned();
         return rejected(Reason::DateInvalid, message);
     }
-    let is_linked = usize::try_from(checked.items).is_ok_and(|items| items <= chain_max);
+    let is_linked = usize::try_from(checked.item_count).is_ok_and(|items| items <= chain_max);
     Ok(if is_linked { Acceptance::Whole } else { Acceptance::Held })
 }

@@ -48,9 +48,9 @@ impl StoredFile {
             let mut source = AccountResolvingSource::new(self.open_items()?, &known);
             // The source itself marks duplicate items.
             let job = FileRun {
-                entry: &entry,
+                registry_entry: &entry,
                 rules: &self.rules,
-                duplicates: &HashSet::new(),
+                duplicate_hashes: &HashSet::new(),
                 today,
                 late_arrival,
             };
@@ -94,7 +94,7 @@ impl StoredFile {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
                 let checked = validate_file(self.open_items()?.as_mut(), &mut |_| {})?;
                 Ok(format_totals(
-                    checked.items,
+                    checked.item_count,
                     file_total_for_registry(&checked),
                     LedgerCode::new(checked.ledger),
                 ))
@@ -113,12 +113,15 @@ impl StoredFile {
         if ids.is_empty() {
             return Ok(source);
         }
-        let duplicates = if self.directory.join(DUPLICATES_FILE).exists() {
+        let full_keys = if self.directory.join(DUPLICATES_FILE).exists() {
             Some(self.read_repeated_id_hashes(DUPLICATES_FILE)?)
         } else {
             None
         };
-        Ok(Box::new(RepeatedIdMarkingSource::new(source, RepeatedIdHashes { names: ids, duplicates })))
+        Ok(Box::new(RepeatedIdMarkingSource::new(
+            source,
+            RepeatedIdHashes { end_to_end_ids: ids, full_keys },
+        )))
     }
 
     fn open_cached_or_original(&self) -> Result<Box<dyn ItemSource + '_>, FileStoreError> {
@@ -177,7 +180,9 @@ impl StoredFile {
         &self,
         texts: &mut dyn FnMut(&PaymentItem) -> Option<PayerTexts>,
     ) -> Result<(), FileStoreError> {
-        self.write_texts(self.open_items()?.as_mut(), &mut |item| item.texts = texts(item).map(Box::new))?;
+        self.write_texts(self.open_items()?.as_mut(), &mut |item| {
+            item.payer_texts = texts(item).map(Box::new);
+        })?;
         texts::build_text_index(&self.directory, self.ids).map_err(io_error_at(&self.directory))
     }
 

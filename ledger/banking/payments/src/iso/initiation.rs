@@ -43,7 +43,7 @@ const ITEM_ELEMENT_DEPTH: usize = 3;
 #[derive(Clone, Default, PartialEq, Debug)]
 struct PaymentBlockDefaults {
     account: Option<Result<u128, ItemError>>,
-    on: Option<Day>,
+    execution_date: Option<Day>,
     purpose: String,
     product: Option<Result<u128, ItemError>>,
     error: Option<ItemError>,
@@ -68,9 +68,9 @@ struct PartialPaymentItem {
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct ResumeState {
     format: PaymentFileFormat,
-    prefix: String,
-    names: Vec<String>,
-    levels: Vec<OpenElementState>,
+    namespace_prefix: String,
+    enclosing_element_names: Vec<String>,
+    open_elements: Vec<OpenElementState>,
     block: PaymentBlock,
     block_defaults: PaymentBlockDefaults,
 }
@@ -80,21 +80,21 @@ pub struct PaymentInitiationParser<'a, R> {
     xml: XmlReader<R>,
     rules: &'a PaymentFileRules,
     format: PaymentFileFormat,
-    levels: Vec<OpenElementState>,
+    open_elements: Vec<OpenElementState>,
     /// The namespace prefix of the message, including its colon.
-    prefix: String,
+    namespace_prefix: String,
     /// The qualified names of the root, the message and its last block.
-    names: Vec<String>,
+    enclosing_element_names: Vec<String>,
     /// The element whose children are being read: an account, a purpose or a party.
-    owner: ElementTag,
+    parent_tag: ElementTag,
     header: Option<Box<FileHeader>>,
     block: PaymentBlock,
     block_defaults: PaymentBlockDefaults,
-    draft: Option<PartialPaymentItem>,
+    current_item: Option<PartialPaymentItem>,
     /// Whether the current block has not been emitted yet because its own fields are still being read.
     is_block_pending: bool,
     is_in_block: bool,
-    items: u64,
+    item_count: u64,
 }
 
 impl<'a, R: Read> PaymentInitiationParser<'a, R> {
@@ -104,7 +104,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
     /// Returns an error if the file is not XML or this release does not support its message type.
     pub fn open(file: R, rules: &'a PaymentFileRules) -> Result<Self, FileError> {
         let mut xml = XmlReader::new(file);
-        if xml.next()? != XmlToken::Open {
+        if xml.next()? != XmlToken::StartTag {
             return Err(xml.format_error("the file contains no message"));
         }
         let (prefix, local) =
@@ -120,7 +120,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
             return Err(xml.format_error(format!("the root is <{}>, not <Document>", excerpt(local))));
         }
         let prefix = if prefix.is_empty() { String::new() } else { format!("{prefix}:") };
-        let names = vec![xml.name().to_owned()];
+        let enclosing_element_names = vec![xml.name().to_owned()];
         let parts = if matches!(format, PaymentFileFormat::CreditTransfer(_)) {
             PAIN_001_ROOT
         } else {
@@ -130,17 +130,17 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
             xml,
             rules,
             format,
-            levels: vec![OpenElementState::new(ContentModel::Sequence(parts), ElementTag::None)],
-            prefix,
-            names,
-            owner: ElementTag::None,
+            open_elements: vec![OpenElementState::new(ContentModel::Sequence(parts), ElementTag::None)],
+            namespace_prefix: prefix,
+            enclosing_element_names,
+            parent_tag: ElementTag::None,
             header: None,
             block: PaymentBlock::default(),
             block_defaults: PaymentBlockDefaults::default(),
-            draft: None,
+            current_item: None,
             is_block_pending: false,
             is_in_block: false,
-            items: 0,
+            item_count: 0,
         })
     }
 
@@ -148,14 +148,14 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
     pub(super) fn resume_state(&self) -> Option<ResumeState> {
         let is_between_items = self.xml.has_ended()
             && self.xml.text().trim().is_empty()
-            && self.levels.len() == ITEM_ELEMENT_DEPTH
+            && self.open_elements.len() == ITEM_ELEMENT_DEPTH
             && self.is_in_block
             && !self.is_block_pending;
         is_between_items.then(|| ResumeState {
             format: self.format,
-            prefix: self.prefix.clone(),
-            names: self.names.clone(),
-            levels: self.levels.clone(),
+            namespace_prefix: self.namespace_prefix.clone(),
+            enclosing_element_names: self.enclosing_element_names.clone(),
+            open_elements: self.open_elements.clone(),
             block: self.block.clone(),
             block_defaults: self.block_defaults.clone(),
         })
@@ -177,9 +177,13 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
     fn format_error(&self, message: impl Into<LocalizableMessage>) -> FileError {
         let mut error = self.xml.format_error(message);
         if self.is_in_block {
-            error.location =
-                format!("{}, block '{}', item {}", error.location, excerpt(&self.block.id), self.items + 1)
-                    .into();
+            error.location = format!(
+                "{}, block '{}', item {}",
+                error.location,
+                excerpt(&self.block.id),
+                self.item_count + 1
+            )
+            .into();
         }
         error
     }
@@ -188,41 +192,43 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
     fn on_start_tag(&mut self) -> Result<Option<FileElement>, FileError> {
         let schema_version = self.schema_version();
         let level = self
-            .levels
+            .open_elements
             .last_mut()
             .ok_or_else(|| FileError::malformed("", "the file contains a second message"))?;
         let has_text = !matches!(level.content, ContentModel::Any) && !self.xml.text().trim().is_empty();
         let part = if matches!(level.content, ContentModel::Any) {
             level.open("", schema_version)
         } else {
-            let name = self.xml.name().strip_prefix(self.prefix.as_str()).unwrap_or(self.xml.name());
+            let name =
+                self.xml.name().strip_prefix(self.namespace_prefix.as_str()).unwrap_or(self.xml.name());
             level.open(name, schema_version)
         };
         let mut part = part.map_err(|error| self.format_error(error.to_string()))?;
-        if let Some(OpenElementState { content: ContentModel::Any, tag, .. }) = self.levels.last()
-            && let Some(name) = self.xml.name().strip_prefix(self.prefix.as_str())
+        if let Some(OpenElementState { content: ContentModel::Any, tag, .. }) = self.open_elements.last()
+            && let Some(name) = self.xml.name().strip_prefix(self.namespace_prefix.as_str())
         {
             part.tag = tag.child_tag(name);
         }
         if has_text {
             return Err(self.format_error("unexpected text between elements"));
         }
-        let depth = self.levels.len();
+        let depth = self.open_elements.len();
         if depth < ITEM_ELEMENT_DEPTH {
-            self.names.truncate(depth);
-            self.names.push(self.xml.name().to_owned());
+            self.enclosing_element_names.truncate(depth);
+            self.enclosing_element_names.push(self.xml.name().to_owned());
         }
-        self.levels.push(OpenElementState::new(part.content, part.tag));
+        self.open_elements.push(OpenElementState::new(part.content, part.tag));
         match part.tag {
             ElementTag::GroupHeader => self.header = Some(Box::default()),
-            ElementTag::Block => {
+            ElementTag::PaymentBlock => {
                 (self.block, self.block_defaults) =
                     (PaymentBlock::default(), PaymentBlockDefaults::default());
                 (self.is_block_pending, self.is_in_block) = (true, true);
             }
             ElementTag::Item => {
-                (self.draft, self.owner) = (Some(PartialPaymentItem::default()), ElementTag::None);
-                if let Some(draft) = &mut self.draft {
+                (self.current_item, self.parent_tag) =
+                    (Some(PartialPaymentItem::default()), ElementTag::None);
+                if let Some(draft) = &mut self.current_item {
                     draft.item.is_instant = self.block_defaults.is_instant;
                     draft.texts.details.clone_from(&self.block_defaults.details);
                 }
@@ -234,20 +240,20 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
             ElementTag::Initiator
             | ElementTag::DebtorAccount
             | ElementTag::CreditorAccount
-            | ElementTag::OtherAccount
+            | ElementTag::AgentOrChargesAccount
             | ElementTag::Purpose
             | ElementTag::CategoryPurpose
-            | ElementTag::LocalInstrument => self.owner = part.tag,
+            | ElementTag::LocalInstrument => self.parent_tag = part.tag,
             _ => {}
         }
         Ok(None)
     }
 
     fn on_end_tag(&mut self) -> Result<Option<FileElement>, FileError> {
-        let Some(level) = self.levels.pop() else { return Ok(None) };
+        let Some(level) = self.open_elements.pop() else { return Ok(None) };
         level.close(self.schema_version()).map_err(|error| self.format_error(error.to_string()))?;
         match level.content {
-            ContentModel::Any if level.tag == ElementTag::OwnName => self.record_party_name(),
+            ContentModel::Any if level.tag == ElementTag::DebtorOrCreditorName => self.record_party_name(),
             ContentModel::Any => self.record_payment_detail(level.tag),
             ContentModel::Text(max_chars) => {
                 let text = self.text_buffer();
@@ -273,8 +279,9 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
     /// Records the name of the current debtor or creditor. The contents of a party are not validated.
     fn record_party_name(&mut self) {
         let name: String = self.xml.text().trim().chars().take(NAME_CHARS_MAX).collect();
-        let is_debtor = matches!(self.levels.last(), Some(OpenElementState { tag: ElementTag::Debtor, .. }));
-        match &mut self.draft {
+        let is_debtor =
+            matches!(self.open_elements.last(), Some(OpenElementState { tag: ElementTag::Debtor, .. }));
+        match &mut self.current_item {
             Some(draft) if is_debtor => draft.texts.debtor.name = name,
             Some(draft) => draft.texts.creditor.name = name,
             None => self.block.party.name = name,
@@ -286,7 +293,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
     fn record_payment_detail(&mut self, tag: ElementTag) {
         /// The maximum length of an identifier, in characters.
         const ID_CHARS_MAX: usize = 35;
-        let details = match &mut self.draft {
+        let details = match &mut self.current_item {
             Some(draft) => &mut draft.texts.details,
             None => &mut self.block_defaults.details,
         };
@@ -309,12 +316,12 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
     fn close_composite_element(&mut self, tag: ElementTag) -> Option<FileElement> {
         match tag {
             ElementTag::GroupHeader => self.header.take().map(FileElement::Header),
-            ElementTag::Block => {
+            ElementTag::PaymentBlock => {
                 self.is_in_block = false;
                 None
             }
             ElementTag::EquivalentAmount => {
-                let item = &mut self.draft.as_mut()?.item;
+                let item = &mut self.current_item.as_mut()?.item;
                 (item.declared_amount, item.amount) = (item.control_sum(), 0);
                 item.record_error(ItemError::new(
                     Reason::CurrencyNotAllowed,
@@ -323,8 +330,8 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
                 None
             }
             ElementTag::Item => {
-                self.items += 1;
-                let draft = self.draft.take()?;
+                self.item_count += 1;
+                let draft = self.current_item.take()?;
                 Some(FileElement::Item(self.finish(draft)))
             }
             _ => None,
@@ -335,51 +342,55 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
     fn handle_leaf_element(&mut self, tag: ElementTag, text: &str) -> Result<(), FileError> {
         match tag {
             ElementTag::MessageId => text.clone_into(&mut self.header_mut().message_id),
-            ElementTag::Created => {
+            ElementTag::CreationDateTime => {
                 if !is_date_time(text) {
                     return Err(
                         self.format_error(format!("'{}' is not a valid date and time", excerpt(text)))
                     );
                 }
-                text.clone_into(&mut self.header_mut().created);
+                text.clone_into(&mut self.header_mut().created_at);
             }
             ElementTag::Authorisation if text == ALL_OR_NOTHING => {
-                self.header_mut().acceptance = Acceptance::Whole;
+                self.header_mut().acceptance_mode = Acceptance::Whole;
             }
-            ElementTag::Count => {
+            ElementTag::NumberOfTransactions => {
                 let count: u64 = text.parse().map_err(|_| {
                     self.format_error(format!("'{}' is not a valid item count", excerpt(text)))
                 })?;
                 if self.is_in_block {
-                    self.block.items = Some(count);
+                    self.block.declared_item_count = Some(count);
                 } else {
-                    self.header_mut().items = Some(count);
+                    self.header_mut().declared_item_count = Some(count);
                 }
             }
-            ElementTag::Sum => {
+            ElementTag::ControlSum => {
                 let sum = ControlSum::parse(text).ok_or_else(|| {
                     self.format_error(format!("'{}' is not a sum", excerpt(text)))
                         .with_help("write the sum of the amounts with a decimal point, such as 20500.50")
                 })?;
-                if self.is_in_block { self.block.sum = Some(sum) } else { self.header_mut().sum = Some(sum) }
+                if self.is_in_block {
+                    self.block.declared_control_sum = Some(sum);
+                } else {
+                    self.header_mut().declared_control_sum = Some(sum);
+                }
             }
-            ElementTag::PartyName if self.owner == ElementTag::Initiator => {
+            ElementTag::PartyName if self.parent_tag == ElementTag::Initiator => {
                 text.clone_into(&mut self.header_mut().initiator);
             }
             ElementTag::PartyId
-                if self.owner == ElementTag::Initiator && self.header_mut().initiator.is_empty() =>
+                if self.parent_tag == ElementTag::Initiator && self.header_mut().initiator.is_empty() =>
             {
                 text.clone_into(&mut self.header_mut().initiator);
             }
             ElementTag::BlockId => text.clone_into(&mut self.block.id),
-            ElementTag::Method => self.handle_payment_method(text)?,
-            ElementTag::OnDay | ElementTag::OnInstant => {
-                let day = if tag == ElementTag::OnDay {
+            ElementTag::PaymentMethod => self.handle_payment_method(text)?,
+            ElementTag::RequestedDate | ElementTag::RequestedDateTime => {
+                let day = if tag == ElementTag::RequestedDate {
                     parse_date(text)
                 } else {
                     self.rules.local_date_of_timestamp(text)
                 };
-                self.block_defaults.on = Some(day.ok_or_else(|| {
+                self.block_defaults.execution_date = Some(day.ok_or_else(|| {
                     let mut error = self.format_error(format!("'{}' is not a date", excerpt(text)));
                     error.reason = Reason::DateInvalid;
                     error
@@ -420,7 +431,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
                     text,
                 );
             }
-            ElementTag::AccountOther => {
+            ElementTag::NonIbanAccountId => {
                 let id = self.rules.id_for_name(text).ok_or_else(|| {
                     ItemError::new(
                         Reason::AccountIncorrect,
@@ -430,13 +441,15 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
                 let name = if values::parse_id(text).is_some() { "" } else { text };
                 self.record_account(id, name);
             }
-            ElementTag::Code if matches!(self.owner, ElementTag::Purpose | ElementTag::CategoryPurpose) => {
+            ElementTag::Code
+                if matches!(self.parent_tag, ElementTag::Purpose | ElementTag::CategoryPurpose) =>
+            {
                 self.record_purpose(text);
             }
-            ElementTag::Code if self.owner == ElementTag::LocalInstrument => {
+            ElementTag::Code if self.parent_tag == ElementTag::LocalInstrument => {
                 self.set_instant_payment(text == "INST");
             }
-            ElementTag::Proprietary if self.owner == ElementTag::LocalInstrument => {
+            ElementTag::Proprietary if self.parent_tag == ElementTag::LocalInstrument => {
                 self.set_instant_payment(false);
                 // Community instruments such as CORE are not products, so the error is reported only for a
                 // loan that needs a product.
@@ -446,14 +459,14 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
                         format!("'{}' is not a valid product id", excerpt(text)),
                     )
                 });
-                match &mut self.draft {
+                match &mut self.current_item {
                     Some(draft) => draft.product = Some(product),
                     None => self.block_defaults.product = Some(product),
                 }
             }
             _ => {
                 let rules = self.rules;
-                if let Some(draft) = &mut self.draft {
+                if let Some(draft) = &mut self.current_item {
                     draft.apply_leaf_value(tag, text, rules);
                 }
             }
@@ -462,7 +475,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
 
     /// Records whether the current item, or by default each item of the block, is an instant transfer.
     fn set_instant_payment(&mut self, is_instant: bool) {
-        match &mut self.draft {
+        match &mut self.current_item {
             Some(draft) => draft.item.is_instant = is_instant,
             None => self.block_defaults.is_instant = is_instant,
         }
@@ -472,7 +485,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
     /// block's.
     fn record_purpose(&mut self, text: &str) {
         let is_loan = matches!(text, "LOAN" | "LOAR");
-        let target = match &mut self.draft {
+        let target = match &mut self.current_item {
             Some(draft) => &mut draft.purpose,
             None => &mut self.block_defaults.purpose,
         };
@@ -488,15 +501,15 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
                 (ElementTag::DebtorAccount, ElementTag::CreditorAccount)
             }
         };
-        match &mut self.draft {
-            Some(draft) if self.owner == account_tags.0 => {
+        match &mut self.current_item {
+            Some(draft) if self.parent_tag == account_tags.0 => {
                 let is_debtor = account_tags.0 == ElementTag::DebtorAccount;
                 let texts = &mut draft.texts;
                 let party = if is_debtor { &mut texts.debtor } else { &mut texts.creditor };
                 name.clone_into(&mut party.account);
                 draft.account = Some(account);
             }
-            None if self.owner == account_tags.1 => {
+            None if self.parent_tag == account_tags.1 => {
                 name.clone_into(&mut self.block.party.account);
                 self.block_defaults.account = Some(account);
             }
@@ -506,7 +519,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
 
     fn on_amount_start_tag(&mut self) {
         let currency = values::parse_currency(self.xml.attribute("Ccy").unwrap_or_default());
-        let Some(draft) = &mut self.draft else { return };
+        let Some(draft) = &mut self.current_item else { return };
         draft.item.ledger = currency.as_ref().map_or(0, |currency| currency.number());
         draft.currency = Some(currency);
     }
@@ -521,7 +534,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
         if let Some(error) = &self.block_defaults.error {
             item.record_error(error.clone());
         }
-        item.on = self.block_defaults.on;
+        item.execution_date = self.block_defaults.execution_date;
         let purpose = if purpose.is_empty() { &self.block_defaults.purpose } else { &purpose };
         item.operation = match purpose.as_str() {
             "LOAN" => ItemOperation::Disburse,
@@ -534,7 +547,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
             // For loan operations the reference identifies the loan.
             texts.reference.clear();
         }
-        item.texts = Some(Box::new(texts)).filter(|texts| **texts != PayerTexts::default());
+        item.payer_texts = Some(Box::new(texts)).filter(|texts| **texts != PayerTexts::default());
         let missing =
             || Err(ItemError::new(Reason::AccountIncorrect, message!("error-no-account-is-specified")));
         let item_account = account.unwrap_or_else(missing);
@@ -548,8 +561,8 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
         // A disbursement is paid from its product and a repayment is paid to it, whichever account is given
         // for that side.
         for (side, target, is_needed) in [
-            (debit, &mut item.debit, item.operation != ItemOperation::Disburse),
-            (credit, &mut item.credit, item.operation != ItemOperation::Repay),
+            (debit, &mut item.debit_account_id, item.operation != ItemOperation::Disburse),
+            (credit, &mut item.credit_account_id, item.operation != ItemOperation::Repay),
         ] {
             match side {
                 Ok(account) => *target = account,
@@ -569,7 +582,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
                 }
             }
             match crate::rows::parse_terms(&loan_terms.each_ref().map(String::as_str), None) {
-                Ok(terms) => item.terms = terms,
+                Ok(terms) => item.loan_terms = terms,
                 Err(error) => item.record_error(error),
             }
         }
@@ -578,29 +591,36 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
 }
 
 impl<'a, R: Read> PaymentInitiationParser<'a, XmlFragment<R>> {
-    /// Resumes parsing between two items, at byte `offset` of the file, after `items` items.
+    /// Resumes parsing between two items, at byte `offset` of the file, after `item_count` items.
     pub(super) fn resume(
         (file, offset): (R, u64),
         rules: &'a PaymentFileRules,
         state: ResumeState,
-        items: u64,
+        item_count: u64,
     ) -> Result<Self, FileError> {
-        let ResumeState { format, prefix, names, levels, block, block_defaults } = state;
+        let ResumeState {
+            format,
+            namespace_prefix,
+            enclosing_element_names,
+            open_elements,
+            block,
+            block_defaults,
+        } = state;
         Ok(Self {
-            xml: XmlReader::resume_at(&names, file, offset)?,
+            xml: XmlReader::resume_at(&enclosing_element_names, file, offset)?,
             rules,
             format,
-            levels,
-            prefix,
-            names,
-            owner: ElementTag::None,
+            open_elements,
+            namespace_prefix,
+            enclosing_element_names,
+            parent_tag: ElementTag::None,
             header: None,
             block,
             block_defaults,
-            draft: None,
+            current_item: None,
             is_block_pending: false,
             is_in_block: true,
-            items,
+            item_count,
         })
     }
 }
@@ -616,11 +636,11 @@ impl PartialPaymentItem {
                     self.item.parse_amount(text, currency);
                 }
             }
-            ElementTag::Reference => {
+            ElementTag::CreditorReference => {
                 self.item.loan_id = rules.id_for_name(text).unwrap_or(0);
                 text.clone_into(&mut self.texts.reference);
             }
-            ElementTag::Unstructured if self.texts.remittance.len() < REMITTANCE_LINES_MAX => {
+            ElementTag::UnstructuredRemittance if self.texts.remittance.len() < REMITTANCE_LINES_MAX => {
                 self.texts.remittance.push(text.to_owned());
             }
             ElementTag::Remittance => {
@@ -670,9 +690,9 @@ impl<R: Read> ItemSource for PaymentInitiationParser<'_, R> {
     fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
         loop {
             let record = match self.xml.next()? {
-                XmlToken::Open => self.on_start_tag()?,
-                XmlToken::Close => self.on_end_tag()?,
-                XmlToken::End => return Ok(None),
+                XmlToken::StartTag => self.on_start_tag()?,
+                XmlToken::EndTag => self.on_end_tag()?,
+                XmlToken::EndOfDocument => return Ok(None),
             };
             if record.is_some() {
                 return Ok(record);
@@ -716,7 +736,7 @@ mod tests {
         let mut found = Vec::new();
         while let Some(element) = source.next_element().unwrap() {
             if let FileElement::Item(item) = element {
-                let details = item.texts.unwrap().details;
+                let details = item.payer_texts.unwrap().details;
                 found.push([details.mandate_id, details.creditor_id, details.ultimate_debtor]);
             }
         }

@@ -30,7 +30,7 @@ const ITEM_ELEMENT_NAMES: [&[u8]; 2] = [b"CdtTrfTxInf", b"DrctDbtTxInf"];
 struct ChunkSplitter<R> {
     file: R,
     /// Bytes that were read but not yet returned in a chunk.
-    rest: Vec<u8>,
+    leftover_bytes: Vec<u8>,
     chunk_bytes: usize,
     is_at_end: bool,
 }
@@ -40,17 +40,17 @@ impl<R: Read> ChunkSplitter<R> {
     fn next_chunk(&mut self) -> io::Result<Option<Vec<u8>>> {
         let mut search_from = self.chunk_bytes;
         loop {
-            if let Some(offset) = self.rest.get(search_from..).and_then(find_item_start) {
-                let remainder = self.rest.split_off(search_from + offset);
-                return Ok(Some(std::mem::replace(&mut self.rest, remainder)));
+            if let Some(offset) = self.leftover_bytes.get(search_from..).and_then(find_item_start) {
+                let remainder = self.leftover_bytes.split_off(search_from + offset);
+                return Ok(Some(std::mem::replace(&mut self.leftover_bytes, remainder)));
             }
             // If there is no item boundary for a long stretch, leave the input to a single thread.
-            if self.is_at_end || self.rest.len() > self.chunk_bytes * CONCURRENT_CHUNKS {
-                return Ok(Some(std::mem::take(&mut self.rest)).filter(|rest| !rest.is_empty()));
+            if self.is_at_end || self.leftover_bytes.len() > self.chunk_bytes * CONCURRENT_CHUNKS {
+                return Ok(Some(std::mem::take(&mut self.leftover_bytes)).filter(|rest| !rest.is_empty()));
             }
-            search_from = search_from.max(self.rest.len().saturating_sub(TAG_BYTES_MAX));
+            search_from = search_from.max(self.leftover_bytes.len().saturating_sub(TAG_BYTES_MAX));
             let limit = u64::try_from(self.chunk_bytes).unwrap_or(u64::MAX);
-            self.is_at_end = self.file.by_ref().take(limit).read_to_end(&mut self.rest)? == 0;
+            self.is_at_end = self.file.by_ref().take(limit).read_to_end(&mut self.leftover_bytes)? == 0;
         }
     }
 }
@@ -88,7 +88,7 @@ struct ParsedChunk {
 
 enum ChunkEnd {
     BetweenItems(Box<ResumeState>),
-    File,
+    EndOfFile,
     /// The chunk could not be parsed from the assumed state.
     Failed,
 }
@@ -99,7 +99,7 @@ fn parse_chunk<R: Read>(file: Result<PaymentInitiationParser<'_, R>, FileError>)
     loop {
         match file.next_element() {
             Ok(Some(record)) => records.push(record),
-            Ok(None) => return ParsedChunk { records, end: ChunkEnd::File },
+            Ok(None) => return ParsedChunk { records, end: ChunkEnd::EndOfFile },
             Err(_end_or_error) => {
                 let end = file
                     .resume_state()
@@ -119,14 +119,14 @@ pub struct ParallelParser<'a, R> {
     pending_chunks: VecDeque<Vec<u8>>,
     /// The offset of the first pending chunk, and the number of items before it.
     offset: u64,
-    items: u64,
-    state: Box<ResumeState>,
+    items_before_offset: u64,
+    resume_state: Box<ResumeState>,
     /// The number of chunks to parse concurrently.
     parallelism: usize,
     /// Whether other work is competing for the CPUs.
-    is_contended: bool,
-    ready: VecDeque<FileElement>,
-    sequential: Option<Box<dyn ItemSource + 'a>>,
+    is_cpu_contended: bool,
+    parsed_elements: VecDeque<FileElement>,
+    sequential_parser: Option<Box<dyn ItemSource + 'a>>,
     format: PaymentFileFormat,
 }
 
@@ -144,18 +144,18 @@ impl<'a, R: Read + 'a> ParallelParser<'a, R> {
         file: R,
         rules: &'a PaymentFileRules,
     ) -> Result<Box<dyn ItemSource + 'a>, FileError> {
-        let mut splitter = ChunkSplitter { file, rest: Vec::new(), chunk_bytes, is_at_end: false };
+        let mut splitter = ChunkSplitter { file, leftover_bytes: Vec::new(), chunk_bytes, is_at_end: false };
         let first = splitter.next_chunk().map_err(|error| read_error(0, &error))?.unwrap_or_default();
         let parse_sequentially = |first, splitter: ChunkSplitter<R>| {
-            let file = Cursor::new(first).chain(Cursor::new(splitter.rest)).chain(splitter.file);
+            let file = Cursor::new(first).chain(Cursor::new(splitter.leftover_bytes)).chain(splitter.file);
             Ok(Box::new(PaymentInitiationParser::open(file, rules)?) as Box<dyn ItemSource + 'a>)
         };
-        if splitter.rest.is_empty() {
+        if splitter.leftover_bytes.is_empty() {
             return parse_sequentially(first, splitter);
         }
         let opened = PaymentInitiationParser::open(&first[..], rules);
         let format = opened.as_ref().map_or(PaymentFileFormat::CreditTransfer(9), ItemSource::format);
-        let ParsedChunk { records, end: ChunkEnd::BetweenItems(state) } = parse_chunk(opened) else {
+        let ParsedChunk { records, end: ChunkEnd::BetweenItems(resume_state) } = parse_chunk(opened) else {
             return parse_sequentially(first, splitter);
         };
         let mut chunks = Self {
@@ -163,12 +163,12 @@ impl<'a, R: Read + 'a> ParallelParser<'a, R> {
             splitter: Some(splitter),
             pending_chunks: VecDeque::new(),
             offset: 0,
-            items: 0,
-            state,
+            items_before_offset: 0,
+            resume_state,
             parallelism: CONCURRENT_CHUNKS,
-            is_contended: false,
-            ready: VecDeque::new(),
-            sequential: None,
+            is_cpu_contended: false,
+            parsed_elements: VecDeque::new(),
+            sequential_parser: None,
             format,
         };
         chunks.queue_parsed_records(first.len(), records);
@@ -178,14 +178,14 @@ impl<'a, R: Read + 'a> ParallelParser<'a, R> {
     fn queue_parsed_records(&mut self, bytes: usize, records: Vec<FileElement>) {
         self.offset += u64::try_from(bytes).unwrap_or(0);
         let items = records.iter().filter(|record| matches!(record, FileElement::Item(_))).count();
-        self.items += u64::try_from(items).unwrap_or(0);
-        self.ready.extend(records);
+        self.items_before_offset += u64::try_from(items).unwrap_or(0);
+        self.parsed_elements.extend(records);
     }
 
     /// Parses the next chunks.
     fn parse_next_chunks(&mut self) -> Result<(), FileError> {
         let Some(splitter) = &mut self.splitter else { return Ok(()) };
-        if self.is_contended {
+        if self.is_cpu_contended {
             self.parallelism = 1;
         }
         while self.pending_chunks.len() < self.parallelism {
@@ -194,8 +194,8 @@ impl<'a, R: Read + 'a> ParallelParser<'a, R> {
             };
             self.pending_chunks.push_back(chunk);
         }
-        let is_last = splitter.is_at_end && splitter.rest.is_empty();
-        let (rules, state) = (self.rules, &self.state);
+        let is_last = splitter.is_at_end && splitter.leftover_bytes.is_empty();
+        let (rules, state) = (self.rules, &self.resume_state);
         let read = |chunk: &[u8]| {
             parse_chunk(PaymentInitiationParser::resume((chunk, 0), rules, (**state).clone(), 0))
         };
@@ -209,12 +209,12 @@ impl<'a, R: Read + 'a> ParallelParser<'a, R> {
             let is_final_chunk = is_last && self.pending_chunks.len() == 1;
             match end {
                 ChunkEnd::BetweenItems(state) => {
-                    is_as_expected = state == self.state;
-                    self.state = state;
+                    is_as_expected = state == self.resume_state;
+                    self.resume_state = state;
                 }
-                ChunkEnd::File if is_final_chunk => self.splitter = None,
-                ChunkEnd::File | ChunkEnd::Failed if index == 0 => return self.resume_sequentially(),
-                ChunkEnd::File | ChunkEnd::Failed => break,
+                ChunkEnd::EndOfFile if is_final_chunk => self.splitter = None,
+                ChunkEnd::EndOfFile | ChunkEnd::Failed if index == 0 => return self.resume_sequentially(),
+                ChunkEnd::EndOfFile | ChunkEnd::Failed => break,
             }
             let bytes = self.pending_chunks.pop_front().map_or(0, |chunk| chunk.len());
             self.queue_parsed_records(bytes, records);
@@ -233,14 +233,14 @@ impl<'a, R: Read + 'a> ParallelParser<'a, R> {
     fn resume_sequentially(&mut self) -> Result<(), FileError> {
         let Some(splitter) = self.splitter.take() else { return Ok(()) };
         let mut read: Vec<u8> = self.pending_chunks.drain(..).flatten().collect();
-        read.extend_from_slice(&splitter.rest);
+        read.extend_from_slice(&splitter.leftover_bytes);
         let file = Cursor::new(read).chain(splitter.file);
-        let state = (*self.state).clone();
-        self.sequential = Some(Box::new(PaymentInitiationParser::resume(
+        let state = (*self.resume_state).clone();
+        self.sequential_parser = Some(Box::new(PaymentInitiationParser::resume(
             (file, self.offset),
             self.rules,
             state,
-            self.items,
+            self.items_before_offset,
         )?));
         Ok(())
     }
@@ -253,10 +253,10 @@ fn read_error(offset: u64, error: &io::Error) -> FileError {
 impl<'a, R: Read + 'a> ItemSource for ParallelParser<'a, R> {
     fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
         loop {
-            if let Some(record) = self.ready.pop_front() {
+            if let Some(record) = self.parsed_elements.pop_front() {
                 return Ok(Some(record));
             }
-            if let Some(sequential) = &mut self.sequential {
+            if let Some(sequential) = &mut self.sequential_parser {
                 return sequential.next_element();
             }
             if self.splitter.is_none() {
@@ -271,7 +271,7 @@ impl<'a, R: Read + 'a> ItemSource for ParallelParser<'a, R> {
     }
 
     fn set_cpu_contended(&mut self, is_contended: bool) {
-        self.is_contended = is_contended;
+        self.is_cpu_contended = is_contended;
     }
 }
 

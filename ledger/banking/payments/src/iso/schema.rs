@@ -12,24 +12,24 @@ pub(super) enum ElementTag {
     None,
     GroupHeader,
     MessageId,
-    Created,
+    CreationDateTime,
     Authorisation,
-    Count,
-    Sum,
+    NumberOfTransactions,
+    ControlSum,
     Initiator,
     PartyName,
     PartyId,
-    Block,
+    PaymentBlock,
     BlockId,
-    Method,
-    OnDay,
-    OnInstant,
+    PaymentMethod,
+    RequestedDate,
+    RequestedDateTime,
     DebtorAccount,
     CreditorAccount,
-    OtherAccount,
+    AgentOrChargesAccount,
     Debtor,
     Creditor,
-    OwnName,
+    DebtorOrCreditorName,
     UltimateDebtor,
     UltimateDebtorName,
     UltimateCreditor,
@@ -40,9 +40,9 @@ pub(super) enum ElementTag {
     CreditorScheme,
     CreditorSchemeOther,
     CreditorId,
-    Unstructured,
+    UnstructuredRemittance,
     Iban,
-    AccountOther,
+    NonIbanAccountId,
     Item,
     InstructionId,
     EndToEndId,
@@ -53,7 +53,7 @@ pub(super) enum ElementTag {
     LocalInstrument,
     Code,
     Proprietary,
-    Reference,
+    CreditorReference,
     Remittance,
 }
 
@@ -61,7 +61,7 @@ impl ElementTag {
     /// Returns the tag of a child of this element, for the parts that Fen reads from unvalidated content.
     pub(super) fn child_tag(self, name: &str) -> Self {
         match (self, name) {
-            (Self::Debtor | Self::Creditor, "Nm") => Self::OwnName,
+            (Self::Debtor | Self::Creditor, "Nm") => Self::DebtorOrCreditorName,
             (Self::UltimateDebtor, "Nm") => Self::UltimateDebtorName,
             (Self::UltimateCreditor, "Nm") => Self::UltimateCreditorName,
             (Self::DirectDebit, "MndtRltdInf") => Self::Mandate,
@@ -97,12 +97,12 @@ pub(super) const UNBOUNDED: u16 = u16::MAX;
 pub(super) struct ElementDecl {
     pub(super) name: &'static str,
     pub(super) content: ContentModel,
-    pub(super) min: u16,
-    pub(super) max: u16,
+    pub(super) min_occurs: u16,
+    pub(super) max_occurs: u16,
     pub(super) tag: ElementTag,
     /// The first and the last version that define the element.
-    since: SchemaVersion,
-    until: SchemaVersion,
+    first_version: SchemaVersion,
+    last_version: SchemaVersion,
     /// Whether the element is optional in the latest version.
     is_optional_in_latest: bool,
 }
@@ -122,40 +122,40 @@ const fn required(name: &'static str, content: ContentModel, tag: ElementTag) ->
     ElementDecl {
         name,
         content,
-        min: 1,
-        max: 1,
+        min_occurs: 1,
+        max_occurs: 1,
         tag,
-        since: SchemaVersion::First,
-        until: SchemaVersion::Latest,
+        first_version: SchemaVersion::First,
+        last_version: SchemaVersion::Latest,
         is_optional_in_latest: false,
     }
 }
 
 const fn optional(name: &'static str, content: ContentModel, tag: ElementTag) -> ElementDecl {
-    ElementDecl { min: 0, ..required(name, content, tag) }
+    ElementDecl { min_occurs: 0, ..required(name, content, tag) }
 }
 
 const fn repeated_element(
     name: &'static str,
     content: ContentModel,
-    (min, max): (u16, u16),
+    (min_occurs, max_occurs): (u16, u16),
     tag: ElementTag,
 ) -> ElementDecl {
-    ElementDecl { min, max, ..required(name, content, tag) }
+    ElementDecl { min_occurs, max_occurs, ..required(name, content, tag) }
 }
 
 const fn optional_in_latest_version_only(name: &'static str, content: ContentModel) -> ElementDecl {
-    ElementDecl { since: SchemaVersion::Latest, ..optional(name, content, ElementTag::None) }
+    ElementDecl { first_version: SchemaVersion::Latest, ..optional(name, content, ElementTag::None) }
 }
 
 /// Marks an element that the first version does not define.
 const fn since_second_version(part: ElementDecl) -> ElementDecl {
-    ElementDecl { since: SchemaVersion::Second, ..part }
+    ElementDecl { first_version: SchemaVersion::Second, ..part }
 }
 
 /// Marks an element that has this form only in the first version.
 const fn first_version_only(part: ElementDecl) -> ElementDecl {
-    ElementDecl { until: SchemaVersion::First, ..part }
+    ElementDecl { last_version: SchemaVersion::First, ..part }
 }
 
 const fn ignored_element(name: &'static str) -> ElementDecl {
@@ -179,22 +179,32 @@ pub(super) const PAIN_008_ROOT: &[ElementDecl] =
 
 const CREDIT_TRANSFER_INITIATION: &[ElementDecl] = &[
     required("GrpHdr", Sequence(GROUP_HEADER), ElementTag::GroupHeader),
-    repeated_element("PmtInf", Sequence(CREDIT_TRANSFER_BLOCK_ELEMENTS), (1, UNBOUNDED), ElementTag::Block),
+    repeated_element(
+        "PmtInf",
+        Sequence(CREDIT_TRANSFER_BLOCK_ELEMENTS),
+        (1, UNBOUNDED),
+        ElementTag::PaymentBlock,
+    ),
     since_second_version(ignored_repeated_element("SplmtryData", UNBOUNDED)),
 ];
 
 const DIRECT_DEBIT_INITIATION: &[ElementDecl] = &[
     required("GrpHdr", Sequence(GROUP_HEADER), ElementTag::GroupHeader),
-    repeated_element("PmtInf", Sequence(DIRECT_DEBIT_BLOCK_ELEMENTS), (1, UNBOUNDED), ElementTag::Block),
+    repeated_element(
+        "PmtInf",
+        Sequence(DIRECT_DEBIT_BLOCK_ELEMENTS),
+        (1, UNBOUNDED),
+        ElementTag::PaymentBlock,
+    ),
     since_second_version(ignored_repeated_element("SplmtryData", UNBOUNDED)),
 ];
 
 const GROUP_HEADER: &[ElementDecl] = &[
     required("MsgId", Text(35), ElementTag::MessageId),
-    required("CreDtTm", Text(40), ElementTag::Created),
+    required("CreDtTm", Text(40), ElementTag::CreationDateTime),
     repeated_element("Authstn", Choice(AUTHORISATION_ELEMENTS), (0, 2), ElementTag::None),
-    required("NbOfTxs", Text(15), ElementTag::Count),
-    optional("CtrlSum", Text(20), ElementTag::Sum),
+    required("NbOfTxs", Text(15), ElementTag::NumberOfTransactions),
+    optional("CtrlSum", Text(20), ElementTag::ControlSum),
     required("InitgPty", Sequence(PARTY_ELEMENTS), ElementTag::Initiator),
     ignored_element("FwdgAgt"),
     optional_in_latest_version_only("InitnSrc", Any),
@@ -231,51 +241,51 @@ const GENERIC_PARTY_ID_ELEMENTS: &[ElementDecl] = &[
 
 const CREDIT_TRANSFER_BLOCK_ELEMENTS: &[ElementDecl] = &[
     required("PmtInfId", Text(35), ElementTag::BlockId),
-    required("PmtMtd", Text(3), ElementTag::Method),
+    required("PmtMtd", Text(3), ElementTag::PaymentMethod),
     optional_in_latest_version_only("ReqdAdvcTp", Any),
     optional("BtchBookg", Text(5), ElementTag::None),
-    optional("NbOfTxs", Text(15), ElementTag::Count),
-    optional("CtrlSum", Text(20), ElementTag::Sum),
+    optional("NbOfTxs", Text(15), ElementTag::NumberOfTransactions),
+    optional("CtrlSum", Text(20), ElementTag::ControlSum),
     optional("PmtTpInf", Sequence(CREDIT_TRANSFER_TYPE_ELEMENTS), ElementTag::None),
-    first_version_only(required("ReqdExctnDt", Text(DATE_CHARS_MAX), ElementTag::OnDay)),
+    first_version_only(required("ReqdExctnDt", Text(DATE_CHARS_MAX), ElementTag::RequestedDate)),
     since_second_version(required("ReqdExctnDt", Choice(DATE_OR_DATE_TIME_ELEMENTS), ElementTag::None)),
     optional("PoolgAdjstmntDt", Text(DATE_CHARS_MAX), ElementTag::None),
     required("Dbtr", Any, ElementTag::Debtor),
     required("DbtrAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::DebtorAccount),
     required("DbtrAgt", Any, ElementTag::None),
-    optional("DbtrAgtAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::OtherAccount),
+    optional("DbtrAgtAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::AgentOrChargesAccount),
     since_second_version(optional("InstrForDbtrAgt", Text(140), ElementTag::None)),
     optional("UltmtDbtr", Any, ElementTag::UltimateDebtor),
     optional("ChrgBr", Text(4), ElementTag::None),
-    optional("ChrgsAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::OtherAccount),
+    optional("ChrgsAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::AgentOrChargesAccount),
     ignored_element("ChrgsAcctAgt"),
     repeated_element("CdtTrfTxInf", Sequence(CREDIT_TRANSFER_TRANSACTION), (1, UNBOUNDED), ElementTag::Item),
 ];
 
 const DIRECT_DEBIT_BLOCK_ELEMENTS: &[ElementDecl] = &[
     required("PmtInfId", Text(35), ElementTag::BlockId),
-    required("PmtMtd", Text(2), ElementTag::Method),
+    required("PmtMtd", Text(2), ElementTag::PaymentMethod),
     optional_in_latest_version_only("ReqdAdvcTp", Any),
     optional("BtchBookg", Text(5), ElementTag::None),
-    optional("NbOfTxs", Text(15), ElementTag::Count),
-    optional("CtrlSum", Text(20), ElementTag::Sum),
+    optional("NbOfTxs", Text(15), ElementTag::NumberOfTransactions),
+    optional("CtrlSum", Text(20), ElementTag::ControlSum),
     optional("PmtTpInf", Sequence(DIRECT_DEBIT_TYPE_ELEMENTS), ElementTag::None),
-    required("ReqdColltnDt", Text(DATE_CHARS_MAX), ElementTag::OnDay),
+    required("ReqdColltnDt", Text(DATE_CHARS_MAX), ElementTag::RequestedDate),
     required("Cdtr", Any, ElementTag::Creditor),
     required("CdtrAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::CreditorAccount),
     required("CdtrAgt", Any, ElementTag::None),
-    optional("CdtrAgtAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::OtherAccount),
+    optional("CdtrAgtAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::AgentOrChargesAccount),
     optional("UltmtCdtr", Any, ElementTag::UltimateCreditor),
     optional("ChrgBr", Text(4), ElementTag::None),
-    optional("ChrgsAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::OtherAccount),
+    optional("ChrgsAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::AgentOrChargesAccount),
     ignored_element("ChrgsAcctAgt"),
     optional("CdtrSchmeId", Any, ElementTag::CreditorScheme),
     repeated_element("DrctDbtTxInf", Sequence(DIRECT_DEBIT_TRANSACTION), (1, UNBOUNDED), ElementTag::Item),
 ];
 
 const DATE_OR_DATE_TIME_ELEMENTS: &[ElementDecl] = &[
-    required("Dt", Text(DATE_CHARS_MAX), ElementTag::OnDay),
-    required("DtTm", Text(40), ElementTag::OnInstant),
+    required("Dt", Text(DATE_CHARS_MAX), ElementTag::RequestedDate),
+    required("DtTm", Text(40), ElementTag::RequestedDateTime),
 ];
 
 const CREDIT_TRANSFER_TYPE_ELEMENTS: &[ElementDecl] = &[
@@ -318,7 +328,7 @@ const ACCOUNT_ID_ELEMENTS: &[ElementDecl] = &[
 ];
 
 const GENERIC_ACCOUNT_ID_ELEMENTS: &[ElementDecl] = &[
-    required("Id", Text(34), ElementTag::AccountOther),
+    required("Id", Text(34), ElementTag::NonIbanAccountId),
     ignored_element("SchmeNm"),
     optional("Issr", Text(35), ElementTag::None),
 ];
@@ -339,13 +349,13 @@ const CREDIT_TRANSFER_TRANSACTION: &[ElementDecl] = &[
     ignored_element("ChqInstr"),
     optional("UltmtDbtr", Any, ElementTag::UltimateDebtor),
     ignored_element("IntrmyAgt1"),
-    optional("IntrmyAgt1Acct", Sequence(ACCOUNT_ELEMENTS), ElementTag::OtherAccount),
+    optional("IntrmyAgt1Acct", Sequence(ACCOUNT_ELEMENTS), ElementTag::AgentOrChargesAccount),
     ignored_element("IntrmyAgt2"),
-    optional("IntrmyAgt2Acct", Sequence(ACCOUNT_ELEMENTS), ElementTag::OtherAccount),
+    optional("IntrmyAgt2Acct", Sequence(ACCOUNT_ELEMENTS), ElementTag::AgentOrChargesAccount),
     ignored_element("IntrmyAgt3"),
-    optional("IntrmyAgt3Acct", Sequence(ACCOUNT_ELEMENTS), ElementTag::OtherAccount),
+    optional("IntrmyAgt3Acct", Sequence(ACCOUNT_ELEMENTS), ElementTag::AgentOrChargesAccount),
     ignored_element("CdtrAgt"),
-    optional("CdtrAgtAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::OtherAccount),
+    optional("CdtrAgtAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::AgentOrChargesAccount),
     optional("Cdtr", Any, ElementTag::Creditor),
     optional("CdtrAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::CreditorAccount),
     optional("UltmtCdtr", Any, ElementTag::UltimateCreditor),
@@ -375,7 +385,7 @@ const DIRECT_DEBIT_TRANSACTION: &[ElementDecl] = &[
     optional("DrctDbtTx", Any, ElementTag::DirectDebit),
     optional("UltmtCdtr", Any, ElementTag::UltimateCreditor),
     required("DbtrAgt", Any, ElementTag::None),
-    optional("DbtrAgtAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::OtherAccount),
+    optional("DbtrAgtAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::AgentOrChargesAccount),
     required("Dbtr", Any, ElementTag::Debtor),
     required("DbtrAcct", Sequence(ACCOUNT_ELEMENTS), ElementTag::DebtorAccount),
     optional("UltmtDbtr", Any, ElementTag::UltimateDebtor),
@@ -389,7 +399,7 @@ const DIRECT_DEBIT_TRANSACTION: &[ElementDecl] = &[
 ];
 
 const REMITTANCE_ELEMENTS: &[ElementDecl] = &[
-    repeated_element("Ustrd", Text(140), (0, UNBOUNDED), ElementTag::Unstructured),
+    repeated_element("Ustrd", Text(140), (0, UNBOUNDED), ElementTag::UnstructuredRemittance),
     repeated_element("Strd", Sequence(STRUCTURED_REMITTANCE), (0, UNBOUNDED), ElementTag::None),
 ];
 
@@ -405,7 +415,7 @@ const STRUCTURED_REMITTANCE: &[ElementDecl] = &[
 ];
 
 const CREDITOR_REFERENCE: &[ElementDecl] =
-    &[ignored_element("Tp"), optional("Ref", Text(35), ElementTag::Reference)];
+    &[ignored_element("Tp"), optional("Ref", Text(35), ElementTag::CreditorReference)];
 
 /// A violation of the schema. Names from the file are excerpts.
 #[derive(Debug, thiserror::Error)]
@@ -430,14 +440,14 @@ pub(super) struct OpenElementState {
     pub(super) content: ContentModel,
     pub(super) tag: ElementTag,
     /// The index of the next expected child.
-    next: usize,
+    next_child_index: usize,
     /// The number of occurrences of that child so far, capped at one for unbounded children.
-    count: u16,
+    child_occurrences: u16,
 }
 
 impl OpenElementState {
     pub(super) fn new(content: ContentModel, tag: ElementTag) -> Self {
-        Self { content, tag, next: 0, count: 0 }
+        Self { content, tag, next_child_index: 0, child_occurrences: 0 }
     }
 
     /// Matches an opening child element. Every child that it skips must already have reached its minimum
@@ -449,17 +459,17 @@ impl OpenElementState {
             Sequence(parts) => (parts, false),
             Choice(parts) => (parts, true),
         };
-        if is_choice && self.count > 0 {
+        if is_choice && self.child_occurrences > 0 {
             return Err(SchemaError::SecondChoice { name: excerpt(name) });
         }
-        let (mut index, mut count) = (self.next, self.count);
+        let (mut index, mut count) = (self.next_child_index, self.child_occurrences);
         while let Some(part) = parts.get(index) {
             if part.name == name && is_in_schema_version(part, version) {
-                if count >= part.max {
-                    return Err(SchemaError::TooMany { name: part.name, max: part.max });
+                if count >= part.max_occurs {
+                    return Err(SchemaError::TooMany { name: part.name, max: part.max_occurs });
                 }
-                (self.next, self.count) =
-                    (index, if part.max == UNBOUNDED { 1 } else { count.saturating_add(1) });
+                (self.next_child_index, self.child_occurrences) =
+                    (index, if part.max_occurs == UNBOUNDED { 1 } else { count.saturating_add(1) });
                 return Ok(*part);
             }
             if !is_choice && count < min_occurs(part, version) {
@@ -474,11 +484,12 @@ impl OpenElementState {
     pub(super) fn close(&self, version: SchemaVersion) -> Result<(), SchemaError> {
         match self.content {
             Any | Text(_) => Ok(()),
-            Choice(_) if self.count > 0 => Ok(()),
+            Choice(_) if self.child_occurrences > 0 => Ok(()),
             Choice(_) => Err(SchemaError::MissingChoice),
             Sequence(parts) => {
-                let missing = parts.iter().enumerate().skip(self.next).find(|(index, part)| {
-                    let occurrences = if *index == self.next { self.count } else { 0 };
+                let missing = parts.iter().enumerate().skip(self.next_child_index).find(|(index, part)| {
+                    let occurrences =
+                        if *index == self.next_child_index { self.child_occurrences } else { 0 };
                     occurrences < min_occurs(part, version)
                 });
                 missing.map_or(Ok(()), |(_, part)| Err(SchemaError::Missing { name: part.name }))
@@ -488,10 +499,10 @@ impl OpenElementState {
 }
 
 fn is_in_schema_version(part: &ElementDecl, version: SchemaVersion) -> bool {
-    (part.since..=part.until).contains(&version)
+    (part.first_version..=part.last_version).contains(&version)
 }
 
 fn min_occurs(part: &ElementDecl, version: SchemaVersion) -> u16 {
     let is_optional = part.is_optional_in_latest && version == SchemaVersion::Latest;
-    if is_optional || !is_in_schema_version(part, version) { 0 } else { part.min }
+    if is_optional || !is_in_schema_version(part, version) { 0 } else { part.min_occurs }
 }

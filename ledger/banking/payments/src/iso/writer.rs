@@ -7,7 +7,7 @@ use std::io::{self, Write};
 #[derive(Debug)]
 pub struct XmlWriter<W> {
     out: W,
-    open: Vec<&'static str>,
+    open_elements: Vec<&'static str>,
 }
 
 impl<W: Write> XmlWriter<W> {
@@ -20,7 +20,7 @@ impl<W: Write> XmlWriter<W> {
             out,
             "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<Document xmlns=\"urn:iso:std:iso:20022:tech:xsd:{name}\">\n"
         )?;
-        let mut writer = Self { out, open: Vec::new() };
+        let mut writer = Self { out, open_elements: Vec::new() };
         writer.open(body)?;
         Ok(writer)
     }
@@ -31,7 +31,7 @@ impl<W: Write> XmlWriter<W> {
     /// Same as [`XmlWriter::start_message`].
     pub fn open(&mut self, name: &'static str) -> io::Result<()> {
         self.write_indent()?;
-        self.open.push(name);
+        self.open_elements.push(name);
         writeln!(self.out, "<{name}>")
     }
 
@@ -40,7 +40,7 @@ impl<W: Write> XmlWriter<W> {
     /// # Errors
     /// Same as [`XmlWriter::start_message`].
     pub fn close(&mut self) -> io::Result<()> {
-        let name = self.open.pop().unwrap_or_default();
+        let name = self.open_elements.pop().unwrap_or_default();
         self.write_indent()?;
         writeln!(self.out, "</{name}>")
     }
@@ -110,7 +110,7 @@ impl<W: Write> XmlWriter<W> {
     /// # Errors
     /// Same as [`XmlWriter::start_message`].
     pub fn finish(mut self) -> io::Result<W> {
-        while !self.open.is_empty() {
+        while !self.open_elements.is_empty() {
             self.close()?;
         }
         writeln!(self.out, "</Document>")?;
@@ -120,7 +120,7 @@ impl<W: Write> XmlWriter<W> {
 
     fn write_indent(&mut self) -> io::Result<()> {
         const INDENT_SPACES: &str = "                                ";
-        let width = (self.open.len() + 1).min(INDENT_SPACES.len());
+        let width = (self.open_elements.len() + 1).min(INDENT_SPACES.len());
         self.out.write_all(&INDENT_SPACES.as_bytes()[..width])
     }
 }

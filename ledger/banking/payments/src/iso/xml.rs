@@ -27,11 +27,11 @@ const ATTRIBUTES_MAX: usize = 16;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum XmlToken {
     /// A start tag. See [`XmlReader::name`] and [`XmlReader::attribute`].
-    Open,
+    StartTag,
     /// An end tag. If the element has no children, [`XmlReader::text`] returns its content.
-    Close,
+    EndTag,
     /// The end of the document.
-    End,
+    EndOfDocument,
 }
 
 /// A streaming XML reader. See the module documentation.
@@ -47,7 +47,7 @@ pub struct XmlReader<R> {
     is_started: bool,
     has_ended: bool,
     /// Offset added to the underlying reader's position.
-    base: u64,
+    base_offset: u64,
 }
 
 /// A document fragment, prefixed with the start tags that are open where it begins.
@@ -59,7 +59,7 @@ impl<R: Read> XmlReader<XmlFragment<R>> {
         let tags = names.iter().fold(String::new(), |tags, name| tags + "<" + name + ">");
         let base = offset.wrapping_sub(u64::try_from(tags.len()).unwrap_or(0));
         let mut xml = Self::new(Cursor::new(tags.into_bytes()).chain(file));
-        xml.base = base;
+        xml.base_offset = base;
         for _tag in names {
             xml.next()?;
         }
@@ -87,7 +87,7 @@ impl<R: Read> XmlReader<R> {
             has_root: false,
             is_started: false,
             has_ended: false,
-            base: 0,
+            base_offset: 0,
         }
     }
 
@@ -98,7 +98,7 @@ impl<R: Read> XmlReader<R> {
 
     /// Returns the current byte offset.
     pub fn byte_offset(&self) -> u64 {
-        self.base.wrapping_add(self.reader.buffer_position())
+        self.base_offset.wrapping_add(self.reader.buffer_position())
     }
 
     /// Returns the qualified name of the most recently opened element.
@@ -135,7 +135,7 @@ impl<R: Read> XmlReader<R> {
             let mut buffer = std::mem::take(&mut self.buffer);
             let step = match self.reader.read_event_into(&mut buffer) {
                 Ok(event) => {
-                    let position = self.base.wrapping_add(self.reader.buffer_position());
+                    let position = self.base_offset.wrapping_add(self.reader.buffer_position());
                     let mut state = XmlEventState {
                         name: &mut self.name,
                         attributes: &mut self.attributes,
@@ -143,7 +143,7 @@ impl<R: Read> XmlReader<R> {
                         depth: &mut self.depth,
                         has_root: &mut self.has_root,
                         has_ended: &mut self.has_ended,
-                        is_first: !std::mem::replace(&mut self.is_started, true),
+                        is_first_event: !std::mem::replace(&mut self.is_started, true),
                     };
                     state
                         .handle_event(event)
@@ -203,7 +203,7 @@ struct XmlEventState<'a> {
     depth: &'a mut usize,
     has_root: &'a mut bool,
     has_ended: &'a mut bool,
-    is_first: bool,
+    is_first_event: bool,
 }
 
 impl XmlEventState<'_> {
@@ -211,11 +211,11 @@ impl XmlEventState<'_> {
         match event {
             Event::Start(start) => {
                 self.open(&start)?;
-                return Ok(Some(XmlToken::Open));
+                return Ok(Some(XmlToken::StartTag));
             }
             Event::End(_) => {
                 *self.depth -= 1;
-                return Ok(Some(XmlToken::Close));
+                return Ok(Some(XmlToken::EndTag));
             }
             Event::Text(text) => self.push(&text.xml10_content())?,
             Event::CData(text) => self.push(&text.xml10_content())?,
@@ -230,7 +230,7 @@ impl XmlEventState<'_> {
                 self.push(character.encode_utf8(&mut [0; 4]))?;
             }
             Event::Decl(_) => {
-                if !self.is_first {
+                if !self.is_first_event {
                     return Err(XmlError::MisplacedDeclaration);
                 }
             }
@@ -245,7 +245,7 @@ impl XmlEventState<'_> {
                 if *self.depth > 0 {
                     return Err(XmlError::Truncated);
                 }
-                return Ok(Some(XmlToken::End));
+                return Ok(Some(XmlToken::EndOfDocument));
             }
         }
         Ok(None)

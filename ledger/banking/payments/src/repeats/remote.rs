@@ -40,7 +40,7 @@ pub(super) fn find_in_remote_files(
             for (confidence, duplicate) in find_in_ledger(ledger, entry, inspected, &batch)? {
                 overlap.record_match(
                     confidence,
-                    DuplicateMatch { file: *file_index, ..duplicate },
+                    DuplicateMatch { earlier_file_index: *file_index, ..duplicate },
                     &mut remote_matches,
                 );
             }
@@ -53,7 +53,7 @@ pub(super) fn find_in_remote_files(
 
 /// Returns an item's date: its own, or else the date on which its file was accepted.
 fn item_day_number(item: &PaymentItem, file: &BatchFile) -> i32 {
-    item.on.map_or(file.first_on.get(), fen_terms::Day::number)
+    item.execution_date.map_or(file.first_on.get(), fen_terms::Day::number)
 }
 
 /// Queries the ledger for items under the ids that they would have in a remote file.
@@ -67,8 +67,8 @@ fn find_in_ledger(
     // The ledger does not record the date specified by an item of the earlier file, but none is later than
     // that file's last date.
     let confidence = |item: &PaymentItem, has_same_amount| {
-        let on = item_day_number(item, &inspected.file).max(last);
-        match_confidence(((item.on.map(|_| on), on), (Some(last), last)), has_same_amount)
+        let on = item_day_number(item, &inspected.registry_record).max(last);
+        match_confidence(((item.execution_date.map(|_| on), on), (Some(last), last)), has_same_amount)
     };
     let mut candidates: Vec<&(u64, PaymentItem)> =
         items.iter().filter(|(_, item)| confidence(item, true).is_some()).collect();
@@ -88,31 +88,31 @@ fn find_in_ledger(
             let (position, item) = candidate;
             let Some(transfer) = transfer else {
                 // The first item with this id may have been rejected or omitted.
-                let is_contended = item
-                    .id_in_file()
-                    .is_some_and(|name| inspected.checked.shared_ids.contains(&hash_id(name)));
+                let is_contended = item.id_in_file().is_some_and(|name| {
+                    inspected.validation_summary.repeated_id_hashes.contains(&hash_id(name))
+                });
                 others.extend((is_contended && item.disambiguator.is_some()).then_some(candidate));
                 continue;
             };
             // A loan event is posted in parts, which differ from the item's amount.
             let is_plain = item.operation == ItemOperation::Transfer;
-            if is_plain && transfer.credit_account_id.get() != item.credit {
+            if is_plain && transfer.credit_account_id.get() != item.credit_account_id {
                 others.extend(item.disambiguator.is_some().then_some(candidate));
                 continue;
             }
-            let is_changed = is_plain && transfer.amount.get() != item.amount;
+            let is_amount_changed = is_plain && transfer.amount.get() != item.amount;
             let earlier_amount = transfer.amount.get();
             let duplicate = DuplicateMatch {
                 position: *position,
-                is_changed,
-                file: 0,
+                is_amount_changed,
+                earlier_file_index: 0,
                 is_paid: true,
                 earlier_amount,
                 has_explicit_id: item.id_in_file().is_some(),
             };
-            let is_identified = !is_changed || item.id_in_file().is_some();
+            let is_identified = !is_amount_changed || item.id_in_file().is_some();
             found.extend(
-                confidence(item, !is_changed)
+                confidence(item, !is_amount_changed)
                     .filter(|_| is_identified)
                     .map(|confidence| (confidence, duplicate)),
             );

@@ -45,9 +45,9 @@ impl UnmatchedItems {
 pub(super) struct DuplicateMatchWindow {
     pub(super) payments: Vec<IndexedPayment>,
     /// The items not matched yet, so that none is counted twice.
-    free: UnmatchedItems,
+    unmatched_items: UnmatchedItems,
     /// The date of items that specify none.
-    first_on: i32,
+    default_execution_date: i32,
     filter: HashFilter,
 }
 
@@ -60,9 +60,9 @@ impl DuplicateMatchWindow {
             payments.push(IndexedPayment::from_item(&item, position, items.source.format()));
         }
         payments.sort_unstable();
-        let free = UnmatchedItems::all_unmatched(payments.len());
+        let unmatched_items = UnmatchedItems::all_unmatched(payments.len());
         let filter = HashFilter::from_hashes(payments.iter().map(|payment| payment.hash));
-        Ok(Self { payments, free, first_on: file.first_on.get(), filter })
+        Ok(Self { payments, unmatched_items, default_execution_date: file.first_on.get(), filter })
     }
 
     /// Searches an earlier file for the items. Returns `false` if that file or its outcomes are not stored
@@ -76,7 +76,7 @@ impl DuplicateMatchWindow {
         let Ok(mut runs) = file_dir.open_or_build_index(entry) else { return Ok(false) };
         let mut outcomes: Option<OutcomeFile> = None;
         // Each payment of the earlier file matches at most one in the new file. Match equal amounts first.
-        let (mut free, mut others) = (self.free.clone(), Vec::new());
+        let (mut free, mut others) = (self.unmatched_items.clone(), Vec::new());
         while let Some(run) = runs.next(&self.filter)? {
             for previous in run {
                 let Some(matched) = self.best_match(&previous, entry, &mut free, true) else {
@@ -136,7 +136,10 @@ impl DuplicateMatchWindow {
         let (mut slot, mut likely) = (free.first_unmatched_from(from), None);
         for _ in 0..DATE_MATCH_CANDIDATES_MAX {
             let Some(payment) = self.payments.get(slot).filter(|other| is_candidate(other)) else { break };
-            let days = ((payment.on, self.first_on), (previous.on, entry.file.first_on.get()));
+            let days = (
+                (payment.execution_date, self.default_execution_date),
+                (previous.execution_date, entry.file.first_on.get()),
+            );
             match match_confidence(days, payment.amount == previous.amount) {
                 Some(MatchConfidence::Certain) => return Some((MatchConfidence::Certain, slot)),
                 Some(confidence) => likely = likely.or(Some((confidence, slot))),
@@ -165,15 +168,19 @@ impl DuplicateMatchWindow {
         let Some(is_paid) = earlier_payment_state(entry, &outcome) else { return Ok(true) };
         let duplicate = DuplicateMatch {
             position: payment.position.into(),
-            is_changed: payment.amount != previous.amount,
-            file: 0,
+            is_amount_changed: payment.amount != previous.amount,
+            earlier_file_index: 0,
             is_paid,
-            earlier_amount: if outcome.moved > 0 { outcome.moved } else { previous.amount.into() },
-            has_explicit_id: payment.has_id,
+            earlier_amount: if outcome.transferred_amount > 0 {
+                outcome.transferred_amount
+            } else {
+                previous.amount.into()
+            },
+            has_explicit_id: payment.has_explicit_id,
         };
         free.mark_matched(slot);
         if confidence == MatchConfidence::Certain {
-            self.free.mark_matched(slot);
+            self.unmatched_items.mark_matched(slot);
         }
         found(confidence, duplicate);
         Ok(true)
@@ -184,10 +191,10 @@ impl DuplicateMatchWindow {
 /// will.
 fn earlier_payment_state(entry: &BatchEntry, outcome: &ItemOutcome) -> Option<bool> {
     match outcome.status.iso_status() {
-        IsoStatus::Settled | IsoStatus::Changed => Some(true),
+        IsoStatus::Settled | IsoStatus::AcceptedWithChange => Some(true),
         IsoStatus::Rejected => None,
-        IsoStatus::Pending if entry.state.has_ended() => (outcome.moved > 0).then_some(true),
-        IsoStatus::Pending => Some(outcome.moved > 0),
+        IsoStatus::Pending if entry.state.has_ended() => (outcome.transferred_amount > 0).then_some(true),
+        IsoStatus::Pending => Some(outcome.transferred_amount > 0),
     }
 }
 

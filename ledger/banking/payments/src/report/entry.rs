@@ -55,14 +55,14 @@ fn write_references<W: Write>(
 ) -> io::Result<()> {
     writer.open("Refs")?;
     if let Some(details) = details {
-        if details.is_collection == is_credit {
+        if details.is_direct_debit == is_credit {
             writer.optional_text("PmtInfId", &details.block_id)?;
             writer.optional_text("InstrId", &details.instruction_id)?;
         }
         writer.optional_text("EndToEndId", &details.end_to_end_id)?;
     }
     writer.write_text_element("TxId", id)?;
-    writer.optional_text("MndtId", details.map_or("", |details| &details.texts.details.mandate_id))?;
+    writer.optional_text("MndtId", details.map_or("", |details| &details.payer_texts.details.mandate_id))?;
     writer.close()
 }
 
@@ -73,7 +73,7 @@ fn write_counterparty<W: Write>(
     is_credit: bool,
     details: Option<&RemittanceInfo>,
 ) -> io::Result<()> {
-    let texts = details.map(|details| &details.texts);
+    let texts = details.map(|details| &details.payer_texts);
     let (names, account, party) = if is_credit {
         (["Dbtr", "DbtrAcct"], line.transfer.debit_account_id, texts.map(|texts| &texts.debtor))
     } else {
@@ -132,7 +132,7 @@ pub(super) fn account_id<W: Write>(writer: &mut XmlWriter<W>, id: AccountId, nam
 }
 
 fn write_remittance<W: Write>(writer: &mut XmlWriter<W>, details: &RemittanceInfo) -> io::Result<()> {
-    let texts = &details.texts;
+    let texts = &details.payer_texts;
     if texts.remittance.is_empty() && texts.reference.is_empty() {
         return Ok(());
     }

@@ -48,9 +48,9 @@ pub struct StatementRequest<'a> {
     /// The message type.
     pub kind: StatementMessageType,
     /// The first and last day, as printed in the message.
-    pub days: (Day, Day),
+    pub period: (Day, Day),
     /// The creation time of the response, in ISO 8601.
-    pub created: &'a str,
+    pub created_at: &'a str,
 }
 
 /// The inputs of a statement other than the ledger's pages.
@@ -103,7 +103,7 @@ pub fn write<E>(
     request: &StatementRequest<'_>,
     pages: &mut StatementPageFetcher<'_, E>,
 ) -> Result<(), StatementError<E>> {
-    let today = request.days.1.plus_days(1).unwrap_or(request.days.1);
+    let today = request.period.1.plus_days(1).unwrap_or(request.period.1);
     write_with_context(
         out,
         request,
@@ -141,18 +141,18 @@ pub fn write_with_context<E>(
     let is_statement = request.kind == StatementMessageType::Statement;
     let (message, body) =
         if is_statement { ("BkToCstmrStmt", "Stmt") } else { ("BkToCstmrDbtCdtNtfctn", "Ntfctn") };
-    let (from, requested_to) = request.days;
+    let (from, requested_to) = request.period;
     let is_closed = requested_to < context.today;
     let to = if is_closed { requested_to } else { context.today };
     let id = statement_id(request, (from.min(to), to, is_closed), &scanned);
     let mut writer = XmlWriter::start_message(out, request.kind.name(), message)?;
     writer.open("GrpHdr")?;
-    writer.write_text_element("MsgId", &message_id(&id, request.created))?;
-    writer.write_text_element("CreDtTm", request.created)?;
+    writer.write_text_element("MsgId", &message_id(&id, request.created_at))?;
+    writer.write_text_element("CreDtTm", request.created_at)?;
     writer.close()?;
     writer.open(body)?;
     writer.write_text_element("Id", &id)?;
-    writer.write_text_element("CreDtTm", request.created)?;
+    writer.write_text_element("CreDtTm", request.created_at)?;
     writer.open("FrToDt")?;
     writer.write_text_element("FrDtTm", &format!("{}T00:00:00", from.min(to)))?;
     writer.write_text_element("ToDtTm", &format!("{to}T23:59:59"))?;
@@ -162,11 +162,16 @@ pub fn write_with_context<E>(
     writer.write_text_element("Ccy", currency_code(ledger))?;
     writer.close()?;
     if is_statement {
-        write_balance(&mut writer, ("OPBD", from.min(to)), &scanned.opening, ledger)?;
-        write_balance(&mut writer, (if is_closed { "CLBD" } else { "ITBD" }, to), &scanned.closing, ledger)?;
+        write_balance(&mut writer, ("OPBD", from.min(to)), &scanned.opening_balances, ledger)?;
+        write_balance(
+            &mut writer,
+            (if is_closed { "CLBD" } else { "ITBD" }, to),
+            &scanned.closing_balances,
+            ledger,
+        )?;
     }
     write_transaction_summary(&mut writer, (credits, debits), ledger)?;
-    for_each_entry(pages, scanned.lines, |line, credit, amount| {
+    for_each_entry(pages, scanned.entry_count, |line, credit, amount| {
         let details = context.payment_details.remittance_for_statement_line(line);
         write_statement_entry(&mut writer, line, (credit, amount, ledger), details.as_ref())
             .map_err(StatementError::from)
@@ -180,7 +185,7 @@ const IBAN_LOOKUPS_MAX: u32 = 64;
 
 /// Returns the account's name as specified by the other party to the payment.
 fn own_account_name(details: RemittanceInfo, is_credit: bool) -> String {
-    let texts = details.texts;
+    let texts = details.payer_texts;
     if is_credit { texts.creditor.account } else { texts.debtor.account }
 }
 
@@ -190,10 +195,10 @@ fn statement_id(
     (from, to, is_closed): (Day, Day, bool),
     scanned: &StatementAccount,
 ) -> String {
-    let StatementAccount { account, opening, closing, lines } = scanned;
+    let StatementAccount { account, opening_balances, closing_balances, entry_count } = scanned;
     let digits = |day: Day| day.to_string().replace('-', "");
     let subject = format!(
-        "{} {} {from} {to} {is_closed} {lines} {opening:?} {closing:?}",
+        "{} {} {from} {to} {is_closed} {entry_count} {opening_balances:?} {closing_balances:?}",
         request.kind.name(),
         account.id
     );
@@ -203,11 +208,11 @@ fn statement_id(
 /// The result of scanning an account's entries.
 struct StatementAccount {
     account: Account,
-    opening: Balances,
+    opening_balances: Balances,
     /// The balances after the last entry.
-    closing: Balances,
+    closing_balances: Balances,
     /// Number of entries, including those that do not change the balance.
-    lines: u64,
+    entry_count: u64,
 }
 
 /// Iterates over up to `lines_max` entries. For each one that changes the balance, calls the callback with
@@ -228,15 +233,20 @@ fn for_each_entry<E>(
         let mut progress = if let Some(scanned) = scanned.take() {
             scanned
         } else {
-            let opening = require_balances(page.opening)?;
-            StatementAccount { account: page.account, opening, closing: opening, lines: 0 }
+            let opening_balances = require_balances(page.opening)?;
+            StatementAccount {
+                account: page.account,
+                opening_balances,
+                closing_balances: opening_balances,
+                entry_count: 0,
+            }
         };
         for line in &page.lines {
-            if progress.lines == lines_max {
+            if progress.entry_count == lines_max {
                 return Ok(progress);
             }
-            progress.lines += 1;
-            let before = progress.closing;
+            progress.entry_count += 1;
+            let before = progress.closing_balances;
             let credit = line.balances.credits_posted.saturating_sub(before.credits_posted).get();
             let debit = line.balances.debits_posted.saturating_sub(before.debits_posted).get();
             if credit > 0 {
@@ -245,7 +255,7 @@ fn for_each_entry<E>(
             if debit > 0 {
                 visit(line, false, debit)?;
             }
-            progress.closing = line.balances;
+            progress.closing_balances = line.balances;
         }
         if next.is_none() {
             return Ok(progress);

@@ -52,11 +52,11 @@ pub fn write_rejection(
         if head.message_id.is_empty() { "NOTPROVIDED" } else { &head.message_id },
     )?;
     writer.write_text_element("OrgnlMsgNmId", format)?;
-    writer.optional_text("OrgnlCreDtTm", &head.created)?;
-    if let Some(items) = head.items {
+    writer.optional_text("OrgnlCreDtTm", &head.created_at)?;
+    if let Some(items) = head.declared_item_count {
         writer.write_text_element("OrgnlNbOfTxs", &items.to_string())?;
     }
-    if let Some(sum) = head.sum {
+    if let Some(sum) = head.declared_control_sum {
         writer.write_text_element("OrgnlCtrlSum", &sum.to_string())?;
     }
     writer.write_text_element("GrpSts", if error.reason == Reason::Duplicate { "PDNG" } else { "RJCT" })?;
@@ -91,7 +91,7 @@ pub fn write(
     writer.open("OrgnlGrpInfAndSts")?;
     writer.write_text_element("OrgnlMsgId", &entry.file.message_id)?;
     writer.write_text_element("OrgnlMsgNmId", &entry.file.format)?;
-    writer.optional_text("OrgnlCreDtTm", &head.created)?;
+    writer.optional_text("OrgnlCreDtTm", &head.created_at)?;
     writer.write_text_element("OrgnlNbOfTxs", &entry.file.items.to_string())?;
     writer.write_text_element("OrgnlCtrlSum", &tally_control_sum(&file_tally).to_string())?;
     writer.write_text_element("GrpSts", group_status(&file_tally, is_accepted))?;
@@ -147,7 +147,8 @@ fn tally_block_statuses(
                 let index = IsoStatus::ALL.iter().position(|known| *known == status).unwrap_or(0);
                 let sum = match item.amount {
                     AMOUNT_DUE_SENTINEL => {
-                        ControlSum::from_minor_units(outcome.moved, item.ledger).unwrap_or_default()
+                        ControlSum::from_minor_units(outcome.transferred_amount, item.ledger)
+                            .unwrap_or_default()
                     }
                     _ => item.control_sum(),
                 };
@@ -233,13 +234,17 @@ fn write_item_status<W: Write>(
 
 /// Returns whether less than the requested amount was collected.
 fn is_partial_collection(outcome: &ItemOutcome) -> bool {
-    matches!(outcome.status, ItemStatus::Short | ItemStatus::Partly) && outcome.moved > 0
+    matches!(outcome.status, ItemStatus::ShortfallToRetry | ItemStatus::PartiallyCollected)
+        && outcome.transferred_amount > 0
 }
 
 fn partial_collection_info(item: &PaymentItem, outcome: &ItemOutcome) -> String {
-    let collected = format_money(outcome.moved, item.ledger);
-    let rest =
-        if outcome.status == ItemStatus::Short { "the rest will be retried" } else { "insufficient funds" };
+    let collected = format_money(outcome.transferred_amount, item.ledger);
+    let rest = if outcome.status == ItemStatus::ShortfallToRetry {
+        "the rest will be retried"
+    } else {
+        "insufficient funds"
+    };
     let currency = currency_code(item.ledger);
     if item.amount == AMOUNT_DUE_SENTINEL {
         return format!("collected {collected} {currency} of the amount due; {rest}");
@@ -254,13 +259,13 @@ fn write_amounts<W: Write>(
     item: &PaymentItem,
     outcome: &ItemOutcome,
 ) -> std::io::Result<()> {
-    let requested = if item.amount == AMOUNT_DUE_SENTINEL { outcome.moved } else { item.amount };
+    let requested = if item.amount == AMOUNT_DUE_SENTINEL { outcome.transferred_amount } else { item.amount };
     if requested == 0 && item.declared_amount == ControlSum::default() && item.amount != AMOUNT_DUE_SENTINEL {
         return Ok(());
     }
     writer.open("OrgnlTxRef")?;
     if is_partial_collection(outcome) {
-        writer.write_amount_element("IntrBkSttlmAmt", outcome.moved, item.ledger)?;
+        writer.write_amount_element("IntrBkSttlmAmt", outcome.transferred_amount, item.ledger)?;
     }
     writer.open("Amt")?;
     if requested == 0 && item.amount != AMOUNT_DUE_SENTINEL {

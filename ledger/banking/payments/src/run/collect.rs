@@ -41,7 +41,7 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         &mut self,
         sent_item: &InFlightItem,
     ) -> Result<ItemOutcome, RunError> {
-        let rule = self.job.rules.collect;
+        let rule = self.file_run.rules.collect;
         let (item, today) = (&sent_item.item, self.planner.today);
         let (ids, last) = self.collection_attempt_ids(sent_item);
         if item.amount == AMOUNT_DUE_SENTINEL {
@@ -49,11 +49,11 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         }
         let is_finished = self.has_ended();
         let events: Vec<u128> = ids.iter().map(|(_, id)| *id).collect();
-        let collected = self.books.collected(item.loan_id, &events)?;
-        let allows_partial = rule.partly && !collected.is_in_full_only;
-        let collected_amounts = collected.amounts;
+        let collected = self.ledger.collected(item.loan_id, &events)?;
+        let allows_partial = rule.allows_partial_collection && !collected.requires_full_amount;
+        let collected_amounts = collected.collected_amounts;
         let mut moved: u128 = collected_amounts.iter().flatten().sum();
-        let mut timestamp = sent_item.previous.timestamp;
+        let mut timestamp = sent_item.previous_outcome.timestamp;
         for ((on, id), collected_amounts) in ids.into_iter().zip(collected_amounts) {
             if on < today || collected_amounts.is_some() || moved >= item.amount || is_finished {
                 continue;
@@ -65,8 +65,8 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
                     (moved, timestamp) = (moved + amount, collected_at);
                 }
                 CollectionAttemptResult::Rejected(status) => {
-                    let status = if moved > 0 { ItemStatus::Partly } else { status };
-                    return Ok(ItemOutcome { status, timestamp, moved });
+                    let status = if moved > 0 { ItemStatus::PartiallyCollected } else { status };
+                    return Ok(ItemOutcome { status, timestamp, transferred_amount: moved });
                 }
             }
         }
@@ -75,7 +75,7 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         } else {
             self.shortfall_status(moved, last)
         };
-        Ok(ItemOutcome { status, timestamp, moved })
+        Ok(ItemOutcome { status, timestamp, transferred_amount: moved })
     }
 
     /// Collects for a repayment of the full amount due. The loan determines that amount on each attempt,
@@ -88,46 +88,51 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
     ) -> Result<ItemOutcome, RunError> {
         let (item, today, is_finished) = (&sent_item.item, self.planner.today, self.has_ended());
         let events: Vec<u128> = [sent_item.id].into_iter().chain(ids.iter().map(|(_, id)| *id)).collect();
-        let collected_amounts = self.books.collected(item.loan_id, &events)?.amounts;
+        let collected_amounts = self.ledger.collected(item.loan_id, &events)?.collected_amounts;
         let mut moved: u128 = collected_amounts.iter().flatten().sum();
-        let mut timestamp = sent_item.previous.timestamp;
+        let mut timestamp = sent_item.previous_outcome.timestamp;
         for ((on, id), collected_amounts) in ids.iter().zip(collected_amounts.into_iter().skip(1)) {
             if *on < today || collected_amounts.is_some() || is_finished {
                 continue;
             }
             // After a collection, an empty account may mean that everything due was paid, which only the loan
             // can confirm.
-            if moved == 0 && self.books.available(item.debit, item.loan_id)? == Some(0) {
+            if moved == 0 && self.ledger.available(item.debit_account_id, item.loan_id)? == Some(0) {
                 break;
             }
             let operation = self.planner.loan_command(item, *id, AMOUNT_DUE_SENTINEL);
-            let outcomes = self.books.send(Vec::new(), ItemEventBatch::Orders(vec![operation]))?()?;
+            let outcomes = self.ledger.send(Vec::new(), ItemEventBatch::LoanEvents(vec![operation]))?()?;
             let outcome = outcomes.first().expect("a reply has one result per event");
             let status = outcome.status;
             if status == ItemStatus::Loan(LoanStatus::AmountMustNotBeZero.number()) {
                 let paid_in_full = ItemStatus::Loan(LoanStatus::Created.number());
                 let status = if moved > 0 { paid_in_full } else { ItemStatus::NothingDue };
-                return Ok(ItemOutcome { status, timestamp, moved });
+                return Ok(ItemOutcome { status, timestamp, transferred_amount: moved });
             }
             if status.iso_status() == IsoStatus::Settled {
-                moved +=
-                    self.books.collected(item.loan_id, &[*id])?.amounts.into_iter().flatten().sum::<u128>();
+                moved += self
+                    .ledger
+                    .collected(item.loan_id, &[*id])?
+                    .collected_amounts
+                    .into_iter()
+                    .flatten()
+                    .sum::<u128>();
                 timestamp = outcome.timestamp;
             } else if !is_insufficient_funds(status) {
-                let status = if moved > 0 { ItemStatus::Partly } else { status };
-                return Ok(ItemOutcome { status, timestamp, moved });
+                let status = if moved > 0 { ItemStatus::PartiallyCollected } else { status };
+                return Ok(ItemOutcome { status, timestamp, transferred_amount: moved });
             } else if status == ItemStatus::Loan(LoanStatus::ExceedsCredits.number()) {
                 break;
             }
         }
-        Ok(ItemOutcome { status: self.shortfall_status(moved, last), timestamp, moved })
+        Ok(ItemOutcome { status: self.shortfall_status(moved, last), timestamp, transferred_amount: moved })
     }
 
     /// Returns the ids of all collection attempts for an item, each with its date, and the last retry date.
     fn collection_attempt_ids(&self, sent_item: &InFlightItem) -> (Vec<(Day, u128)>, Day) {
         let today = self.planner.today;
-        let first_day = self.first_attempt_day(sent_item.item.on).min(today);
-        let retries = 0..self.job.rules.collect.retry_days;
+        let first_day = self.first_attempt_day(sent_item.item.execution_date).min(today);
+        let retries = 0..self.file_run.rules.collect.retry_days;
         let last = retries.fold(first_day, |day, _retry| self.business_day_after(day));
         // A run that starts after the last retry date tries once more. A run of a finished file only rebuilds
         // outcomes.
@@ -153,11 +158,11 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         if today < last && !self.has_ended() {
             let next = self.business_day_after(today);
             self.next_due_on = Some(self.next_due_on.map_or(next, |later| later.min(next)));
-            ItemStatus::Short
+            ItemStatus::ShortfallToRetry
         } else if moved > 0 {
-            ItemStatus::Partly
+            ItemStatus::PartiallyCollected
         } else if self.was_cancelled() {
-            ItemStatus::Open
+            ItemStatus::Unprocessed
         } else {
             ItemStatus::Loan(LoanStatus::ExceedsCredits.number())
         }
@@ -165,7 +170,7 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
 
     /// Returns the date of the first attempt for an item with the given due date.
     fn first_attempt_day(&self, on: Option<Day>) -> Day {
-        let entry = self.job.entry;
+        let entry = self.file_run.registry_entry;
         let first_on = Day::from_number(entry.file.first_on.get()).filter(|_| entry.file.first_on.get() != 0);
         let first = first_on.unwrap_or_else(|| utc_day(entry.submitted_at));
         self.holidays.rolled(on.map_or(first, |on| on.max(first)))
@@ -183,14 +188,16 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         shortfall: u128,
         allows_partial: bool,
     ) -> Result<CollectionAttemptResult, RunError> {
-        let available =
-            self.books.available(sent_item.item.debit, sent_item.item.loan_id)?.unwrap_or(shortfall);
+        let available = self
+            .ledger
+            .available(sent_item.item.debit_account_id, sent_item.item.loan_id)?
+            .unwrap_or(shortfall);
         let amount = if available >= shortfall || allows_partial { shortfall.min(available) } else { 0 };
         if amount == 0 {
             return Ok(CollectionAttemptResult::NoFunds);
         }
         let operation = self.planner.loan_command(&sent_item.item, id, amount);
-        let outcomes = self.books.send(Vec::new(), ItemEventBatch::Orders(vec![operation]))?()?;
+        let outcomes = self.ledger.send(Vec::new(), ItemEventBatch::LoanEvents(vec![operation]))?()?;
         let outcome = outcomes.first().expect("a reply has one result per event");
         let status = outcome.status;
         Ok(if status.iso_status() == IsoStatus::Settled {

@@ -31,7 +31,7 @@ pub struct RegistrationSummary {
     /// The names of the rejected instructions, each with the reason.
     pub rejected: Vec<(String, String)>,
     /// The directory and key of their remittance texts.
-    pub texts: Option<(PathBuf, u128)>,
+    pub remittance_location: Option<(PathBuf, u128)>,
 }
 
 /// Returns the upper half shared by the keys of these directories, which distinguishes them from payment
@@ -50,27 +50,27 @@ pub(crate) fn is_instruction_key(key: u128) -> bool {
 /// Writes the texts of instructions while their file is being read.
 pub(crate) struct InstructionTextWriter {
     /// The root directory of all payment files.
-    root: PathBuf,
+    root_dir: PathBuf,
     /// A temporary directory, removed unless it is renamed into place.
-    draft: TempDir,
-    part: StorePartWriter,
+    temp_dir: TempDir,
+    part_writer: StorePartWriter,
     writer: RecordWriter<StorePartWriter>,
-    items: u64,
+    item_count: u64,
 }
 
 impl InstructionTextWriter {
     /// Starts writing in a new temporary directory under the root.
     pub(crate) fn begin(root: &Path) -> io::Result<Self> {
         fs::create_dir_all(root)?;
-        let draft = tempfile::Builder::new().prefix("given-").tempdir_in(root)?;
-        let part = StorePartWriter::create(&draft.path().join(FILE_NAMES[0]))?;
-        let writer = RecordWriter::new(part.clone());
-        Ok(Self { root: root.to_owned(), draft, part, writer, items: 0 })
+        let temp_dir = tempfile::Builder::new().prefix("given-").tempdir_in(root)?;
+        let part_writer = StorePartWriter::create(&temp_dir.path().join(FILE_NAMES[0]))?;
+        let writer = RecordWriter::new(part_writer.clone());
+        Ok(Self { root_dir: root.to_owned(), temp_dir, part_writer, writer, item_count: 0 })
     }
 
     /// Appends a block, or an item whose text is to be stored.
     pub(crate) fn append(&mut self, append: &FileElement, format: PaymentFileFormat) -> io::Result<()> {
-        self.items += u64::from(matches!(append, FileElement::Item(_)));
+        self.item_count += u64::from(matches!(append, FileElement::Item(_)));
         self.writer.append(append, format)
     }
 
@@ -78,11 +78,11 @@ impl InstructionTextWriter {
     /// written.
     pub(crate) fn finish(self) -> io::Result<Option<(PathBuf, u128)>> {
         self.writer.finish()?;
-        self.part.finish()?;
-        if self.items == 0 {
+        self.part_writer.finish()?;
+        if self.item_count == 0 {
             return Ok(None);
         }
-        let draft = self.draft.path();
+        let draft = self.temp_dir.path();
         let mut texts = encrypted::read(&draft.join(FILE_NAMES[0]))?;
         let mut hash = Sha256::new();
         io::copy(&mut texts, &mut hash)?;
@@ -91,12 +91,12 @@ impl InstructionTextWriter {
             content.iter().take(8).fold(0, |hash_prefix: u128, byte| hash_prefix << 8 | u128::from(*byte));
         let key = u128::from(instruction_key_prefix()) << 64 | hash_prefix;
         build_text_index(draft, FileIds::from_key(key))?;
-        let directory = self.root.join(format!("{key:032x}-{}", HEXLOWER.encode(&content[..4])));
+        let directory = self.root_dir.join(format!("{key:032x}-{}", HEXLOWER.encode(&content[..4])));
         if directory.exists() {
             fs::remove_dir_all(&directory)?;
         }
         fs::rename(draft, &directory)?;
-        File::open(&self.root)?.sync_all()?;
+        File::open(&self.root_dir)?.sync_all()?;
         Ok(Some((directory, key)))
     }
 }

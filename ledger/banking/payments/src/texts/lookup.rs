@@ -25,15 +25,15 @@ pub struct RemittanceStore {
     directories: HashMap<u128, PathBuf>,
     nodes: Option<Arc<dyn RemittanceNodes>>,
     /// The files whose texts are on the nodes. Loaded on the first lookup of a file that is not local.
-    on_nodes: Option<HashSet<u128>>,
+    remote_file_keys: Option<HashSet<u128>>,
     /// The open stores, most recently used first. Statements tend to list a file's payments consecutively.
-    open: Vec<(u128, Option<FileRemittanceStore>)>,
+    open_stores: Vec<(u128, Option<FileRemittanceStore>)>,
     /// The files with loans, with the last match first. Loaded on the first loan lookup.
-    with_loans: Option<Vec<u128>>,
+    files_with_loans: Option<Vec<u128>>,
     /// The files of standing instruction texts, with the last match first. Loaded on first use.
     instruction_files: Option<Vec<u128>>,
     /// The loan, timestamp and texts of the last loan event whose first posting was looked up.
-    last_event: Option<(u128, u64, Option<RemittanceInfo>)>,
+    last_loan_event: Option<(u128, u64, Option<RemittanceInfo>)>,
 }
 
 impl RemittanceStore {
@@ -41,11 +41,11 @@ impl RemittanceStore {
         Self {
             directories,
             nodes: None,
-            on_nodes: None,
-            open: Vec::new(),
-            with_loans: None,
+            remote_file_keys: None,
+            open_stores: Vec::new(),
+            files_with_loans: None,
             instruction_files: None,
-            last_event: None,
+            last_loan_event: None,
         }
     }
 
@@ -73,13 +73,13 @@ impl RemittanceStore {
         let transfer = &line.transfer;
         let (id, loan, timestamp) = (transfer.id.get(), transfer.user_data_128, transfer.timestamp.get());
         if upper_half(id) == u64::MAX {
-            let (event_loan, first_timestamp, info) = self.last_event.as_ref()?;
+            let (event_loan, first_timestamp, info) = self.last_loan_event.as_ref()?;
             let is_same = *event_loan == loan
                 && (*first_timestamp..*first_timestamp + LOAN_EVENT_POSTINGS_MAX).contains(&timestamp);
             return info.clone().filter(|_| is_same);
         }
         let day = Day::from_number(line.booked_on.get()).unwrap_or(Day::MIN);
-        let mut with_loans = self.with_loans.take().unwrap_or_else(|| self.files_with_loans());
+        let mut with_loans = self.files_with_loans.take().unwrap_or_else(|| self.files_with_loans());
         let found = with_loans.iter().enumerate().find_map(|(index, key)| {
             let info = self.with_text_store(*key, |store| match store.find_texts(id)? {
                 Some(info) => Ok(Some(info)),
@@ -90,9 +90,9 @@ impl RemittanceStore {
         if let Some((index, _)) = found {
             with_loans.swap(0, index);
         }
-        self.with_loans = Some(with_loans);
+        self.files_with_loans = Some(with_loans);
         let found = found.map(|(_, info)| info);
-        self.last_event = Some((loan, timestamp, found.clone()));
+        self.last_loan_event = Some((loan, timestamp, found.clone()));
         found
     }
 
@@ -135,7 +135,7 @@ impl RemittanceStore {
         }
         let Some(nodes) = &self.nodes else { return false };
         let load_keys = || nodes.keys(false).unwrap_or_default().into_iter().collect();
-        self.on_nodes.get_or_insert_with(load_keys).contains(&key)
+        self.remote_file_keys.get_or_insert_with(load_keys).contains(&key)
     }
 
     pub(super) fn with_text_store<T>(
@@ -143,14 +143,14 @@ impl RemittanceStore {
         key: u128,
         find: impl FnOnce(&mut FileRemittanceStore) -> std::io::Result<Option<T>>,
     ) -> Option<T> {
-        let index = self.open.iter().position(|(open_key, _)| *open_key == key);
+        let index = self.open_stores.iter().position(|(open_key, _)| *open_key == key);
         let (_, mut store) = match index {
-            Some(index) => self.open.remove(index),
+            Some(index) => self.open_stores.remove(index),
             None => (key, self.open_store(key)),
         };
         let found = store.as_mut().and_then(|store| find(store).ok().flatten());
-        self.open.insert(0, (key, store));
-        self.open.truncate(OPEN_STORES_MAX);
+        self.open_stores.insert(0, (key, store));
+        self.open_stores.truncate(OPEN_STORES_MAX);
         found
     }
 

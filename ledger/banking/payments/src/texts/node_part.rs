@@ -14,20 +14,20 @@ const CACHED_PAGES_MAX: usize = 32;
 #[derive(Debug)]
 pub(super) struct RemoteRemittanceRange {
     pub(super) nodes: Arc<dyn RemittanceNodes>,
-    pub(super) key: u128,
-    pub(super) from: u64,
-    pub(super) to: u64,
-    pub(super) pages: RefCell<HashMap<u64, Vec<u8>>>,
+    pub(super) file_key: u128,
+    pub(super) start_offset: u64,
+    pub(super) end_offset: u64,
+    pub(super) page_cache: RefCell<HashMap<u64, Vec<u8>>>,
 }
 
 impl RemoteRemittanceRange {
     pub(super) fn size(&self) -> u64 {
-        self.to - self.from
+        self.end_offset - self.start_offset
     }
 
     pub(super) fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         let (number, page_offset) = (offset / PAGE_BYTES as u64, offset % PAGE_BYTES as u64);
-        let cached = self.pages.borrow_mut().remove(&number);
+        let cached = self.page_cache.borrow_mut().remove(&number);
         let page = match cached {
             Some(page) => page,
             None => self.fetch_page(number)?,
@@ -35,7 +35,7 @@ impl RemoteRemittanceRange {
         let rest = page.get(usize::try_from(page_offset).unwrap_or(usize::MAX)..).unwrap_or_default();
         let size = rest.len().min(buffer.len());
         buffer[..size].copy_from_slice(&rest[..size]);
-        let mut pages = self.pages.borrow_mut();
+        let mut pages = self.page_cache.borrow_mut();
         if pages.len() >= CACHED_PAGES_MAX {
             pages.clear();
         }
@@ -44,11 +44,11 @@ impl RemoteRemittanceRange {
     }
 
     fn fetch_page(&self, number: u64) -> io::Result<Vec<u8>> {
-        let from = self.from + number * PAGE_BYTES as u64;
-        let length = self.to.saturating_sub(from).min(PAGE_BYTES as u64);
+        let from = self.start_offset + number * PAGE_BYTES as u64;
+        let length = self.end_offset.saturating_sub(from).min(PAGE_BYTES as u64);
         if length == 0 {
             return Ok(Vec::new());
         }
-        self.nodes.read(self.key, from, length).map(|(page, _)| page).map_err(io::Error::other)
+        self.nodes.read(self.file_key, from, length).map(|(page, _)| page).map_err(io::Error::other)
     }
 }

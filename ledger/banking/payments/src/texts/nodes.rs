@@ -25,7 +25,7 @@ const REPLICATED_MARKER: &str = "texts.shared";
 /// Uploads a file's texts to all nodes, unless already done. Returns the nodes that failed to store them.
 pub(crate) fn replicate_texts(
     directory: &Path,
-    key: u128,
+    payment_file_key: u128,
     nodes: &dyn RemittanceNodes,
 ) -> io::Result<Result<Vec<String>, LedgerError>> {
     let [texts, index] = FILE_NAMES.map(|name| directory.join(name));
@@ -37,17 +37,17 @@ pub(crate) fn replicate_texts(
     let tail = length.to_le_bytes();
     let mut bytes =
         BufReader::with_capacity(CHUNK_BYTES, texts.reader_at(0).chain(index.reader_at(0)).chain(&tail[..]));
-    let size = length + index_length + 8;
+    let total_bytes = length + index_length + 8;
     let (mut offset, mut missing) = (0, Vec::new());
-    while offset < size {
+    while offset < total_bytes {
         let mut content = Vec::with_capacity(CHUNK_BYTES);
         bytes.by_ref().take(CHUNK_BYTES as u64).read_to_end(&mut content)?;
         if content.is_empty() {
             return Err(io::Error::other("the file's texts were truncated during upload"));
         }
         let next = offset + content.len() as u64;
-        let has_loans = directory.join(HAS_LOANS_MARKER_FILE).exists();
-        match nodes.store(RemittanceChunk { key, has_loans, offset, content, size }) {
+        let is_loan_file = directory.join(HAS_LOANS_MARKER_FILE).exists();
+        match nodes.store(RemittanceChunk { payment_file_key, is_loan_file, offset, content, total_bytes }) {
             Ok(failed_nodes) => missing = failed_nodes,
             Err(error) => return Ok(Err(error.into())),
         }
@@ -84,21 +84,21 @@ pub(super) fn open_remote_text_store(
     nodes: &Arc<dyn RemittanceNodes>,
     file_ids: FileIds,
 ) -> Option<FileRemittanceStore> {
-    let key = file_ids.key();
-    let (_, size) = nodes.read(key, 0, 0).ok()?;
-    let (tail, _) = nodes.read(key, size.checked_sub(8)?, 8).ok()?;
+    let file_key = file_ids.key();
+    let (_, size) = nodes.read(file_key, 0, 0).ok()?;
+    let (tail, _) = nodes.read(file_key, size.checked_sub(8)?, 8).ok()?;
     let length = u64::from_le_bytes(tail.try_into().ok()?);
-    let part = |from, to| RemoteRemittanceRange {
+    let part = |start_offset, end_offset| RemoteRemittanceRange {
         nodes: Arc::clone(nodes),
-        key,
-        from,
-        to,
-        pages: RefCell::default(),
+        file_key,
+        start_offset,
+        end_offset,
+        page_cache: RefCell::default(),
     };
     let parts = [part(0, length), part(length, size - 8)];
     if length > size - 8 {
         None
     } else {
-        FileRemittanceStore::new(parts.map(ByteSource::Nodes), file_ids).ok()
+        FileRemittanceStore::new(parts.map(ByteSource::ClusterNodes), file_ids).ok()
     }
 }

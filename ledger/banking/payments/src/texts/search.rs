@@ -45,7 +45,7 @@ impl SearchTerms {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct SearchCursor {
     /// The file's key.
-    pub key: u128,
+    pub file_key: u128,
     /// The offset at which to resume.
     pub offset: u64,
 }
@@ -68,11 +68,11 @@ impl RemittanceStore {
         from: Option<SearchCursor>,
     ) -> TextSearchPage {
         let (mut results, mut budget_bytes) = (TextSearchPage::default(), SCAN_BYTES_MAX);
-        let start = from.and_then(|from| files.iter().position(|key| *key == from.key)).unwrap_or(0);
+        let start = from.and_then(|from| files.iter().position(|key| *key == from.file_key)).unwrap_or(0);
         for key in files.iter().skip(start) {
-            let offset = from.filter(|from| from.key == *key).map_or(0, |from| from.offset);
+            let offset = from.filter(|from| from.file_key == *key).map_or(0, |from| from.offset);
             if budget_bytes == 0 || results.payments.len() >= RESULTS_MAX {
-                results.next = Some(SearchCursor { key: *key, offset });
+                results.next = Some(SearchCursor { file_key: *key, offset });
                 break;
             }
             if !self.file_has_remittance_texts(*key) {
@@ -83,7 +83,7 @@ impl RemittanceStore {
                 store.scan_records(terms, offset, &mut budget_bytes, &mut results.payments).map(Some)
             });
             if let Some(Some(offset)) = scanned {
-                results.next = Some(SearchCursor { key: *key, offset });
+                results.next = Some(SearchCursor { file_key: *key, offset });
                 break;
             }
         }

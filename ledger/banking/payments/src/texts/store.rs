@@ -18,21 +18,21 @@ use std::path::Path;
 #[derive(Debug)]
 pub(super) enum ByteSource {
     File(FileContentReader),
-    Nodes(RemoteRemittanceRange),
+    ClusterNodes(RemoteRemittanceRange),
 }
 
 impl ByteSource {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         match self {
             Self::File(file) => file.read_at(buffer, offset),
-            Self::Nodes(part) => part.read_at(buffer, offset),
+            Self::ClusterNodes(part) => part.read_at(buffer, offset),
         }
     }
 
     fn size(&self) -> u64 {
         match self {
             Self::File(file) => file.size(),
-            Self::Nodes(part) => part.size(),
+            Self::ClusterNodes(part) => part.size(),
         }
     }
 }
@@ -59,7 +59,7 @@ pub(crate) struct FileRemittanceStore {
     /// The offset after the last record read, which is the most likely next lookup.
     next_offset: u64,
     /// The offset and contents of the last block read.
-    block: Option<(u64, RemittanceInfo)>,
+    cached_block: Option<(u64, RemittanceInfo)>,
 }
 
 impl FileRemittanceStore {
@@ -71,7 +71,7 @@ impl FileRemittanceStore {
 
     pub(super) fn new([texts, index]: [ByteSource; 2], file_ids: FileIds) -> io::Result<Self> {
         let first_offset = first_record_offset(&mut OffsetReader(&texts, 0))?;
-        Ok(Self { texts, index, file_ids, first_offset, next_offset: first_offset, block: None })
+        Ok(Self { texts, index, file_ids, first_offset, next_offset: first_offset, cached_block: None })
     }
 
     /// Looks up a payment's texts. Returns `None` if the payment belongs to another file or was erased.
@@ -115,30 +115,30 @@ impl FileRemittanceStore {
     }
 
     pub(super) fn merge_block_texts(&mut self, item: ItemRecord) -> io::Result<RemittanceInfo> {
-        let ItemRecord { block_offset: block_at, mut info, .. } = item;
+        let ItemRecord { block_offset: block_at, mut remittance, .. } = item;
         if let Some(block) = self.read_block_at(block_at)? {
-            info.block_id.clone_from(&block.block_id);
-            info.is_collection = block.is_collection;
+            remittance.block_id.clone_from(&block.block_id);
+            remittance.is_direct_debit = block.is_direct_debit;
             for (item_party, block_party) in [
-                (&mut info.texts.debtor, &block.texts.debtor),
-                (&mut info.texts.creditor, &block.texts.creditor),
+                (&mut remittance.payer_texts.debtor, &block.payer_texts.debtor),
+                (&mut remittance.payer_texts.creditor, &block.payer_texts.creditor),
             ] {
                 if *item_party == Party::default() {
                     item_party.clone_from(block_party);
                 }
             }
         }
-        Ok(info)
+        Ok(remittance)
     }
 
     fn read_block_at(&mut self, offset: u64) -> io::Result<Option<&RemittanceInfo>> {
-        if self.block.as_ref().is_none_or(|(cached_offset, _)| *cached_offset != offset) {
-            self.block = match self.read(offset)? {
+        if self.cached_block.as_ref().is_none_or(|(cached_offset, _)| *cached_offset != offset) {
+            self.cached_block = match self.read(offset)? {
                 Some((RemittanceRecord::Block(block), _)) => Some((offset, block)),
                 Some((RemittanceRecord::Item(_), _)) | None => None,
             };
         }
-        Ok(self.block.as_ref().map(|(_, block)| block))
+        Ok(self.cached_block.as_ref().map(|(_, block)| block))
     }
 
     /// Returns the item record at an offset if it has the requested id. Skips a block record.

@@ -49,12 +49,19 @@ fn paid_by_day(text: &str, hour: u16, past: &str) -> [u128; 4] {
     let (rules, path) = (PaymentFileRules::parse(&rules_text).unwrap(), directory.path().join("file.xml"));
     std::fs::write(&path, text).unwrap();
     let today = Day::parse(DAYS[0]).unwrap();
-    let now = (today, hour * 60);
-    let submission = Submission { by: "anna", message_id: None, today, now, chain_max: 100, only_new: false };
+    let local_time = (today, hour * 60);
+    let submission = Submission {
+        submitted_by: "anna",
+        default_message_id: None,
+        today,
+        local_time,
+        linked_transfers_max: 100,
+        skips_duplicates: false,
+    };
     let store = FileStore::new(directory.path().join("files"));
     let inspection =
         store.validate_and_store(&books, &path, (&rules, &rules_text), &submission, &mut |_| {}).unwrap();
-    books.registry(&BatchOrder::Enter(Box::new(inspection.file))).unwrap();
+    books.registry(&BatchOrder::Enter(Box::new(inspection.registry_record))).unwrap();
     DAYS.map(|day| {
         let entry = books.batches(None).unwrap().remove(0);
         store

@@ -77,7 +77,12 @@ impl PaymentLedger for InMemoryLedger {
     }
 
     fn batch_limits(&self) -> BatchLimits {
-        BatchLimits { transfers: 100, orders: 100, chain: 100, in_flight: 3 }
+        BatchLimits {
+            transfers_max: 100,
+            loan_events_max: 100,
+            linked_transfers_max: 100,
+            commands_in_flight_max: 3,
+        }
     }
 
     fn send(&self, openings: Vec<Account>, work: ItemEventBatch) -> Result<PendingOutcomes<'_>, LedgerError> {
@@ -90,7 +95,7 @@ impl PaymentLedger for InMemoryLedger {
                 let Reply::Transfers(outcomes) = reply else { unreachable!("{REPLY_MISMATCH_MESSAGE}") };
                 convert_outcomes(outcomes, ItemStatus::Transfer)
             }
-            ItemEventBatch::Orders(orders) => {
+            ItemEventBatch::LoanEvents(orders) => {
                 let reply = self.apply(&Command::Loans(&LoanCommand::Orders(orders).encode()));
                 let Reply::Loans(LoanReply::Orders(outcomes)) = reply else {
                     unreachable!("{REPLY_MISMATCH_MESSAGE}")
@@ -109,7 +114,7 @@ impl PaymentLedger for InMemoryLedger {
     }
 
     fn collected(&self, _loan: u128, events: &[u128]) -> Result<LoanCollectionState, LedgerError> {
-        Ok(LoanCollectionState { amounts: vec![None; events.len()], is_in_full_only: false })
+        Ok(LoanCollectionState { collected_amounts: vec![None; events.len()], requires_full_amount: false })
     }
 
     fn available(&self, _account: u128, _loan: u128) -> Result<Option<u128>, LedgerError> {
@@ -177,12 +182,19 @@ fn file_responses_match_golden_files() {
     let rules = PaymentFileRules::default();
     let store = FileStore::new(dir.path().join("desk"));
     let today = Day::parse("2026-03-02").unwrap();
-    let submission =
-        Submission { by: "anna", message_id: None, today, now: (today, 0), chain_max: 100, only_new: false };
+    let submission = Submission {
+        submitted_by: "anna",
+        default_message_id: None,
+        today,
+        local_time: (today, 0),
+        linked_transfers_max: 100,
+        skips_duplicates: false,
+    };
     let inspected = store
         .validate_and_store(&bank, &golden_file_path("payments.xml"), (&rules, ""), &submission, &mut |_| {})
         .unwrap();
-    let entry = bank.registry(&BatchOrder::Enter(Box::new(inspected.file))).unwrap().entry.unwrap();
+    let entry =
+        bank.registry(&BatchOrder::Enter(Box::new(inspected.registry_record))).unwrap().entry.unwrap();
     let stored = store.open_entry(&entry).unwrap();
     stored.execute(&bank, &entry, today, &mut |_| {}).unwrap();
     let entry = bank.batches(None).unwrap().remove(0);
@@ -251,7 +263,7 @@ fn statements_and_notifications_match_golden_files() {
         faults: Vec::new(),
     };
     let second = Statement { lines: vec![line(8, (77, 13), (100_000, 102_575, 102_500))], ..first.clone() };
-    let days = (Day::parse("2026-03-02").unwrap(), Day::parse("2026-03-02").unwrap());
+    let period = (Day::parse("2026-03-02").unwrap(), Day::parse("2026-03-02").unwrap());
     for (kind, name) in [
         (StatementMessageType::Statement, "statement.camt.053.xml"),
         (StatementMessageType::Notification, "notification.camt.054.xml"),
@@ -265,7 +277,7 @@ fn statements_and_notifications_match_golden_files() {
         };
         statement::write(
             &mut out,
-            &StatementRequest { kind, days, created: REPORT_CREATION_TIME },
+            &StatementRequest { kind, period, created_at: REPORT_CREATION_TIME },
             &mut pages,
         )
         .unwrap();
@@ -273,7 +285,7 @@ fn statements_and_notifications_match_golden_files() {
     }
     let mut missing_account = |_: Option<&str>| Ok::<_, Infallible>(None);
     let request =
-        StatementRequest { kind: StatementMessageType::Statement, days, created: REPORT_CREATION_TIME };
+        StatementRequest { kind: StatementMessageType::Statement, period, created_at: REPORT_CREATION_TIME };
     let error = statement::write(&mut Vec::new(), &request, &mut missing_account).unwrap_err();
     assert!(matches!(error, StatementError::NotFound));
 }

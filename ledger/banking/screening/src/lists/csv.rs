@@ -66,7 +66,7 @@ fn parse_bank_list(file: &[u8], encoding: Option<TextEncoding>) -> Result<Vec<Li
     };
     let config = TableConfig {
         encoding,
-        columns: vec!["name".to_owned()],
+        expected_column_names: vec!["name".to_owned()],
         allow_short_rows: true,
         ..TableConfig::default()
     };

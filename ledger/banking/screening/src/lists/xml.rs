@@ -7,13 +7,13 @@ use fen_payments::iso::xml::{XmlReader, XmlToken};
 #[derive(Default)]
 struct NameParts {
     words: Vec<String>,
-    is_weak: bool,
+    is_weak_alias: bool,
 }
 
 #[derive(Default)]
 struct ListReader {
     entries: Vec<ListEntry>,
-    entry: ListEntry,
+    current_entry: ListEntry,
     name: NameParts,
     alias: NameParts,
     declared_count: Option<String>,
@@ -26,31 +26,33 @@ impl ListReader {
             ("INDIVIDUAL" | "ENTITY", "FIRST_NAME" | "SECOND_NAME" | "THIRD_NAME" | "FOURTH_NAME")
             | ("sdnEntry", "lastName") => self.name.words.push(text.to_owned()),
             ("sdnEntry", "firstName") => self.name.words.insert(0, text.to_owned()),
-            ("INDIVIDUAL" | "ENTITY", "NAME_ORIGINAL_SCRIPT") => self.entry.add_name(text, false),
-            ("INDIVIDUAL" | "ENTITY", "DATAID") if self.entry.id.is_empty() => {
-                text.clone_into(&mut self.entry.id);
+            ("INDIVIDUAL" | "ENTITY", "NAME_ORIGINAL_SCRIPT") => self.current_entry.add_name(text, false),
+            ("INDIVIDUAL" | "ENTITY", "DATAID") if self.current_entry.id.is_empty() => {
+                text.clone_into(&mut self.current_entry.id);
             }
             ("INDIVIDUAL" | "ENTITY", "REFERENCE_NUMBER") | ("sdnEntry", "uid") if !text.is_empty() => {
-                text.clone_into(&mut self.entry.id);
+                text.clone_into(&mut self.current_entry.id);
             }
             ("INDIVIDUAL_ALIAS" | "ENTITY_ALIAS", "ALIAS_NAME") | ("aka", "lastName") => {
                 self.alias.words.push(text.to_owned());
             }
             ("aka", "firstName") => self.alias.words.insert(0, text.to_owned()),
             ("INDIVIDUAL_ALIAS" | "ENTITY_ALIAS", "QUALITY") | ("aka", "category") => {
-                self.alias.is_weak = text.eq_ignore_ascii_case("low") || text.eq_ignore_ascii_case("weak");
+                self.alias.is_weak_alias =
+                    text.eq_ignore_ascii_case("low") || text.eq_ignore_ascii_case("weak");
             }
             (_, "INDIVIDUAL_ALIAS" | "ENTITY_ALIAS" | "aka") => {
                 let alias = std::mem::take(&mut self.alias);
                 // The UN puts several spellings into one element.
                 for text in alias.words.join(" ").split(';') {
-                    self.entry.add_name(text, alias.is_weak);
+                    self.current_entry.add_name(text, alias.is_weak_alias);
                 }
             }
             (_, "INDIVIDUAL" | "ENTITY" | "sdnEntry") => {
-                let mut entry = ListEntry { id: std::mem::take(&mut self.entry.id), names: Vec::new() };
+                let mut entry =
+                    ListEntry { id: std::mem::take(&mut self.current_entry.id), names: Vec::new() };
                 entry.add_name(&std::mem::take(&mut self.name).words.join(" "), false);
-                entry.names.append(&mut self.entry.names);
+                entry.names.append(&mut self.current_entry.names);
                 self.entries.push(entry);
             }
             ("publshInformation", "Record_Count") => self.declared_count = Some(text.to_owned()),
@@ -67,7 +69,7 @@ pub(super) fn parse(file: &[u8]) -> Result<(ListFormat, Vec<ListEntry>), ListErr
             .next()
             .map_err(|error| ListError::Malformed(format!("{}: {}", error.location, error.message)))?
         {
-            XmlToken::Open => {
+            XmlToken::StartTag => {
                 let element = xml.name().rsplit(':').next().unwrap_or_default();
                 format = match (format, element) {
                     (Some(format), _) => Some(format),
@@ -79,11 +81,11 @@ pub(super) fn parse(file: &[u8]) -> Result<(ListFormat, Vec<ListEntry>), ListErr
                 };
                 open.push(element.to_owned());
             }
-            XmlToken::Close => {
+            XmlToken::EndTag => {
                 let element = open.pop().unwrap_or_default();
                 reader.close(open.last().map_or("", String::as_str), &element, xml.text().trim());
             }
-            XmlToken::End => break,
+            XmlToken::EndOfDocument => break,
         }
     }
     if let Some(element) = open.last() {
@@ -91,7 +93,7 @@ pub(super) fn parse(file: &[u8]) -> Result<(ListFormat, Vec<ListEntry>), ListErr
     }
     let found = reader.entries.len();
     if let Some(declared) = reader.declared_count.filter(|declared| declared.parse() != Ok(found)) {
-        return Err(ListError::Incomplete { declared, found });
+        return Err(ListError::EntryCountMismatch { declared, found });
     }
     Ok((format.ok_or(ListError::Empty)?, reader.entries))
 }

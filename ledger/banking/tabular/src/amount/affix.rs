@@ -75,9 +75,9 @@ pub(super) struct AmountParts<'t> {
     /// The digits and their separators.
     pub(super) number: &'t str,
     /// CR or DR.
-    pub(super) mark: Option<CreditDebitSuffix>,
-    minuses: u8,
-    pluses: u8,
+    pub(super) cr_dr_suffix: Option<CreditDebitSuffix>,
+    minus_sign_count: u8,
+    plus_sign_count: u8,
     currency: Option<CurrencyAffix<'t>>,
 }
 
@@ -104,7 +104,13 @@ pub(super) fn to_half_width(text: &str) -> Cow<'_, str> {
 
 impl<'t> AmountParts<'t> {
     pub(super) fn parse(text: &'t str) -> Result<Self, AmountErrorKind> {
-        let mut affixes = Self { number: text.trim(), mark: None, minuses: 0, pluses: 0, currency: None };
+        let mut affixes = Self {
+            number: text.trim(),
+            cr_dr_suffix: None,
+            minus_sign_count: 0,
+            plus_sign_count: 0,
+            currency: None,
+        };
         if affixes.number.is_empty() {
             return Err(AmountErrorKind::Empty);
         }
@@ -121,7 +127,7 @@ impl<'t> AmountParts<'t> {
     /// Returns whether the amount is negative. At most one sign is allowed; a minus is redundant with DR and
     /// conflicts with CR.
     pub(super) fn is_negative(&self) -> Result<bool, AmountErrorKind> {
-        match (self.minuses, self.pluses, self.mark) {
+        match (self.minus_sign_count, self.plus_sign_count, self.cr_dr_suffix) {
             (0, 0 | 1, None | Some(CreditDebitSuffix::Credit)) => Ok(false),
             (0, 0, Some(CreditDebitSuffix::Debit)) | (1, 0, None | Some(CreditDebitSuffix::Debit)) => {
                 Ok(true)
@@ -151,7 +157,7 @@ impl<'t> AmountParts<'t> {
         } else {
             return false;
         };
-        let count = if found == '+' { &mut self.pluses } else { &mut self.minuses };
+        let count = if found == '+' { &mut self.plus_sign_count } else { &mut self.minus_sign_count };
         *count = count.saturating_add(1);
         true
     }
@@ -160,13 +166,13 @@ impl<'t> AmountParts<'t> {
         let inner = self.number.strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
         if let Some(inner) = inner {
             self.number = inner;
-            self.minuses = self.minuses.saturating_add(1);
+            self.minus_sign_count = self.minus_sign_count.saturating_add(1);
         }
         inner.is_some()
     }
 
     fn take_credit_debit_suffix(&mut self) -> bool {
-        if self.mark.is_some() {
+        if self.cr_dr_suffix.is_some() {
             return false;
         }
         let marks = CREDIT_SUFFIXES.map(|affix| (affix, CreditDebitSuffix::Credit)).into_iter();
@@ -177,7 +183,7 @@ impl<'t> AmountParts<'t> {
                 continue;
             };
             self.number = rest;
-            self.mark = Some(mark);
+            self.cr_dr_suffix = Some(mark);
             return true;
         }
         false

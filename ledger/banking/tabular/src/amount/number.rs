@@ -31,7 +31,7 @@ impl<'t> ParsedNumber<'t> {
                 *number.separators.last_mut().map_or(&mut number.leading_digits, |(_, digits)| digits) += 1;
             } else {
                 let separator = normalize_separator(character).ok_or(if is_scientific(text) {
-                    AmountErrorKind::Scientific
+                    AmountErrorKind::ScientificNotation
                 } else {
                     AmountErrorKind::NotANumber
                 })?;
@@ -81,26 +81,29 @@ impl<'t> ParsedNumber<'t> {
             return Err(AmountErrorKind::MisplacedDecimalSeparator(SeparatorName(decimal)));
         }
         self.check_digit_grouping(groups)?;
-        self.digits_to_minor_units(decimals, format.decimals)
+        self.digits_to_minor_units(decimals, format.decimal_places)
     }
 
     /// Returns the configured or inferred decimal separator, or an error if the text is ambiguous.
     fn decimal_separator(&self, format: &AmountFormat) -> Result<Option<char>, AmountErrorKind> {
         let [(separator @ ('.' | ','), 3)] = self.separators[..] else {
-            return Ok(format.decimal.or_else(|| {
-                self.infer_decimal_separator().filter(|inferred| Some(*inferred) != format.thousands)
+            return Ok(format.decimal_separator.or_else(|| {
+                self.infer_decimal_separator()
+                    .filter(|inferred| Some(*inferred) != format.thousands_separator)
             }));
         };
         // A single separator followed by three digits: `1.250`.
-        let has_no_decimals = format.decimals == 0 && format.decimal != Some(separator);
-        if format.thousands == Some(separator) || (has_no_decimals && self.has_valid_leading_group()) {
+        let has_no_decimals = format.decimal_places == 0 && format.decimal_separator != Some(separator);
+        if format.thousands_separator == Some(separator)
+            || (has_no_decimals && self.has_valid_leading_group())
+        {
             return Ok(None);
         }
-        let is_decimal = format.decimal == Some(separator) && format.decimals >= 3;
+        let is_decimal = format.decimal_separator == Some(separator) && format.decimal_places >= 3;
         if is_decimal || !self.has_valid_leading_group() {
-            return Ok(Some(format.decimal.unwrap_or(separator)));
+            return Ok(Some(format.decimal_separator.unwrap_or(separator)));
         }
-        Err(AmountErrorKind::Ambiguous(SeparatorName(separator)))
+        Err(AmountErrorKind::AmbiguousSeparator(SeparatorName(separator)))
     }
 
     /// Checks for groups of three digits, or Indian-style groups of two before the last.
@@ -112,7 +115,7 @@ impl<'t> ParsedNumber<'t> {
         if is_uniform && *last == 3 && self.has_valid_leading_group() && (in_threes || in_twos) {
             return Ok(());
         }
-        Err(AmountErrorKind::Grouping(SeparatorName(*separator)))
+        Err(AmountErrorKind::InvalidDigitGrouping(SeparatorName(*separator)))
     }
 
     /// Converts the digits to minor units. The last `written` digits are decimal places.

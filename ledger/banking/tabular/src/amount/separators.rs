@@ -47,22 +47,22 @@ impl Separators {
 /// more than a thousand.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct SeparatorDetector {
-    point: Option<String>,
-    comma: Option<String>,
+    decimal_point_example: Option<String>,
+    decimal_comma_example: Option<String>,
 }
 
 impl SeparatorDetector {
     /// Examines one amount. Invalid and ambiguous values are ignored.
     pub fn observe(&mut self, text: &str) {
-        if self.point.is_some() && self.comma.is_some() {
+        if self.decimal_point_example.is_some() && self.decimal_comma_example.is_some() {
             return;
         }
         let narrow = to_half_width(text);
         let Ok(affixes) = AmountParts::parse(&narrow) else { return };
         let Ok(number) = ParsedNumber::parse(affixes.number) else { return };
         let example = match number.infer_decimal_separator() {
-            Some('.') => &mut self.point,
-            Some(',') => &mut self.comma,
+            Some('.') => &mut self.decimal_point_example,
+            Some(',') => &mut self.decimal_comma_example,
             Some(_) | None => return,
         };
         if example.is_none() {
@@ -75,7 +75,7 @@ impl SeparatorDetector {
     /// # Errors
     /// Returns one example of each if some amounts use a decimal point and others a decimal comma.
     pub fn separators(&self) -> Result<Option<Separators>, [&str; 2]> {
-        match (&self.point, &self.comma) {
+        match (&self.decimal_point_example, &self.decimal_comma_example) {
             (None, None) => Ok(None),
             (Some(_), None) => Ok(Some(Separators::from_decimal_separator('.'))),
             (None, Some(_)) => Ok(Some(Separators::from_decimal_separator(','))),

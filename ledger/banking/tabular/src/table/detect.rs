@@ -32,18 +32,18 @@ pub(super) fn detect_layout(head: &[u8], config: &TableConfig) -> TableLayout {
         configured.chain(CANDIDATE_DELIMITERS.into_iter().filter(|other| Some(*other) != config.delimiter));
     let fallback =
         TableLayout { delimiter: config.delimiter.unwrap_or(b','), skipped_bytes: 0, header_index: 0 };
-    let mut best = (fallback, DelimiterScore { names: 0, width: 0 });
+    let mut best = (fallback, DelimiterScore { matched_header_count: 0, column_count: 0 });
     for delimiter in candidates {
         let rows = read_leading_rows(head, delimiter, config.quote);
-        let (header, names) = find_header_row(&rows, config);
+        let (header, matched_header_count) = find_header_row(&rows, config);
         // If no names match, a configured delimiter wins. Otherwise the one that consistently yields the most
         // columns does.
-        let width = if config.delimiter.is_some() {
+        let column_count = if config.delimiter.is_some() {
             0
         } else {
             typical_column_count(&rows[header.min(rows.len())..])
         };
-        let score = DelimiterScore { names, width };
+        let score = DelimiterScore { matched_header_count, column_count };
         if score > best.1 {
             best = (TableLayout { delimiter, skipped_bytes: 0, header_index: header }, score);
         }
@@ -54,8 +54,8 @@ pub(super) fn detect_layout(head: &[u8], config: &TableConfig) -> TableLayout {
 /// The score of a delimiter: the number of header names that it yields, then the number of columns.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 struct DelimiterScore {
-    names: usize,
-    width: usize,
+    matched_header_count: usize,
+    column_count: usize,
 }
 
 fn parse_delimiter_hint_line(head: &[u8]) -> Option<(u8, usize)> {
@@ -83,7 +83,7 @@ fn find_header_row(rows: &[StringRecord], config: &TableConfig) -> (usize, usize
         return (0, 0);
     }
     let expected_names: Vec<String> =
-        config.columns.iter().map(|name| canonical_name(name).into_owned()).collect();
+        config.expected_column_names.iter().map(|name| canonical_name(name).into_owned()).collect();
     let mut best = (0, 0);
     for (index, row) in rows.iter().enumerate() {
         let names = count_matching_names(row, &expected_names);
@@ -105,10 +105,16 @@ fn typical_column_count(rows: &[StringRecord]) -> usize {
 mod tests {
     use super::*;
 
-    fn detected_layout(text: &str, columns: &[&str], delimiter: Option<u8>) -> (char, usize, usize) {
-        let columns = columns.iter().map(|name| (*name).to_owned()).collect();
-        let found =
-            detect_layout(text.as_bytes(), &TableConfig { delimiter, columns, ..TableConfig::default() });
+    fn detected_layout(
+        text: &str,
+        expected_column_names: &[&str],
+        delimiter: Option<u8>,
+    ) -> (char, usize, usize) {
+        let expected_column_names = expected_column_names.iter().map(|name| (*name).to_owned()).collect();
+        let found = detect_layout(
+            text.as_bytes(),
+            &TableConfig { delimiter, expected_column_names, ..TableConfig::default() },
+        );
         (char::from(found.delimiter), found.skipped_bytes, found.header_index)
     }
 

@@ -29,7 +29,7 @@ enum CellContentKind {
     /// An amount, an account number or a date.
     Number,
     /// A single word that contains digits: `B17`.
-    Code,
+    AlphanumericCode,
     Text,
 }
 
@@ -40,7 +40,7 @@ impl CellContentKind {
             () if has_digit && cell.iter().all(|byte| byte.is_ascii_digit() || b".,-/:+'".contains(byte)) => {
                 Self::Number
             }
-            () if has_digit && !cell.contains(&b' ') => Self::Code,
+            () if has_digit && !cell.contains(&b' ') => Self::AlphanumericCode,
             () => Self::Text,
         }
     }

@@ -28,7 +28,7 @@ pub struct CreditApplication {
     /// All features that the models require.
     pub features: FeatureValues,
     /// The signed records that supplied some of the features.
-    pub shared: Vec<ConsentedRecord>,
+    pub consented_records: Vec<ConsentedRecord>,
 }
 
 impl CreditApplication {
@@ -54,7 +54,8 @@ pub struct ApplicationLineErrors {
     /// The error message.
     pub reason: String,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    more: Vec<ApplicationFieldError>,
+    #[serde(rename = "more")]
+    other_errors: Vec<ApplicationFieldError>,
 }
 
 #[derive(Clone, PartialEq, Eq, Serialize, Debug)]
@@ -66,7 +67,7 @@ struct ApplicationFieldError {
 impl ApplicationLineErrors {
     /// Creates a value with a single error.
     pub fn new(line: u64, field: impl Into<String>, reason: impl Into<String>) -> Self {
-        Self { line, field: field.into(), reason: reason.into(), more: Vec::new() }
+        Self { line, field: field.into(), reason: reason.into(), other_errors: Vec::new() }
     }
 
     /// Collects all errors in a line's features.
@@ -76,16 +77,16 @@ impl ApplicationLineErrors {
             reason: error.kind.to_string(),
         });
         let first = errors.next().map_or((String::new(), String::new()), |error| (error.field, error.reason));
-        let more = errors.collect();
-        Self { line, field: first.0, reason: first.1, more }
+        let other_errors = errors.collect();
+        Self { line, field: first.0, reason: first.1, other_errors }
     }
 
     /// Formats the errors for display, one per line.
     pub fn to_message(&self) -> String {
-        let Self { line, field, reason, more } = self;
+        let Self { line, field, reason, other_errors } = self;
         let colon = if field.is_empty() { "" } else { ": " };
         let first = format!("line {line}: {field}{colon}{reason}\n");
-        more.iter().fold(first, |message, error| {
+        other_errors.iter().fold(first, |message, error| {
             format!("{message}line {line}: {}: {}\n", error.field, error.reason)
         })
     }
@@ -98,7 +99,7 @@ pub fn feature_input<'j>(value: &'j Json) -> FeatureInput<'j> {
         Json::Boolean(flag) => FeatureInput::Boolean(*flag),
         Json::Number(digits) => FeatureInput::Number(digits),
         Json::Text(text) => FeatureInput::Text(text),
-        Json::List(_) | Json::Object(_) => FeatureInput::Other,
+        Json::List(_) | Json::Object(_) => FeatureInput::ListOrObject,
     }
 }
 
@@ -126,7 +127,7 @@ struct ApplicationEnvelope<'j> {
     account: Option<u128>,
     amount: Option<Money>,
     first_time_borrower: Option<bool>,
-    records: Vec<&'j str>,
+    consented_records: Vec<&'j str>,
 }
 
 /// Parses an application from a line, or returns all of its errors.
@@ -162,7 +163,7 @@ pub fn from_fields(
         Some((_, Json::Object(nested))) => (parse_envelope(fields).map_err(line_error)?, nested.as_slice()),
         Some(_) | None => (ApplicationEnvelope::default(), fields),
     };
-    let shared = add_consented_record_features(&envelope, reader, context).map_err(|error| {
+    let consented_records = add_consented_record_features(&envelope, reader, context).map_err(|error| {
         // Discard this line's partial input so that it does not leak into the next line.
         let _discarded = reader.finish();
         line_error(error)
@@ -170,7 +171,7 @@ pub fn from_fields(
     for (name, value) in features {
         match context.policy.required_source_of(name) {
             Some(source) if *value != Json::Null => {
-                reader.record_error(name, FeatureErrorKind::MustBeShared(source.name.clone()));
+                reader.record_error(name, FeatureErrorKind::RequiresSignedRecord(source.name.clone()));
                 reader.add_feature(name, FeatureInput::Missing);
             }
             // A null value is allowed even if a signed record supplies the feature.
@@ -180,8 +181,9 @@ pub fn from_fields(
     }
     let features =
         reader.finish().map_err(|errors| ApplicationLineErrors::from_invalid_features(number, &errors))?;
-    let ApplicationEnvelope { id, customer, account, amount, first_time_borrower, records: _ } = envelope;
-    Ok(CreditApplication { id, customer, amount, account, first_time_borrower, features, shared })
+    let ApplicationEnvelope { id, customer, account, amount, first_time_borrower, consented_records: _ } =
+        envelope;
+    Ok(CreditApplication { id, customer, amount, account, first_time_borrower, features, consented_records })
 }
 
 fn parse_envelope<'j>(fields: &'j [JsonField]) -> Result<ApplicationEnvelope<'j>, FieldError> {
@@ -200,10 +202,10 @@ fn parse_envelope<'j>(fields: &'j [JsonField]) -> Result<ApplicationEnvelope<'j>
             "first_time_borrower" => envelope.first_time_borrower = Some(parse_boolean(value, &field)?),
             "shared" => {
                 let records = expect_list(value, &field)?.iter().enumerate();
-                envelope.records = records
+                envelope.consented_records = records
                     .map(|(index, json)| parse_string(json, &field.element(index)))
                     .collect::<Result<_, _>>()?;
-                if envelope.records.len() > SIGNED_RECORDS_MAX {
+                if envelope.consented_records.len() > SIGNED_RECORDS_MAX {
                     return Err(
                         field.field_error(format!("at most {SIGNED_RECORDS_MAX} records are accepted"))
                     );
@@ -221,7 +223,7 @@ fn add_consented_record_features(
     reader: &mut FeatureReader,
     context: &ParseContext,
 ) -> Result<Vec<ConsentedRecord>, FieldError> {
-    if envelope.records.is_empty() {
+    if envelope.consented_records.is_empty() {
         return Ok(Vec::new());
     }
     let path = FieldPath::Root.field("shared");
@@ -229,8 +231,8 @@ fn add_consented_record_features(
         return Err(path.field_error("requires the customer that the signed records refer to"));
     };
     let now = (context.decided_at)(envelope.id.as_deref());
-    let verification = (context.policy.sources.as_slice(), customer, now);
-    let records = envelope.records.iter().enumerate();
+    let verification = (context.policy.trusted_data_sources.as_slice(), customer, now);
+    let records = envelope.consented_records.iter().enumerate();
     let take = |(index, record): (usize, &&str)| {
         verify_record(record, verification, reader)
             .map_err(|error| path.element(index).field_error(error.to_string()))

@@ -71,7 +71,7 @@ impl From<DecisionResponse> for StoredDecision {
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct RecordedDecision {
     /// The status returned by the ledger, if decisions are recorded.
-    pub recorded: Option<AgreementStatus>,
+    pub recording_status: Option<AgreementStatus>,
     /// The disbursement, if a loan was approved and submitted.
     pub disbursement: Option<DisbursementResult>,
 }
@@ -102,7 +102,7 @@ pub fn is_recorded(status: AgreementStatus) -> bool {
 impl RecordedDecision {
     /// Returns whether the ledger fully executed the decision.
     pub fn is_fully_executed(&self) -> bool {
-        self.recorded.is_none_or(is_recorded)
+        self.recording_status.is_none_or(is_recorded)
             && self.disbursement.as_ref().is_none_or(DisbursementResult::is_disbursed)
     }
 }
@@ -121,12 +121,12 @@ fn to_decision_outcome(outcome: PolicyOutcome) -> DecisionOutcome {
 
 fn to_decision_cause(cause: OutcomeCause) -> DecisionCause {
     match cause {
-        OutcomeCause::Score => DecisionCause::Score,
-        OutcomeCause::Stopped => DecisionCause::Stopped,
-        OutcomeCause::Unseen => DecisionCause::Unseen,
-        OutcomeCause::AboveLimit => DecisionCause::AboveLimit,
-        OutcomeCause::AboveAutomatic => DecisionCause::AboveAutomatic,
-        OutcomeCause::Sandbox => DecisionCause::Sandbox,
+        OutcomeCause::ScoreBand => DecisionCause::Score,
+        OutcomeCause::AutoDecisionsStopped => DecisionCause::Stopped,
+        OutcomeCause::UnseenFeatureValue => DecisionCause::Unseen,
+        OutcomeCause::AboveBandLimit => DecisionCause::AboveLimit,
+        OutcomeCause::AboveAutoApprovalLimit => DecisionCause::AboveAutomatic,
+        OutcomeCause::TrialLimitReached => DecisionCause::Sandbox,
     }
 }
 
@@ -173,14 +173,14 @@ impl DecisionRecorder<'_> {
         scratch: &mut ScorerScratch,
     ) -> Result<(Decision<'d>, RecordedDecision), CommandError> {
         // The stop switch also holds back disbursements that were approved before it was set.
-        let product = self.product.filter(|_| !request.is_stopped);
+        let product = self.product.filter(|_| !request.is_auto_decision_stopped);
         let submit =
             |decision: &Decision| self.record_decision_and_disburse((case, id), decision, decider, product);
         let decision = decider.decide(request, scratch);
         let result = submit(&decision)?;
-        let retry_request = if result.recorded == Some(AgreementStatus::ExceedsSandbox) {
-            Some(DecisionRequest { is_sandbox_full: true, ..*request })
-        } else if result.recorded == Some(AgreementStatus::ExistsWithDifferentDecision) {
+        let retry_request = if result.recording_status == Some(AgreementStatus::ExceedsSandbox) {
+            Some(DecisionRequest { is_trial_limit_reached: true, ..*request })
+        } else if result.recording_status == Some(AgreementStatus::ExistsWithDifferentDecision) {
             self.find_decision(id)?.map(|stored| stored.original_request(request))
         } else {
             None
@@ -206,18 +206,18 @@ impl DecisionRecorder<'_> {
             let act = AgreementAction::Decide(Box::new(entry));
             let order = AgreementOrder { account_id, effective_on: BusinessDate::default(), act };
             let status = self.execute_single(&AgreementCommand::Orders(vec![order]))?;
-            return Ok(RecordedDecision { recorded: Some(status), disbursement: None });
+            return Ok(RecordedDecision { recording_status: Some(status), disbursement: None });
         };
         let (loan_id, event_id) = (order.loan_id, order.id);
         let loan = DecidedLoan { decision: entry, order };
         let status = self.execute_single(&AgreementCommand::Lend(vec![loan]))?;
         let AgreementStatus::Loan(status) = status else {
-            return Ok(RecordedDecision { recorded: Some(status), disbursement: None });
+            return Ok(RecordedDecision { recording_status: Some(status), disbursement: None });
         };
         let is_repeated = status == LoanStatus::Exists;
         let recorded = if is_repeated { AgreementStatus::Exists } else { AgreementStatus::Created };
         Ok(RecordedDecision {
-            recorded: Some(recorded),
+            recording_status: Some(recorded),
             disbursement: Some(DisbursementResult { status, loan_id, event_id }),
         })
     }
@@ -240,12 +240,12 @@ impl DecisionRecorder<'_> {
         decider: &Decider,
     ) -> CreditDecision {
         let policy = decider.policy();
-        let shared = decision.shared.iter();
+        let shared = decision.consented_records.iter();
         CreditDecision {
             id: CreditApplication::derive_id(id, "decision"),
-            model: decision.model.get(),
-            policy: decision.policy.get(),
-            features: decision.features.get(),
+            model: decision.model_hash.get(),
+            policy: decision.policy_hash.get(),
+            features: decision.features_hash.get(),
             hash: decision.hash().get(),
             outcome: to_decision_outcome(decision.outcome),
             cause: to_decision_cause(decision.cause),
@@ -255,17 +255,17 @@ impl DecisionRecorder<'_> {
             amount: to_amount_or_zero(case.amount),
             limit: to_amount_or_zero(decision.limit),
             annual_rate: decision.annual_rate,
-            periods: decision.periods,
+            periods: decision.repayment_periods,
             shared: shared
-                .map(|shared| SharedRecord { consent: shared.consent, record: shared.record.get() })
+                .map(|shared| SharedRecord { consent: shared.consent_id, record: shared.record_hash.get() })
                 .collect(),
-            sandbox: policy.sandbox.map(|sandbox| {
+            sandbox: policy.trial_limits.map(|sandbox| {
                 // Each shard counts the approvals of its own customers against an equal share of the sandbox.
                 let shards =
                     u32::try_from(self.connection.shard_count().unwrap_or(1).max(1)).unwrap_or(u32::MAX);
                 Sandbox {
-                    approvals: sandbox.approvals / shards,
-                    amount: Amount::new(sandbox.amount.get() / u128::from(shards)),
+                    approvals: sandbox.approval_count_max / shards,
+                    amount: Amount::new(sandbox.total_amount_max.get() / u128::from(shards)),
                     last_day: sandbox.last_day,
                 }
             }),
@@ -293,7 +293,7 @@ fn disbursement_command(
         amount: Amount::new(amount.get()),
         terms: SpecifiedTerms {
             rate: decision.annual_rate.map(Rate::annual),
-            periods: decision.periods.and_then(|periods| u16::try_from(periods).ok()),
+            periods: decision.repayment_periods.and_then(|periods| u16::try_from(periods).ok()),
             ..SpecifiedTerms::default()
         },
         facts: OriginationData {
@@ -311,8 +311,8 @@ impl StoredDecision {
     /// Reconstructs the original request, with the same switch settings.
     pub fn original_request<'r>(&self, request: &DecisionRequest<'r>) -> DecisionRequest<'r> {
         DecisionRequest {
-            is_stopped: self.cause == "stopped",
-            is_sandbox_full: self.cause == "sandbox",
+            is_auto_decision_stopped: self.cause == "stopped",
+            is_trial_limit_reached: self.cause == "sandbox",
             ..*request
         }
     }
@@ -420,7 +420,7 @@ bands = [ { below = 5000, points = 50 }, { points = 150 } ]
         for recorded in [AgreementStatus::Created, AgreementStatus::Exists] {
             let (outcome, result, request_count) = decide(8_000);
             assert_eq!(
-                (outcome, result.recorded, request_count),
+                (outcome, result.recording_status, request_count),
                 (PolicyOutcome::Approve, Some(recorded), 1)
             );
             assert!(
@@ -429,7 +429,7 @@ bands = [ { below = 5000, points = 50 }, { points = 150 } ]
         }
         let (outcome, result, request_count) = decide(3_000);
         assert_eq!(
-            (outcome, result.recorded, request_count),
+            (outcome, result.recording_status, request_count),
             (PolicyOutcome::Refuse, Some(AgreementStatus::Created), 1)
         );
         assert_eq!(result.disbursement, None);

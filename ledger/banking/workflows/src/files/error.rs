@@ -16,19 +16,19 @@ pub enum PaymentFilesError {
     Store(#[from] FileStoreError),
     /// The file repeats payments of earlier files, and that has not been confirmed.
     #[error("{} items were paid by an earlier file", .0.count)]
-    Repeats(DuplicateReport),
+    DuplicatePayments(DuplicateReport),
     /// The registry rejected the command.
     #[error("{0}")]
     Rejected(BatchStatus),
     /// No such file was submitted.
     #[error("no such file was submitted")]
-    Unknown,
+    FileNotFound,
     /// A request to the ledger failed.
     #[error(transparent)]
     Ledger(#[from] LedgerError),
     /// Execution was interrupted. A retry resumes it.
     #[error(transparent)]
-    Stopped(#[from] RunError),
+    RunInterrupted(#[from] RunError),
     /// The report could not be written.
     #[error("cannot write the report: {0}")]
     Write(std::io::Error),
@@ -40,7 +40,7 @@ impl PaymentFilesError {
     pub fn is_permission_denied(&self) -> bool {
         matches!(
             self,
-            Self::Ledger(LedgerError::Rejected(rejected)) | Self::Stopped(RunError::Ledger(LedgerError::Rejected(rejected)))
+            Self::Ledger(LedgerError::Rejected(rejected)) | Self::RunInterrupted(RunError::Ledger(LedgerError::Rejected(rejected)))
                 if rejected.code == fen_connection::ErrorCode::PermissionDenied
         )
     }

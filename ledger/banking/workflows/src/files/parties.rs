@@ -15,7 +15,7 @@ pub struct PartyTotal {
     /// The ISO 4217 numeric code of the currency.
     pub ledger: u32,
     /// The number of items.
-    pub items: u64,
+    pub item_count: u64,
     /// Their sum in minor units. A repayment of whatever is due counts as zero.
     pub amount: u128,
 }
@@ -46,11 +46,13 @@ impl PaymentFiles<'_> {
         let (mut payers, mut payees) = (HashMap::new(), HashMap::new());
         while let Some(element) = source.next_element().map_err(FileStoreError::from)? {
             let FileElement::Item(item) = element else { continue };
-            for (totals, account) in [(&mut payers, item.debit), (&mut payees, item.credit)] {
+            for (totals, account) in
+                [(&mut payers, item.debit_account_id), (&mut payees, item.credit_account_id)]
+            {
                 if account != 0 && item.error.is_none() {
-                    let empty = PartyTotal { account, ledger: item.ledger, items: 0, amount: 0 };
+                    let empty = PartyTotal { account, ledger: item.ledger, item_count: 0, amount: 0 };
                     let total: &mut PartyTotal = totals.entry((account, item.ledger)).or_insert(empty);
-                    total.items += 1;
+                    total.item_count += 1;
                     total.amount = total.amount.saturating_add(item.specified_amount());
                 }
             }

@@ -22,9 +22,9 @@ fn collect_named_payees(source: &mut dyn ItemSource) -> Result<NamedPayees, File
         && let Some(element) = source.next_element()?
     {
         let FileElement::Item(item) = element else { continue };
-        let name = item.texts.as_ref().map_or("", |texts| texts.creditor.name.trim());
-        if item.credit != 0 && item.error.is_none() && !name.is_empty() {
-            payees.insert((AccountId::new(item.credit), name.to_owned()));
+        let name = item.payer_texts.as_ref().map_or("", |texts| texts.creditor.name.trim());
+        if item.credit_account_id != 0 && item.error.is_none() && !name.is_empty() {
+            payees.insert((AccountId::new(item.credit_account_id), name.to_owned()));
         }
     }
     Ok(payees)

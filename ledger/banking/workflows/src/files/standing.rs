@@ -25,18 +25,18 @@ impl PaymentFiles<'_> {
         let file = File::open(path).map_err(|error| FileStoreError::Io(path.to_owned(), error))?;
         let (file, schedule) = ((file, &loaded_rules.rules), (recurring, today));
         let created = standing::register_standing_instructions(
-            &self.books,
+            &self.ledger,
             &self.store,
             &mut self.remittance_store(),
             file,
             schedule,
         );
         let created = created.map_err(|error| match error {
-            RunError::File(error) => FileStoreError::Rejected(error).into(),
+            RunError::InvalidFile(error) => FileStoreError::Rejected(error).into(),
             RunError::Ledger(error) => PaymentFilesError::Ledger(error),
-            RunError::Rules(_) | RunError::Spool(_) => PaymentFilesError::Stopped(error),
+            RunError::Rules(_) | RunError::OutcomeStorage(_) => PaymentFilesError::RunInterrupted(error),
         })?;
-        if let Some(nodes) = &self.nodes {
+        if let Some(nodes) = &self.remittance_nodes {
             self.report_replication_failures(self.store.replicate_instruction_texts(&created, &**nodes));
         }
         Ok(created)
@@ -47,7 +47,7 @@ impl PaymentFiles<'_> {
     /// # Errors
     /// Returns an error if the ledger request fails.
     pub fn list_standing_instructions(&self) -> Result<Instructions, PaymentFilesError> {
-        Ok(self.books.standing_instructions(InstructionFilter::All)?)
+        Ok(self.ledger.standing_instructions(InstructionFilter::All)?)
     }
 
     /// Cancels an instruction.
@@ -60,7 +60,7 @@ impl PaymentFiles<'_> {
         cancelled_by: &str,
     ) -> Result<BatchStatus, PaymentFilesError> {
         let command = BatchOrder::Withdraw { name: name.to_owned(), by: cancelled_by.to_owned() };
-        let status = self.books.registry(&command)?.outcome.status;
+        let status = self.ledger.registry(&command)?.outcome.status;
         let is_done = matches!(status, BatchStatus::Created | BatchStatus::Exists);
         if is_done { Ok(status) } else { Err(PaymentFilesError::Rejected(status)) }
     }
@@ -74,8 +74,9 @@ impl PaymentFiles<'_> {
         &self,
         name: &str,
     ) -> Result<EraseRemittanceTextsResult, PaymentFilesError> {
-        let (missing, existed) = self.store.erase_instruction(name, self.nodes.as_ref())?;
-        Ok(EraseRemittanceTextsResult { existed, missing })
+        let (unerased_nodes, had_texts) =
+            self.store.erase_instruction(name, self.remittance_nodes.as_ref())?;
+        Ok(EraseRemittanceTextsResult { had_texts, unerased_nodes })
     }
 
     /// Registers the standing instruction files up to the business date. Returns the next date on which an
@@ -88,9 +89,9 @@ impl PaymentFiles<'_> {
         loaded_rules: &LoadedRules,
     ) -> Result<Option<Day>, PaymentFilesError> {
         let Some(today) = self.business_date()? else { return Ok(None) };
-        let rules = (&loaded_rules.rules, loaded_rules.text.as_str());
+        let rules = (&loaded_rules.rules, loaded_rules.source_text.as_str());
         Ok(standing::register_due_instruction_files(
-            &self.books,
+            &self.ledger,
             &self.store,
             &mut self.remittance_store(),
             rules,

@@ -304,7 +304,7 @@ impl AgreementCommand {
 
     /// Like [`Self::decode`], with a typed error.
     pub(crate) fn parse(body: &[u8]) -> Result<Self, DecodeError> {
-        Self::read(body).ok_or(DecodeError::AgreementCommand { bytes: body.len() })
+        Self::read(body).ok_or(DecodeError::InvalidAgreementCommand { bytes: body.len() })
     }
 
     fn read(body: &[u8]) -> Option<Self> {

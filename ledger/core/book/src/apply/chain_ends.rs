@@ -38,7 +38,7 @@ impl Book {
         previous_timestamp: Timestamp,
         prefetch: &Prefetch,
     ) -> ChainOutcome {
-        let view = PlanningView { book: self, prefetch, overlay: None };
+        let view = PlanningView { book: self, prefetch, planned_chain_changes: None };
         let timestamp = Timestamp::new(previous_timestamp.get().saturating_add(1));
         if let Some(outcome) = precheck_chain_resolution(view, event, timestamp) {
             return ChainOutcome { outcome, members: 0 };

@@ -11,7 +11,7 @@ impl Book {
     /// Returns the work lists, collection cases and portfolio figures.
     pub fn collections(&self) -> CollectionsView<'_> {
         let Self { collections, loans, microfinance, accounts, .. } = self;
-        CollectionsView { register: collections, book: AllLoans { loans, microfinance, accounts } }
+        CollectionsView { register: collections, loans: AllLoans { loans, microfinance, accounts } }
     }
 
     #[inline]

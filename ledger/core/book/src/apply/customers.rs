@@ -20,12 +20,12 @@ impl Book {
         {
             return status;
         }
-        let since = self.tail.last_transfer_timestamp();
-        let customers = &mut self.purposes.customers.by_number;
+        let since = self.journal_tail.last_transfer_timestamp();
+        let customers = &mut self.account_restrictions.customers.by_number;
         let entry = customers.entry(customer_id_of(account_id)).or_insert_with(|| Customer::new(record));
         let is_new = entry.accounts.insert(slot);
         if is_new && behaviour.tracks_customer_record_changes() {
-            entry.since.insert(slot, since);
+            entry.spending_counted_after.insert(slot, since);
         }
         let is_unchanged = !is_new && entry.record == *record;
         if behaviour.tracks_customer_record_changes() {
@@ -33,7 +33,7 @@ impl Book {
         } else {
             entry.record = record.clone();
         }
-        self.purposes.customers.update_restricted_set(account_id);
+        self.account_restrictions.customers.update_restricted_set(account_id);
         let account = self.accounts.get_mut(slot);
         account.flags = account.flags.with(AccountFlags::RESTRICTED);
         if is_unchanged { Status::Exists } else { Status::Created }
@@ -43,7 +43,7 @@ impl Book {
     /// other accounts in the customer's record. An outstanding amount could not be paid in or out after the
     /// closure.
     fn customer_closure_rejection(&self, account_id: AccountId, slot: AccountSlot) -> Option<Status> {
-        let entry = self.purposes.customers.owner_of(account_id);
+        let entry = self.account_restrictions.customers.owner_of(account_id);
         let is_under_record = entry.is_some_and(|entry| entry.accounts.contains(&slot));
         if is_under_record && entry.is_some_and(|entry| entry.record.state == CustomerState::Closed) {
             return None;

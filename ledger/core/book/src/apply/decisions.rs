@@ -57,7 +57,7 @@ impl Book {
         let day = self.business_day_number(timestamp);
         match self.validate_credit_decision(account, decision, day) {
             Ok(()) => {
-                self.decisions.insert(account, decision, (timestamp, day));
+                self.credit_decisions.insert(account, decision, (timestamp, day));
                 Status::Created
             }
             Err(rejection) => rejection,
@@ -80,20 +80,20 @@ impl Book {
         if decision.is_approval() && (limit.is_zero() || amount > limit) {
             return Err(Status::ApprovalExceedsItsLimit);
         }
-        if self.decisions.find(*id).is_some() {
-            let is_same = self.decisions.is_duplicate(account, decision);
+        if self.credit_decisions.find(*id).is_some() {
+            let is_same = self.credit_decisions.is_duplicate(account, decision);
             return Err(if is_same { Status::Exists } else { Status::ExistsWithDifferentDecision });
         }
-        if decision.shared.iter().any(|shared| self.decisions.is_withdrawn(shared.consent)) {
+        if decision.shared.iter().any(|shared| self.credit_decisions.is_withdrawn(shared.consent)) {
             return Err(Status::ConsentWithdrawn);
         }
         if !decision.shared.is_empty() && self.disallows_data_sharing(account) {
             return Err(Status::CustomerSharesNoFacts);
         }
-        if !self.decisions.has_capacity(decision) {
+        if !self.credit_decisions.has_capacity(decision) {
             return Err(Status::TooManyModels);
         }
-        if !is_within_sandbox_limits(self.decisions.model_for_decision(decision), decision, day) {
+        if !is_within_sandbox_limits(self.credit_decisions.model_for_decision(decision), decision, day) {
             return Err(Status::ExceedsSandbox);
         }
         Ok(())
@@ -102,7 +102,7 @@ impl Book {
     /// Returns whether the customer record disallows data sharing. Without a record, only the consents in the
     /// signed records apply.
     fn disallows_data_sharing(&self, account: AccountId) -> bool {
-        let customer = self.purposes.customers.owner_of(account);
+        let customer = self.account_restrictions.customers.owner_of(account);
         self.behaviour().enforces_customer_data_sharing()
             && customer.is_some_and(|entry| !entry.record.shares_facts)
     }
@@ -116,11 +116,11 @@ impl Book {
         if consent == 0 {
             return Status::IdMustNotBeZero;
         }
-        if self.decisions.is_withdrawn(consent) {
+        if self.credit_decisions.is_withdrawn(consent) {
             return Status::Exists;
         }
         let day = self.business_day_number(timestamp);
-        self.decisions.record_consent_withdrawal(account, consent, (timestamp, day));
+        self.credit_decisions.record_consent_withdrawal(account, consent, (timestamp, day));
         Status::Created
     }
 

@@ -49,7 +49,7 @@ impl Book {
             "a command's event count is within the log's limit"
         );
         self.ended_pendings.clear();
-        self.day_end_item = None;
+        self.current_day_end_task = None;
         #[cfg(feature = "fault-injection")]
         crate::fault_injection::fail_if_injected(command);
         self.expire_pending_transfers(now);
@@ -96,7 +96,7 @@ impl Book {
         self.clock = timestamp;
         self.remote_payees.clear();
         self.payment_steps.clear();
-        self.is_cross_shard = false;
+        self.is_cross_shard_command = false;
         self.has_client_posts = false;
         self.posts_to_closed_payees.clear();
         self.free_unpacked_records();
@@ -115,7 +115,7 @@ impl Book {
     fn apply_payment_file_command(&mut self, body: &[u8], timestamp: Timestamp) -> BatchReply {
         let command = BatchOrder::decode(body).expect("the log accepts only registry commands that decode");
         let version = self.behaviour();
-        let reply = self.batches.apply_with_behaviour(version, &command, timestamp);
+        let reply = self.payment_files.apply_with_behaviour(version, &command, timestamp);
         if reply.outcome.status == BatchStatus::Created {
             self.record_file_command(&command, timestamp);
         }

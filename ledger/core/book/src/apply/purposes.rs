@@ -53,20 +53,25 @@ impl Book {
         if !rule.rest_to.is_none_or(accepts_remainder) {
             return Status::RestAccountNotFound;
         }
-        if self.purposes.get(slot).is_some_and(|agreements| agreements.rule.as_ref() == Some(rule)) {
+        if self
+            .account_restrictions
+            .get(slot)
+            .is_some_and(|agreements| agreements.rule.as_ref() == Some(rule))
+        {
             return Status::Exists;
         }
         let is_expired = rule.until.is_some_and(|until| until < self.loans.today());
         if is_expired && self.behaviour().rejects_expired_spending_rules() {
             return Status::RuleContradictsItself;
         }
-        let since = if resets_spending { self.tail.last_transfer_timestamp() } else { Timestamp::ZERO };
+        let spending_counted_after =
+            if resets_spending { self.journal_tail.last_transfer_timestamp() } else { Timestamp::ZERO };
         self.update_account_restrictions(slot, |agreements| {
             let holds = core::mem::take(&mut agreements.holds);
             *agreements = AccountRestrictions {
                 rule: Some(rule.clone()),
                 holds,
-                since,
+                spending_counted_after,
                 ..AccountRestrictions::default()
             };
         });
@@ -75,7 +80,7 @@ impl Book {
 
     pub(crate) fn end_spending_rule(&mut self, account_id: AccountId) -> Status {
         let Some(slot) = self.accounts.slot_of(account_id) else { return Status::AccountNotFound };
-        if self.purposes.get(slot).is_none_or(|agreements| agreements.rule.is_none()) {
+        if self.account_restrictions.get(slot).is_none_or(|agreements| agreements.rule.is_none()) {
             return Status::RuleNotFound;
         }
         self.update_account_restrictions(slot, |agreements| {
@@ -93,7 +98,7 @@ impl Book {
         released_by: &[AccountId],
     ) -> Status {
         let Some(slot) = self.accounts.slot_of(account_id) else { return Status::AccountNotFound };
-        let existing_holds = self.purposes.get(slot).map(|agreements| &agreements.holds);
+        let existing_holds = self.account_restrictions.get(slot).map(|agreements| &agreements.holds);
         match existing_holds.and_then(|holds| holds.get(&reference)) {
             Some(held) if held.amount != amount => return Status::ExistsWithDifferentAmount,
             Some(held) if held.released_by != released_by => return Status::ExistsWithDifferentParties,
@@ -122,7 +127,8 @@ impl Book {
         by: Option<AccountId>,
     ) -> Status {
         let Some(slot) = self.accounts.slot_of(account_id) else { return Status::AccountNotFound };
-        let held = self.purposes.get(slot).and_then(|agreements| agreements.holds.get(&reference));
+        let held =
+            self.account_restrictions.get(slot).and_then(|agreements| agreements.holds.get(&reference));
         let Some(held) = held else { return Status::HoldNotFound };
         if left > held.amount {
             return Status::ExceedsHold;
@@ -157,19 +163,19 @@ impl Book {
         if self.loans.business_date.is_none_or(|today| through >= today) {
             return Status::PeriodIsNotOver;
         }
-        if self.purposes.closed_through >= Some(through) {
+        if self.account_restrictions.periods_closed_through >= Some(through) {
             return Status::Exists;
         }
-        self.purposes.closed_through = Some(through);
+        self.account_restrictions.periods_closed_through = Some(through);
         Status::Created
     }
 
     /// Reopens the accounting period, so that value dates from this day on are accepted again.
     pub(crate) fn reopen_accounting_period(&mut self, from: Day) -> Status {
-        if self.purposes.closed_through < Some(from) {
+        if self.account_restrictions.periods_closed_through < Some(from) {
             return Status::PeriodIsNotClosed;
         }
-        self.purposes.closed_through = from.plus_days(-1);
+        self.account_restrictions.periods_closed_through = from.plus_days(-1);
         Status::Created
     }
 
@@ -180,9 +186,10 @@ impl Book {
         change: impl FnOnce(&mut AccountRestrictions),
     ) {
         let has_agreements =
-            self.purposes.update_restrictions(slot, change) || self.deposits.is_dormant(slot);
+            self.account_restrictions.update_restrictions(slot, change) || self.deposits.is_dormant(slot);
         let account = self.accounts.get_mut(slot);
-        let has_agreements = has_agreements || self.purposes.customers.owner_of(account.id).is_some();
+        let has_agreements =
+            has_agreements || self.account_restrictions.customers.owner_of(account.id).is_some();
         account.flags = if has_agreements {
             account.flags.with(AccountFlags::RESTRICTED)
         } else {
@@ -192,11 +199,12 @@ impl Book {
 
     /// Counts spending and refunds against the account's rule and its customer's limits.
     pub(crate) fn count_spending(&mut self, change: &SpendingChange) {
-        if change.is_to_others {
-            self.purposes.customers.record_customer_spending_change(change);
+        if change.is_to_other_customer {
+            self.account_restrictions.customers.record_customer_spending_change(change);
         }
-        if self.purposes.get(change.slot).is_some() {
-            self.purposes.update_restrictions(change.slot, |agreements| agreements.record_spending(change));
+        if self.account_restrictions.get(change.account_slot).is_some() {
+            self.account_restrictions
+                .update_restrictions(change.account_slot, |agreements| agreements.record_spending(change));
         }
     }
 
@@ -211,9 +219,9 @@ impl Book {
         let today = self.spending_day(timestamp);
         self.count_spending(&SpendingChange {
             account: id,
-            slot: payer,
+            account_slot: payer,
             ledger,
-            is_to_others: customer_id_of(id) != customer_id_of(payee),
+            is_to_other_customer: customer_id_of(id) != customer_id_of(payee),
             today,
             paid: Some(amount.get()),
             returned: 0,
@@ -235,21 +243,27 @@ impl Book {
     ) -> usize {
         let mut count = 0_usize;
         while count < budget {
-            let Some(slot) = self.purposes.next_account_with_rule_remainder(starting_day) else { break };
-            self.day_end_item = Some(DayEndItem::Rule(slot.get()).into());
+            let Some(slot) = self.account_restrictions.next_account_with_rule_remainder(starting_day) else {
+                break;
+            };
+            self.current_day_end_task = Some(DayEndItem::Rule(slot.get()).into());
             count = count.saturating_add(1);
             let account = *self.accounts.get(slot);
             let debits = account.debits_posted.get().saturating_add(account.debits_pending.get());
             let mut remainder = account.credits_posted.get().saturating_sub(debits);
             let (mut to, mut is_deferred) = (None, false);
             if self.behaviour().defers_held_remainders() && self.accounts.serves(account.id) {
-                let held = self.purposes.get(slot).map_or(0, AccountRestrictions::total_held).min(remainder);
+                let held = self
+                    .account_restrictions
+                    .get(slot)
+                    .map_or(0, AccountRestrictions::total_held)
+                    .min(remainder);
                 is_deferred = held > 0 || !account.debits_pending.is_zero();
                 remainder = remainder.saturating_sub(held);
             }
             // The transfer is attempted only once, whatever the result, so an account that rejects it cannot
             // block day-end.
-            self.purposes.update_restrictions(slot, |agreements| {
+            self.account_restrictions.update_restrictions(slot, |agreements| {
                 let Some(rule) = &mut agreements.rule else { return };
                 if is_deferred {
                     to = rule.rest_to;
@@ -263,7 +277,9 @@ impl Book {
             };
             if self.behaviour().pays_remainders_across_shards() && self.accounts.slot_of(to).is_none() {
                 let payment = SpendingRuleRemainderPayment { from: slot, to, amount: Amount::new(remainder) };
-                self.purposes.remainders.insert(remainder_payment_id(account.id, starting_day), payment);
+                self.account_restrictions
+                    .cross_shard_remainders
+                    .insert(remainder_payment_id(account.id, starting_day), payment);
                 continue;
             }
             *timestamp = Timestamp::new(timestamp.get().saturating_add(1));

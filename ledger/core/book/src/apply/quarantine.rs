@@ -13,7 +13,7 @@ impl Book {
     /// Returns the task that a day-end is processing, or `None` between commands. The log owner calls this
     /// after a command has failed an assertion.
     pub fn day_end_task(&self) -> Option<DayEndTask> {
-        self.day_end_item
+        self.current_day_end_task
     }
 
     /// Returns the client-visible id of a task's loan, claim or account.
@@ -45,7 +45,7 @@ impl Book {
             }
             DayEndItem::Receivable(index) => self.receivables.schedule_processing_day(index, None),
             DayEndItem::Rule(slot) => {
-                self.purposes.update_restrictions(AccountSlot::new(slot), |state| {
+                self.account_restrictions.update_restrictions(AccountSlot::new(slot), |state| {
                     if let Some(rule) = &mut state.rule {
                         rule.rest_to = None;
                     }

@@ -15,14 +15,14 @@ use fen_terms::Day;
 /// The location of a loan.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum LoanLocation {
-    Scheduled(LoanSlot),
-    Takings(TakingsLoanKey),
+    InstalmentLoan(LoanSlot),
+    TakingsLoan(TakingsLoanKey),
 }
 
 /// The properties by which a list selects and orders an open loan.
 #[derive(Clone, Copy)]
 pub(super) struct OpenLoanListEntry {
-    pub(super) at: LoanLocation,
+    pub(super) location: LoanLocation,
     pub(super) id: LoanId,
     pub(super) principal: Money,
     pub(super) oldest_unpaid_due_date: Day,
@@ -43,18 +43,27 @@ impl AllLoans<'_> {
 
     /// Finds a loan that this book serves.
     pub(super) fn find(self, id: LoanId) -> Option<LoanLocation> {
-        let takings =
-            || self.microfinance.by_id.get(&id).copied().filter(|key| self.serves_takings_loan(*key));
+        let takings = || {
+            self.microfinance
+                .takings_loans_by_id
+                .get(&id)
+                .copied()
+                .filter(|key| self.serves_takings_loan(*key))
+        };
         self.loans
             .register
             .slot_of(id)
-            .map(LoanLocation::Scheduled)
-            .or_else(|| takings().map(LoanLocation::Takings))
+            .map(LoanLocation::InstalmentLoan)
+            .or_else(|| takings().map(LoanLocation::TakingsLoan))
     }
 
     /// Returns the takings loans that this book serves.
     pub(super) fn served_takings_loans(self) -> impl Iterator<Item = TakingsLoanKey> {
-        self.microfinance.by_id.values().copied().filter(move |key| self.serves_takings_loan(*key))
+        self.microfinance
+            .takings_loans_by_id
+            .values()
+            .copied()
+            .filter(move |key| self.serves_takings_loan(*key))
     }
 
     /// Visits each open loan that this book serves.
@@ -62,16 +71,16 @@ impl AllLoans<'_> {
     pub(super) fn for_each_open(self, mut visit: impl FnMut(OpenLoanListEntry)) {
         self.loans.for_each_open(|slot, id, principal, oldest_unpaid_due_date| {
             visit(OpenLoanListEntry {
-                at: LoanLocation::Scheduled(slot),
+                location: LoanLocation::InstalmentLoan(slot),
                 id,
                 principal,
                 oldest_unpaid_due_date,
             });
         });
-        for at in self.served_takings_loans().map(LoanLocation::Takings) {
-            if let Some(oldest_unpaid_due_date) = self.oldest_unpaid_due_date(at) {
-                let (id, principal) = self.id_and_principal(at);
-                visit(OpenLoanListEntry { at, id, principal, oldest_unpaid_due_date });
+        for location in self.served_takings_loans().map(LoanLocation::TakingsLoan) {
+            if let Some(oldest_unpaid_due_date) = self.oldest_unpaid_due_date(location) {
+                let (id, principal) = self.id_and_principal(location);
+                visit(OpenLoanListEntry { location, id, principal, oldest_unpaid_due_date });
             }
         }
     }
@@ -80,11 +89,11 @@ impl AllLoans<'_> {
     #[inline]
     pub(super) fn id_and_principal(self, loan: LoanLocation) -> (LoanId, Money) {
         match loan {
-            LoanLocation::Scheduled(slot) => {
+            LoanLocation::InstalmentLoan(slot) => {
                 let record = self.loans.register.record(slot);
                 (record.id, record.principal_towards_limits())
             }
-            LoanLocation::Takings(key) => {
+            LoanLocation::TakingsLoan(key) => {
                 (self.microfinance.loan(key).id, self.microfinance.loan(key).carrying_principal())
             }
         }
@@ -93,15 +102,15 @@ impl AllLoans<'_> {
     #[inline]
     pub(super) fn product_id(self, loan: LoanLocation) -> ProductId {
         match loan {
-            LoanLocation::Scheduled(slot) => self.loans.register.agreement(slot).product_id,
-            LoanLocation::Takings(key) => self.microfinance.loan(key).product_id,
+            LoanLocation::InstalmentLoan(slot) => self.loans.register.agreement(slot).product_id,
+            LoanLocation::TakingsLoan(key) => self.microfinance.loan(key).product_id,
         }
     }
 
     pub(super) fn account_slot(self, loan: LoanLocation) -> AccountSlot {
         match loan {
-            LoanLocation::Scheduled(slot) => self.loans.register.account_slot(slot),
-            LoanLocation::Takings((account, _)) => account,
+            LoanLocation::InstalmentLoan(slot) => self.loans.register.account_slot(slot),
+            LoanLocation::TakingsLoan((account, _)) => account,
         }
     }
 
@@ -109,8 +118,8 @@ impl AllLoans<'_> {
     #[inline]
     pub(super) fn oldest_unpaid_due_date(self, loan: LoanLocation) -> Option<Day> {
         match loan {
-            LoanLocation::Scheduled(slot) => self.loans.oldest_unpaid_due_date(slot),
-            LoanLocation::Takings(key) => {
+            LoanLocation::InstalmentLoan(slot) => self.loans.oldest_unpaid_due_date(slot),
+            LoanLocation::TakingsLoan(key) => {
                 let loan = takings_performance(self.microfinance.loan(key), self.loans.today());
                 loan.overdue_since.or(loan.next_due.map(|(day, _)| day))
             }
@@ -121,8 +130,8 @@ impl AllLoans<'_> {
     pub(super) fn performance(self, loan: LoanLocation) -> Option<LoanPerformance> {
         let today = self.loans.today();
         match loan {
-            LoanLocation::Scheduled(slot) => self.loans.performance(slot, (today, today), self.accounts),
-            LoanLocation::Takings(key) => Some(takings_performance(self.microfinance.loan(key), today)),
+            LoanLocation::InstalmentLoan(slot) => self.loans.performance(slot, (today, today), self.accounts),
+            LoanLocation::TakingsLoan(key) => Some(takings_performance(self.microfinance.loan(key), today)),
         }
     }
 }
@@ -146,9 +155,9 @@ pub(super) fn takings_performance(loan: &TakingsLoan, as_of: Day) -> LoanPerform
         overdue,
         next_due: loan.next_due_date_and_amount(as_of),
         is_restructured: false,
-        collected: loan.repaid_at_write_off.unwrap_or(loan.repaid),
-        paid: loan.repaid,
-        due: Money::ZERO,
-        due_later: Money::ZERO,
+        principal_interest_paid: loan.repaid_at_write_off.unwrap_or(loan.repaid),
+        total_paid: loan.repaid,
+        due_in_period: Money::ZERO,
+        due_after_period: Money::ZERO,
     }
 }

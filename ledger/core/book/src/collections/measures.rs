@@ -100,20 +100,20 @@ pub(crate) struct CollectionCaseRecord {
     principal: u64,
     collected: u64,
     drawn: u64,
-    reserved: u32,
+    padding: u32,
     /// The [`month_number`] of the figures, or zero if there are none.
-    pub(super) month: i32,
+    pub(super) reported_month: i32,
     /// The [`month_number`] of the first draw.
     vintage: i32,
     /// The day number of the last reminder, if there is one.
     pub(super) reminded_on: i32,
-    pub(super) reminders: u16,
+    pub(super) reminder_count: u16,
     /// The number of the loan's current team, which is a combination of officer and branch; zero means neither.
-    pub(super) team: u16,
+    pub(super) team_number: u16,
     /// The team at the last month-end.
-    reported_team: u16,
+    team_at_last_month_end: u16,
     /// An index in [`ROLL_RATE_STATES`].
-    state: u16,
+    roll_rate_state: u16,
 }
 
 const _: () = assert!(size_of::<CollectionCaseRecord>() == 48);
@@ -121,22 +121,22 @@ const _: () = assert!(size_of::<CollectionCaseRecord>() == 48);
 impl CollectionCaseRecord {
     /// Returns whether the loan had left the portfolio by the last month-end.
     fn has_left_portfolio(&self) -> bool {
-        self.month != 0 && self.state >= STATE_REPAID
+        self.reported_month != 0 && self.roll_rate_state >= STATE_REPAID
     }
 
     /// Returns whether month-ends can skip the loan until its next event: it has left the portfolio and has not
     /// been reassigned since. After a reassignment, its vintage totals must still move to the new team.
     pub(super) fn needs_no_month_end_reporting(&self) -> bool {
-        self.has_left_portfolio() && self.team == self.reported_team
+        self.has_left_portfolio() && self.team_number == self.team_at_last_month_end
     }
 
     fn written_off_principal(&self) -> i128 {
-        if self.state == STATE_WRITTEN_OFF { self.principal.into() } else { 0 }
+        if self.roll_rate_state == STATE_WRITTEN_OFF { self.principal.into() } else { 0 }
     }
 
     fn with_month_end_state(&self, loan: &LoanPerformance, month: &ReportingMonth) -> Self {
         let stored = |money: Money| u64::try_from(money.or_zero().get()).unwrap_or(u64::MAX);
-        let state = match (loan.portfolio_status, loan.days_past_due(month.as_of)) {
+        let roll_rate_state = match (loan.portfolio_status, loan.days_past_due(month.end_day_exclusive)) {
             (LoanPortfolioStatus::Open, 0) => 0,
             (LoanPortfolioStatus::Open, 1..=30) => 1,
             (LoanPortfolioStatus::Open, 31..=60) => STATE_OVER_30_DAYS,
@@ -149,12 +149,12 @@ impl CollectionCaseRecord {
         };
         Self {
             principal: stored(loan.principal),
-            collected: stored(loan.collected),
+            collected: stored(loan.principal_interest_paid),
             drawn: stored(loan.drawn),
-            month: month_number(month.first),
+            reported_month: month_number(month.first_day),
             vintage: loan.first_drawn_on.map_or(0, month_number),
-            reported_team: self.team,
-            state,
+            team_at_last_month_end: self.team_number,
+            roll_rate_state,
             ..*self
         }
     }
@@ -165,15 +165,15 @@ impl CollectionCaseRecord {
 pub(super) struct TakingsLoanCaseRecord {
     pub(super) case: CollectionCaseRecord,
     /// The total repaid plus the amount overdue, as of the last month-end.
-    pub(super) billed: Money,
+    pub(super) repaid_plus_overdue: Money,
 }
 
 /// The month, or the month to date, that is being totalled.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct ReportingMonth {
-    pub(super) first: Day,
+    pub(super) first_day: Day,
     /// The day after the last day that is included.
-    pub(super) as_of: Day,
+    pub(super) end_day_exclusive: Day,
     /// When the previous month ended, if it was recorded.
     pub(super) began_at: Option<Timestamp>,
 }
@@ -196,15 +196,15 @@ impl ProductTallyWriter<'_> {
 
     fn add_balance_measures(&mut self, now: &CollectionCaseRecord, is_restructured: bool) {
         let measures = [
-            (Measure::Outstanding, i32::from(now.state), true),
+            (Measure::Outstanding, i32::from(now.roll_rate_state), true),
             (Measure::Restructured, 0, is_restructured),
             (Measure::VintageOutstanding, now.vintage, true),
-            (Measure::VintageOver30, now.vintage, now.state >= STATE_OVER_30_DAYS),
-            (Measure::VintageOver90, now.vintage, now.state >= STATE_OVER_90_DAYS),
+            (Measure::VintageOver30, now.vintage, now.roll_rate_state >= STATE_OVER_30_DAYS),
+            (Measure::VintageOver90, now.vintage, now.roll_rate_state >= STATE_OVER_90_DAYS),
         ];
         for (measure, detail, applies) in measures {
             if applies {
-                self.add_to_measure(now.team, (measure, detail), 1, now.principal.into());
+                self.add_to_measure(now.team_number, (measure, detail), 1, now.principal.into());
             }
         }
     }
@@ -216,16 +216,16 @@ impl ProductTallyWriter<'_> {
         loan: &LoanPerformance,
     ) {
         let change = |now: u64, before: u64| i128::from(now).saturating_sub(before.into());
-        self.add_to_measure(now.team, (Measure::Disbursed, 0), 0, change(now.drawn, before.drawn));
+        self.add_to_measure(now.team_number, (Measure::Disbursed, 0), 0, change(now.drawn, before.drawn));
         self.add_to_measure(
-            now.team,
+            now.team_number,
             (Measure::WrittenOff, 0),
             0,
             now.written_off_principal().saturating_sub(before.written_off_principal()),
         );
-        if before.state <= STATE_REPAID || now.state <= STATE_REPAID {
+        if before.roll_rate_state <= STATE_REPAID || now.roll_rate_state <= STATE_REPAID {
             self.add_to_measure(
-                now.team,
+                now.team_number,
                 (Measure::Collected, 0),
                 0,
                 change(now.collected, before.collected),
@@ -234,11 +234,18 @@ impl ProductTallyWriter<'_> {
         // A loan that is repaid early has nothing to collect later, so its remaining instalments count now.
         let was_undrawn = before.drawn == 0;
         if was_undrawn || !before.has_left_portfolio() || !now.has_left_portfolio() {
-            self.add_to_measure(now.team, (Measure::Due, 0), 0, (loan.due + loan.due_later).get());
+            self.add_to_measure(
+                now.team_number,
+                (Measure::Due, 0),
+                0,
+                (loan.due_in_period + loan.due_after_period).get(),
+            );
         }
-        if before.month != 0 && !before.has_left_portfolio() {
-            let detail = i32::from(before.state).saturating_mul(16).saturating_add(now.state.into());
-            self.add_to_measure(now.team, (Measure::Roll, detail), 1, before.principal.into());
+        if before.reported_month != 0 && !before.has_left_portfolio() {
+            let detail = i32::from(before.roll_rate_state)
+                .saturating_mul(16)
+                .saturating_add(now.roll_rate_state.into());
+            self.add_to_measure(now.team_number, (Measure::Roll, detail), 1, before.principal.into());
         }
     }
 
@@ -246,7 +253,7 @@ impl ProductTallyWriter<'_> {
     /// to the new team.
     fn replace_vintage_contribution(&mut self, before: &CollectionCaseRecord, now: &CollectionCaseRecord) {
         let share = |record: &CollectionCaseRecord| {
-            (record.reported_team, record.vintage, record.drawn, record.written_off_principal())
+            (record.team_at_last_month_end, record.vintage, record.drawn, record.written_off_principal())
         };
         if share(before) == share(now) {
             return;
@@ -278,9 +285,9 @@ impl ReportingMonth {
         {
             return None;
         }
-        let loan = loans.performance(slot, (self.first, self.as_of), book.accounts)?;
-        let has_baseline = before.month != 0
-            || loan.first_drawn_on.is_none_or(|day| day >= self.first)
+        let loan = loans.performance(slot, (self.first_day, self.end_day_exclusive), book.accounts)?;
+        let has_baseline = before.reported_month != 0
+            || loan.first_drawn_on.is_none_or(|day| day >= self.first_day)
             || self.began_at.is_some_and(|began_at| loans.first_command_timestamp(slot) > began_at);
         let contribution = ProductTallyWriter { tallies, product: loans.register.agreement(slot).product_id };
         Some(self.tally_loan_performance(contribution, &loan, before, has_baseline))
@@ -295,16 +302,16 @@ impl ReportingMonth {
         before: &TakingsLoanCaseRecord,
         tallies: &mut MonthlyLoanTotals,
     ) -> TakingsLoanCaseRecord {
-        let mut performance = takings_performance(loan, self.as_of);
-        let mut billed = performance.collected + performance.overdue;
+        let mut performance = takings_performance(loan, self.end_day_exclusive);
+        let mut repaid_plus_overdue = performance.principal_interest_paid + performance.overdue;
         if performance.portfolio_status == LoanPortfolioStatus::WrittenOff {
-            billed = billed.max(before.billed);
+            repaid_plus_overdue = repaid_plus_overdue.max(before.repaid_plus_overdue);
         }
-        performance.due = billed - before.billed;
+        performance.due_in_period = repaid_plus_overdue - before.repaid_plus_overdue;
         let contribution = ProductTallyWriter { tallies, product: loan.product_id };
         TakingsLoanCaseRecord {
             case: self.tally_loan_performance(contribution, &performance, &before.case, true),
-            billed,
+            repaid_plus_overdue,
         }
     }
 

@@ -24,7 +24,7 @@ impl MonthEndPass {
         slot: LoanSlot,
         record: &CollectionCaseRecord,
     ) -> Option<CollectionCaseRecord> {
-        if record.month == month_number(self.month.first)
+        if record.reported_month == month_number(self.month.first_day)
             || book.loans.last_command_timestamp(slot) > self.ended_at
         {
             return None;
@@ -34,21 +34,21 @@ impl MonthEndPass {
 
     /// Returns the last day of the month.
     pub(super) fn month_end(&self) -> Day {
-        self.month.as_of.plus_days(-1).unwrap_or(self.month.as_of)
+        self.month.end_day_exclusive.plus_days(-1).unwrap_or(self.month.end_day_exclusive)
     }
 }
 
 impl CollectionCaseRegister {
     /// Returns the day after the month-end that is being recorded, if there is one.
     pub(crate) fn pending_month_end_as_of(&self) -> Option<Day> {
-        self.pass.as_ref().map(|pass| pass.month.as_of)
+        self.month_end_in_progress.as_ref().map(|pass| pass.month.end_day_exclusive)
     }
 
     /// Includes a loan in the month-end that is being recorded, if any. Must precede every change to a
     /// scheduled loan or its case.
     #[inline]
     pub(crate) fn record_month_end_if_pending(&mut self, book: AllLoans<'_>, loan_id: LoanId) {
-        if self.pass.is_some()
+        if self.month_end_in_progress.is_some()
             && let Some(slot) = book.loans.register.slot_of(loan_id)
         {
             self.record_loan_month_end(book, slot);
@@ -56,12 +56,13 @@ impl CollectionCaseRegister {
     }
 
     fn record_loan_month_end(&mut self, book: AllLoans<'_>, slot: LoanSlot) {
-        let before = self.case_record(LoanLocation::Scheduled(slot));
-        let Some(now) = self.pass.as_mut().and_then(|pass| pass.add_loan_to_totals(book, slot, &before))
+        let before = self.case_record(LoanLocation::InstalmentLoan(slot));
+        let Some(now) =
+            self.month_end_in_progress.as_mut().and_then(|pass| pass.add_loan_to_totals(book, slot, &before))
         else {
             return;
         };
-        self.store_case_record(LoanLocation::Scheduled(slot), now);
+        self.store_case_record(LoanLocation::InstalmentLoan(slot), now);
         self.drop_closed_loan_promises(book.loans.register.record(slot).id, &now);
     }
 
@@ -84,20 +85,23 @@ impl CollectionCaseRegister {
         budget: &mut usize,
     ) -> bool {
         let loans = book.loans;
-        if self.next_month.is_none() && (!loans.is_empty() || book.microfinance.has_takings_loans()) {
-            self.next_month = month_start(loans.today()).plus_months(1);
+        if self.next_month_start.is_none() && (!loans.is_empty() || book.microfinance.has_takings_loans()) {
+            self.next_month_start = month_start(loans.today()).plus_months(1);
         }
         self.resolve_due_promises(book, day);
         loop {
             if !self.continue_month_end_pass(book, budget) {
                 return false;
             }
-            let Some(as_of) = self.next_month.filter(|next| *next <= day) else { return true };
-            let first = as_of.plus_months(-1).unwrap_or(Day::MIN);
-            let month = ReportingMonth { first, as_of, began_at: self.last_ended_at };
+            let Some(end_day_exclusive) = self.next_month_start.filter(|next| *next <= day) else {
+                return true;
+            };
+            let first_day = end_day_exclusive.plus_months(-1).unwrap_or(Day::MIN);
+            let month = ReportingMonth { first_day, end_day_exclusive, began_at: self.last_month_ended_at };
             let tallies = self.tally_takings_loans(book, &month);
-            self.pass = Some(MonthEndPass { month, ended_at: now, next_slot: 0, tallies });
-            (self.next_month, self.last_ended_at) = (as_of.plus_months(1), Some(now));
+            self.month_end_in_progress =
+                Some(MonthEndPass { month, ended_at: now, next_loan_slot: 0, tallies });
+            (self.next_month_start, self.last_month_ended_at) = (end_day_exclusive.plus_months(1), Some(now));
         }
     }
 
@@ -105,7 +109,8 @@ impl CollectionCaseRegister {
     fn tally_takings_loans(&mut self, book: AllLoans<'_>, month: &ReportingMonth) -> MonthlyLoanTotals {
         let mut tallies = MonthlyLoanTotals::new();
         for key in book.served_takings_loans() {
-            let (loan, record) = (book.microfinance.loan(key), self.takings.entry(key).or_default());
+            let (loan, record) =
+                (book.microfinance.loan(key), self.takings_loan_cases.entry(key).or_default());
             *record = month.tally_takings_loans(loan, record, &mut tallies);
             let now = record.case;
             self.drop_closed_loan_promises(loan.id, &now);
@@ -116,31 +121,32 @@ impl CollectionCaseRegister {
     /// Continues the month-end that is being recorded, if any. Returns `false` if the budget ran out first.
     pub(crate) fn continue_month_end_pass(&mut self, book: AllLoans<'_>, budget: &mut usize) -> bool {
         let register = &book.loans.register;
-        while let Some(pass) = &self.pass
-            && let Some(slot) = self.next_loan_for_month_end(book.loans, pass.next_slot, pass.month.began_at)
-            && let Some(pass) = &mut self.pass
+        while let Some(pass) = &self.month_end_in_progress
+            && let Some(slot) =
+                self.next_loan_for_month_end(book.loans, pass.next_loan_slot, pass.month.began_at)
+            && let Some(pass) = &mut self.month_end_in_progress
         {
-            pass.next_slot = slot;
+            pass.next_loan_slot = slot;
             let Some(remaining) = budget.checked_sub(1) else { return false };
-            (*budget, pass.next_slot) = (remaining, slot.saturating_add(1));
+            (*budget, pass.next_loan_slot) = (remaining, slot.saturating_add(1));
             if !register.has_moved_to_other_shard(slot) {
                 self.record_loan_month_end(book, slot);
             }
         }
-        let Some(pass) = self.pass.take() else { return true };
+        let Some(pass) = self.month_end_in_progress.take() else { return true };
         let month_end = pass.month_end().number();
-        for ((product, team, measure, detail), tally) in pass.tallies {
+        for ((product, team_number, measure, measure_bucket), tally) in pass.tallies {
             if tally != LoanTally::default() {
-                let (LoanTally { loans, amount }, measure, reserved) = (tally, measure.number(), [0; 12]);
-                self.totals.push(MonthEndTotalRecord {
+                let (LoanTally { loans, amount }, measure, padding) = (tally, measure.number(), [0; 12]);
+                self.month_end_totals.push(MonthEndTotalRecord {
                     product,
                     amount,
-                    loans,
+                    loan_count: loans,
                     month_end,
-                    detail,
-                    team,
+                    measure_bucket,
+                    team_number,
                     measure,
-                    reserved,
+                    padding,
                 });
             }
         }
@@ -158,7 +164,7 @@ impl CollectionCaseRegister {
             let loan = book.performance(found);
             let promise = self.promises.get_mut(&loan_id).and_then(|promises| promises.last_mut());
             if let (Some(promise), Some(loan)) = (promise, loan) {
-                promise.update_amount_paid(loan.paid);
+                promise.update_amount_paid(loan.total_paid);
                 let is_kept =
                     promise.paid >= promise.amount || loan.portfolio_status == LoanPortfolioStatus::Repaid;
                 promise.state = if is_kept { PromiseState::Kept } else { PromiseState::Broken };

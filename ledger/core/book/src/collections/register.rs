@@ -61,13 +61,13 @@ pub struct PromiseToPay {
     /// The state.
     pub state: PromiseState,
     /// Everything that the borrower had paid before the promise.
-    pub(super) paid_before: Money,
+    pub(super) total_paid_before_promise: Money,
 }
 
 impl PromiseToPay {
     /// Updates the amount paid, from everything that the borrower has paid on the loan.
     pub(super) fn update_amount_paid(&mut self, paid_in_total: Money) {
-        self.paid = (paid_in_total - self.paid_before).or_zero();
+        self.paid = (paid_in_total - self.total_paid_before_promise).or_zero();
     }
 }
 
@@ -77,13 +77,13 @@ impl PromiseToPay {
 pub(super) struct MonthEndTotalRecord {
     pub(super) product: u128,
     pub(super) amount: i128,
-    pub(super) loans: i64,
+    pub(super) loan_count: i64,
     /// The day number of the month's last day.
     pub(super) month_end: i32,
-    pub(super) detail: i32,
-    pub(super) team: u16,
+    pub(super) measure_bucket: i32,
+    pub(super) team_number: u16,
     pub(super) measure: u16,
-    pub(super) reserved: [u8; 12],
+    pub(super) padding: [u8; 12],
 }
 
 type CollectionCaseTable = TieredTable<CollectionCaseRecord, { per_page::<CollectionCaseRecord>() }>;
@@ -96,7 +96,7 @@ pub(super) struct MonthEndPass {
     /// When the month ended. Later events belong to the next month.
     pub(super) ended_at: Timestamp,
     /// The first loan that the pass has not reached.
-    pub(super) next_slot: LoanSlot,
+    pub(super) next_loan_slot: LoanSlot,
     pub(super) tallies: MonthlyLoanTotals,
 }
 
@@ -106,11 +106,11 @@ pub struct CollectionCaseRegister {
     /// The case records, by loan slot. The table may be shorter than the loan register.
     pub(super) records: CollectionCaseTable,
     /// The case records of takings loans, by location.
-    pub(super) takings: BTreeMap<TakingsLoanKey, TakingsLoanCaseRecord>,
+    pub(super) takings_loan_cases: BTreeMap<TakingsLoanKey, TakingsLoanCaseRecord>,
     /// The totals of the recorded months, oldest first.
-    pub(super) totals: MonthEndTotalTable,
+    pub(super) month_end_totals: MonthEndTotalTable,
     /// The number of totals that were inherited in a shard split. The parent reports them.
-    pub(super) inherited_totals: usize,
+    pub(super) inherited_total_count: usize,
     /// The combinations of officer and branch. A team's number is its index plus one.
     teams: Vec<(String, String)>,
     team_numbers: BTreeMap<(String, String), u16>,
@@ -119,18 +119,18 @@ pub struct CollectionCaseRegister {
     /// The open promises by due date. Derived from `promises`.
     pub(super) open_promises: BTreeSet<(Day, LoanId)>,
     /// The day after the next month-end to record.
-    pub(super) next_month: Option<Day>,
+    pub(super) next_month_start: Option<Day>,
     /// When the last recorded month ended.
-    pub(super) last_ended_at: Option<Timestamp>,
-    pub(super) pass: Option<MonthEndPass>,
+    pub(super) last_month_ended_at: Option<Timestamp>,
+    pub(super) month_end_in_progress: Option<MonthEndPass>,
 }
 
 /// The pages of a checkpoint that hold [`CollectionCaseRegister`].
 #[derive(Default)]
 pub(crate) struct CollectionTables {
-    bytes: Vec<u8>,
+    encoded_register: Vec<u8>,
     records: CollectionCaseTable,
-    totals: MonthEndTotalTable,
+    month_end_totals: MonthEndTotalTable,
 }
 
 impl CollectionTables {
@@ -145,9 +145,9 @@ impl CollectionTables {
     /// Restores a page of one of the other two tables.
     pub(crate) fn restore_page(&mut self, table: Table, bytes: &[u8]) {
         if table == Table::MonthEndTotals {
-            self.totals.restore_page(bytes);
+            self.month_end_totals.restore_page(bytes);
         } else {
-            self.bytes.extend_from_slice(bytes);
+            self.encoded_register.extend_from_slice(bytes);
         }
     }
 }
@@ -157,25 +157,25 @@ impl CollectionCaseRegister {
     #[inline]
     pub(super) fn case_record(&self, loan: LoanLocation) -> CollectionCaseRecord {
         match loan {
-            LoanLocation::Scheduled(slot) if to_usize(slot) < self.records.len() => {
+            LoanLocation::InstalmentLoan(slot) if to_usize(slot) < self.records.len() => {
                 self.records.read(to_usize(slot))
             }
-            LoanLocation::Scheduled(_) => CollectionCaseRecord::default(),
-            LoanLocation::Takings(key) => {
-                self.takings.get(&key).map(|record| record.case).unwrap_or_default()
+            LoanLocation::InstalmentLoan(_) => CollectionCaseRecord::default(),
+            LoanLocation::TakingsLoan(key) => {
+                self.takings_loan_cases.get(&key).map(|record| record.case).unwrap_or_default()
             }
         }
     }
 
     pub(super) fn store_case_record(&mut self, loan: LoanLocation, record: CollectionCaseRecord) {
         match loan {
-            LoanLocation::Scheduled(slot) => {
+            LoanLocation::InstalmentLoan(slot) => {
                 while self.records.len() <= to_usize(slot) {
                     self.records.push(CollectionCaseRecord::default());
                 }
                 *self.records.get_mut(to_usize(slot)) = record;
             }
-            LoanLocation::Takings(key) => self.takings.entry(key).or_default().case = record,
+            LoanLocation::TakingsLoan(key) => self.takings_loan_cases.entry(key).or_default().case = record,
         }
     }
 
@@ -218,7 +218,7 @@ impl CollectionCaseRegister {
         let (mut record, today) = (self.case_record(loan), book.loans.today());
         match &order.act {
             CollectionAction::Assign { officer, branch } => {
-                let current = self.officer_and_branch(record.team);
+                let current = self.officer_and_branch(record.team_number);
                 let team = (officer.as_deref().unwrap_or(current.0), branch.as_deref().unwrap_or(current.1));
                 if !is_valid_label(team.0) || !is_valid_label(team.1) {
                     return Status::OfficerOrBranchIsInvalid;
@@ -228,20 +228,20 @@ impl CollectionCaseRegister {
                 }
                 let team = (team.0.to_owned(), team.1.to_owned());
                 let Some(number) = self.intern_team(team) else { return Status::TooManyOfficers };
-                record.team = number;
+                record.team_number = number;
             }
             CollectionAction::Promise { id, amount, due_on } => {
                 return self.record_promise_to_pay(book, loan, (*id, *amount, *due_on));
             }
             CollectionAction::Remind => {
-                if record.reminders > 0 && record.reminded_on == today.number() {
+                if record.reminder_count > 0 && record.reminded_on == today.number() {
                     return Status::Exists;
                 }
                 if book.oldest_unpaid_due_date(loan).is_none() {
                     return Status::LoanHasNothingToCollect;
                 }
                 record.reminded_on = today.number();
-                record.reminders = record.reminders.saturating_add(1);
+                record.reminder_count = record.reminder_count.saturating_add(1);
             }
         }
         self.store_case_record(loan, record);
@@ -273,7 +273,7 @@ impl CollectionCaseRegister {
         let Some(loan) = loan else { return Status::LoanHasNothingToCollect };
         let promises = self.promises.entry(loan_id).or_default();
         if let Some(open) = promises.last_mut().filter(|last| last.state == PromiseState::Open) {
-            open.update_amount_paid(loan.paid);
+            open.update_amount_paid(loan.total_paid);
             open.state = if open.paid >= open.amount { PromiseState::Kept } else { PromiseState::Replaced };
             self.open_promises.remove(&(open.due_on, loan_id));
         }
@@ -288,7 +288,7 @@ impl CollectionCaseRegister {
             amount,
             paid,
             state,
-            paid_before: loan.paid,
+            total_paid_before_promise: loan.total_paid,
         });
         self.open_promises.insert((due_on, loan_id));
         Status::Created
@@ -297,12 +297,13 @@ impl CollectionCaseRegister {
     /// Drops the promises of the scheduled loans that moved to another shard in a split. The recorded monthly
     /// totals cannot be divided, so they stay with the parent shard.
     pub(crate) fn drop_promises_of_moved_loans(&mut self, book: AllLoans<'_>, is_parent: bool) {
-        let is_kept = |id: &LoanId| book.loans.holds(*id) || book.microfinance.by_id.contains_key(id);
+        let is_kept =
+            |id: &LoanId| book.loans.holds(*id) || book.microfinance.takings_loans_by_id.contains_key(id);
         self.promises.retain(|loan_id, _| is_kept(loan_id));
         self.open_promises.retain(|(_, loan_id)| is_kept(loan_id));
         if !is_parent {
-            self.inherited_totals = self.totals.len();
-            if let Some(pass) = &mut self.pass {
+            self.inherited_total_count = self.month_end_totals.len();
+            if let Some(pass) = &mut self.month_end_in_progress {
                 pass.tallies.clear();
             }
         }
@@ -310,39 +311,41 @@ impl CollectionCaseRegister {
 
     pub(crate) fn freeze(&mut self) {
         self.records.freeze();
-        self.totals.freeze();
+        self.month_end_totals.freeze();
     }
 
     pub(crate) fn has_frozen(&self) -> bool {
-        self.records.has_frozen_pages() || self.totals.has_frozen()
+        self.records.has_frozen_pages() || self.month_end_totals.has_frozen()
     }
 
     pub(crate) fn take_frozen(&mut self, pages_max: usize, pages: &mut Vec<TablePage>) {
         let to_page = |table| move |copy: PageCopy| TablePage { table, page: copy.page, bytes: copy.bytes };
         self.records.take_frozen_pages(Table::CollectionCases, pages_max, pages);
         let remaining = pages_max.saturating_sub(pages.len());
-        pages.extend(self.totals.take_frozen(remaining).into_iter().map(to_page(Table::MonthEndTotals)));
+        pages.extend(
+            self.month_end_totals.take_frozen(remaining).into_iter().map(to_page(Table::MonthEndTotals)),
+        );
     }
 
     /// Passes the complete state to a callback as bytes. Equal books produce equal bytes on every replica.
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
         sink(&self.to_bytes());
         self.records.visit_content_bytes(first_hashed_page(Behaviour::NEWEST), sink);
-        self.totals.values().for_each(|total| sink(total.as_bytes()));
+        self.month_end_totals.values().for_each(|total| sink(total.as_bytes()));
     }
 
     /// Encodes everything except the paged tables.
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
         if self.records.is_empty()
-            && self.takings.is_empty()
+            && self.takings_loan_cases.is_empty()
             && self.promises.is_empty()
-            && self.next_month.is_none()
+            && self.next_month_start.is_none()
         {
             return Vec::new();
         }
         let mut writer = FieldWriter::default();
         writer.u8(FORMAT_VERSION);
-        for count in [self.records.len(), self.totals.len(), self.inherited_totals] {
+        for count in [self.records.len(), self.month_end_totals.len(), self.inherited_total_count] {
             writer.u64(u64::try_from(count).unwrap_or(u64::MAX));
         }
         writer.list(&self.teams, |writer, (officer, branch)| {
@@ -353,27 +356,27 @@ impl CollectionCaseRegister {
             writer.u128(*loan_id);
             writer.list(promises, write_promise);
         });
-        writer.map(&self.takings, write_takings_case_record);
-        writer.optional(self.next_month, FieldWriter::day);
-        writer.optional(self.last_ended_at.map(Timestamp::get), FieldWriter::u64);
-        writer.optional(self.pass.as_ref(), write_month_end_pass);
+        writer.map(&self.takings_loan_cases, write_takings_case_record);
+        writer.optional(self.next_month_start, FieldWriter::day);
+        writer.optional(self.last_month_ended_at.map(Timestamp::get), FieldWriter::u64);
+        writer.optional(self.month_end_in_progress.as_ref(), write_month_end_pass);
         writer.bytes
     }
 
     /// Rebuilds the state from a checkpoint.
     pub(crate) fn restore(tables: CollectionTables) -> Result<Self, RestoreError> {
-        Self::read(tables).ok_or(RestoreError::Collections)
+        Self::read(tables).ok_or(RestoreError::CorruptCollections)
     }
 
     fn read(tables: CollectionTables) -> Option<Self> {
-        let CollectionTables { bytes, mut records, mut totals } = tables;
-        let mut reader = FieldReader::new(&bytes);
+        let CollectionTables { encoded_register, mut records, mut month_end_totals } = tables;
+        let mut reader = FieldReader::new(&encoded_register);
         if reader.has_only_zeros() {
-            return (records.restore_len(0) && totals.restore_len(0)).then(Self::default);
+            return (records.restore_len(0) && month_end_totals.restore_len(0)).then(Self::default);
         }
         reader.u8().filter(|format| *format == FORMAT_VERSION)?;
         let mut count = || usize::try_from(reader.u64()?).ok();
-        let (record_count, total_count, inherited_totals) = (count()?, count()?, count()?);
+        let (record_count, total_count, inherited_total_count) = (count()?, count()?, count()?);
         let teams = reader.list(usize::from(u16::MAX), |reader| {
             Some((reader.read_collection_label()?, reader.read_collection_label()?))
         })?;
@@ -384,25 +387,26 @@ impl CollectionCaseRegister {
             Some((open.due_on, *loan_id))
         });
         let open_promises = open_promises.collect();
-        let takings = reader.map(read_takings_case_record)?;
-        let next_month = reader.optional(FieldReader::day)?;
-        let last_ended_at = reader.optional(FieldReader::u64)?.map(Timestamp::new);
-        let pass = reader.optional(read_month_end_pass)?;
-        let is_complete =
-            reader.has_only_zeros() && records.restore_len(record_count) && totals.restore_len(total_count);
+        let takings_loan_cases = reader.map(read_takings_case_record)?;
+        let next_month_start = reader.optional(FieldReader::day)?;
+        let last_month_ended_at = reader.optional(FieldReader::u64)?.map(Timestamp::new);
+        let month_end_in_progress = reader.optional(read_month_end_pass)?;
+        let is_complete = reader.has_only_zeros()
+            && records.restore_len(record_count)
+            && month_end_totals.restore_len(total_count);
         let team_numbers = teams.iter().cloned().zip(1..=u16::MAX).collect();
         is_complete.then_some(Self {
             records,
-            takings,
-            totals,
-            inherited_totals,
+            takings_loan_cases,
+            month_end_totals,
+            inherited_total_count,
             teams,
             team_numbers,
             promises,
             open_promises,
-            next_month,
-            last_ended_at,
-            pass,
+            next_month_start,
+            last_month_ended_at,
+            month_end_in_progress,
         })
     }
 }
@@ -411,7 +415,7 @@ fn write_promise(writer: &mut FieldWriter, promise: &PromiseToPay) {
     writer.u128(promise.id);
     writer.day(promise.made_on);
     writer.day(promise.due_on);
-    for money in [promise.amount, promise.paid, promise.paid_before] {
+    for money in [promise.amount, promise.paid, promise.total_paid_before_promise] {
         writer.u128(money.get().cast_unsigned());
     }
     writer.u8(promise.state.number());
@@ -420,9 +424,9 @@ fn write_promise(writer: &mut FieldWriter, promise: &PromiseToPay) {
 fn read_promise(reader: &mut FieldReader<'_>) -> Option<PromiseToPay> {
     let (id, made_on, due_on) = (reader.u128()?, reader.day()?, reader.day()?);
     let mut money = || reader.u128().map(|bits| Money::new(bits.cast_signed()));
-    let (amount, paid, paid_before) = (money()?, money()?, money()?);
+    let (amount, paid, total_paid_before_promise) = (money()?, money()?, money()?);
     let state = PromiseState::from_number(reader.u8()?)?;
-    Some(PromiseToPay { id, made_on, due_on, amount, paid, state, paid_before })
+    Some(PromiseToPay { id, made_on, due_on, amount, paid, state, total_paid_before_promise })
 }
 
 fn write_takings_case_record(
@@ -432,7 +436,7 @@ fn write_takings_case_record(
     writer.u32(account.get());
     writer.u32(u32::try_from(*index).unwrap_or(u32::MAX));
     writer.list(record.case.as_bytes(), |writer, byte| writer.u8(*byte));
-    writer.u128(record.billed.get().cast_unsigned());
+    writer.u128(record.repaid_plus_overdue.get().cast_unsigned());
 }
 
 fn read_takings_case_record(reader: &mut FieldReader<'_>) -> Option<(TakingsLoanKey, TakingsLoanCaseRecord)> {
@@ -441,15 +445,15 @@ fn read_takings_case_record(reader: &mut FieldReader<'_>) -> Option<(TakingsLoan
         &reader.list(size_of::<CollectionCaseRecord>(), FieldReader::u8)?,
     )
     .ok()?;
-    Some((key, TakingsLoanCaseRecord { case, billed: Money::new(reader.u128()?.cast_signed()) }))
+    Some((key, TakingsLoanCaseRecord { case, repaid_plus_overdue: Money::new(reader.u128()?.cast_signed()) }))
 }
 
 fn write_month_end_pass(writer: &mut FieldWriter, pass: &MonthEndPass) {
-    writer.day(pass.month.first);
-    writer.day(pass.month.as_of);
+    writer.day(pass.month.first_day);
+    writer.day(pass.month.end_day_exclusive);
     writer.optional(pass.month.began_at.map(Timestamp::get), FieldWriter::u64);
     writer.u64(pass.ended_at.get());
-    writer.u32(pass.next_slot);
+    writer.u32(pass.next_loan_slot);
     writer.map(&pass.tallies, |writer, ((product, team, measure, detail), tally)| {
         writer.u128(*product);
         writer.u16(*team);
@@ -461,13 +465,16 @@ fn write_month_end_pass(writer: &mut FieldWriter, pass: &MonthEndPass) {
 }
 
 fn read_month_end_pass(reader: &mut FieldReader<'_>) -> Option<MonthEndPass> {
-    let (first, as_of) = (reader.day()?, reader.day()?);
-    let month =
-        ReportingMonth { first, as_of, began_at: reader.optional(FieldReader::u64)?.map(Timestamp::new) };
-    let (ended_at, next_slot) = (Timestamp::new(reader.u64()?), reader.u32()?);
+    let (first_day, end_day_exclusive) = (reader.day()?, reader.day()?);
+    let month = ReportingMonth {
+        first_day,
+        end_day_exclusive,
+        began_at: reader.optional(FieldReader::u64)?.map(Timestamp::new),
+    };
+    let (ended_at, next_loan_slot) = (Timestamp::new(reader.u64()?), reader.u32()?);
     let tallies = reader.map(|reader| {
         let key = (reader.u128()?, reader.u16()?, Measure::from_number(reader.u16()?)?, reader.i32()?);
         Some((key, LoanTally { loans: reader.u64()?.cast_signed(), amount: reader.u128()?.cast_signed() }))
     })?;
-    Some(MonthEndPass { month, ended_at, next_slot, tallies })
+    Some(MonthEndPass { month, ended_at, next_loan_slot, tallies })
 }

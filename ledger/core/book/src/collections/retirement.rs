@@ -21,8 +21,8 @@ impl CollectionCaseRegister {
     /// Returns the time up to which month-ends have recorded all changes. No unfinished or future month-end needs a
     /// loan that has left the portfolio and has not changed since then.
     pub(crate) fn month_ends_recorded_through(&self) -> Timestamp {
-        let began_at = self.pass.as_ref().and_then(|pass| pass.month.began_at);
-        began_at.or(self.last_ended_at).unwrap_or(Timestamp::MAX)
+        let began_at = self.month_end_in_progress.as_ref().and_then(|pass| pass.month.began_at);
+        began_at.or(self.last_month_ended_at).unwrap_or(Timestamp::MAX)
     }
 
     /// Returns the first loan from a slot on that was in the portfolio at the last month-end, or has changed since
@@ -42,7 +42,7 @@ impl CollectionCaseRegister {
             let slot = LoanSlot::try_from(index).ok().filter(|_| index < records.len())?;
             let has_changed =
                 |began_at| records.is_resident(index) && loans.last_command_timestamp(slot) > began_at;
-            if !self.case_record(LoanLocation::Scheduled(slot)).needs_no_month_end_reporting()
+            if !self.case_record(LoanLocation::InstalmentLoan(slot)).needs_no_month_end_reporting()
                 || began_at.is_some_and(has_changed)
             {
                 return Some(slot);
@@ -65,7 +65,7 @@ impl CollectionCaseRegister {
     /// Evicts the case records of retired loans in the next resident page. Returns the page after it.
     pub(crate) fn retire_cases(&mut self, loans: &Loans, from: usize) -> Option<usize> {
         let records = &loans.register.records;
-        let page = self.records.next_resident_page(from, records.indexed)?;
+        let page = self.records.next_resident_page(from, records.indexed_slot_count)?;
         let slots = self.records.select_cold_slots(page, &|slot, case| {
             case.needs_no_month_end_reporting() && !records.is_resident(slot)
         });

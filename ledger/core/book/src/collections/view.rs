@@ -82,25 +82,25 @@ impl GroupBy {
 /// A position in a list, which is sorted by ascending cursor. It is the same on every shard.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct ListCursor {
-    rank: i64,
+    sort_key: i64,
     loan_id: LoanId,
 }
 
 impl ListCursor {
     /// Returns a loan's position in a list by earliest date.
     pub fn by_date(day: Day, loan_id: LoanId) -> Self {
-        Self { rank: day.number().into(), loan_id }
+        Self { sort_key: day.number().into(), loan_id }
     }
 
     /// Returns a loan's position in a list by largest amount.
     pub fn by_amount(amount: i128, loan_id: LoanId) -> Self {
-        Self { rank: i64::try_from(amount).unwrap_or(i64::MAX).saturating_neg(), loan_id }
+        Self { sort_key: i64::try_from(amount).unwrap_or(i64::MAX).saturating_neg(), loan_id }
     }
 }
 
 impl fmt::Display for ListCursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "c{}.{}", self.rank, self.loan_id)
+        write!(f, "c{}.{}", self.sort_key, self.loan_id)
     }
 }
 
@@ -115,8 +115,8 @@ impl FromStr for ListCursor {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let parts = text.strip_prefix('c').and_then(|rest| rest.split_once('.'));
-        let cursor =
-            parts.and_then(|(rank, id)| Some(Self { rank: rank.parse().ok()?, loan_id: id.parse().ok()? }));
+        let cursor = parts
+            .and_then(|(rank, id)| Some(Self { sort_key: rank.parse().ok()?, loan_id: id.parse().ok()? }));
         cursor.ok_or(ParseCursorError)
     }
 }
@@ -125,11 +125,11 @@ impl FromStr for ListCursor {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct OverdueLoanSelection {
     /// The minimum days past due. A loan that is not past due is never included.
-    pub days_min: u32,
+    pub days_past_due_min: u32,
     /// The maximum days past due.
-    pub days_max: u32,
+    pub days_past_due_max: u32,
     /// The minimum outstanding principal, in minor units.
-    pub amount_min: u64,
+    pub principal_min: u64,
     /// The order.
     pub sort: WorkListSortOrder,
 }
@@ -162,7 +162,7 @@ pub struct LoanCollectionCase {
     /// The date of the last reminder.
     pub reminded_on: Option<Day>,
     /// The number of reminders.
-    pub reminders: u32,
+    pub reminder_count: u32,
     /// The most recent promises to pay, oldest first.
     pub promises: Vec<PromiseToPay>,
 }
@@ -190,7 +190,7 @@ pub struct CollectionsReportTotal {
     /// The measure that the amounts are totals of.
     pub measure: Measure,
     /// The bucket, transition or vintage; see [`Measure`].
-    pub detail: i32,
+    pub measure_bucket: i32,
     /// The total.
     pub tally: LoanTally,
 }
@@ -199,14 +199,14 @@ pub struct CollectionsReportTotal {
 #[derive(Clone, Copy)]
 pub struct CollectionsView<'a> {
     pub(crate) register: &'a CollectionCaseRegister,
-    pub(crate) book: AllLoans<'a>,
+    pub(crate) loans: AllLoans<'a>,
 }
 
 /// A [`LoanFilter`] that is prepared for a scan.
 struct ScanFilter<'a> {
     product_ids: Option<&'a [ProductId]>,
     /// Whether each team is selected, unless all are.
-    teams: Option<Vec<bool>>,
+    is_team_selected: Option<Vec<bool>>,
 }
 
 impl ScanFilter<'_> {
@@ -215,7 +215,7 @@ impl ScanFilter<'_> {
     }
 
     fn matches_team(&self, team: u16) -> bool {
-        self.teams.as_ref().is_none_or(|teams| teams.get(usize::from(team)) == Some(&true))
+        self.is_team_selected.as_ref().is_none_or(|teams| teams.get(usize::from(team)) == Some(&true))
     }
 }
 
@@ -234,35 +234,37 @@ impl<'a> CollectionsView<'a> {
         let has_team_filter = filter.officer.is_some() || filter.branch.is_some();
         ScanFilter {
             product_ids: filter.product_ids.as_deref(),
-            teams: has_team_filter.then(|| self.register.team_numbers().map(is_selected).collect()),
+            is_team_selected: has_team_filter
+                .then(|| self.register.team_numbers().map(is_selected).collect()),
         }
     }
 
     #[inline]
     fn is_selected(self, selection: &ScanFilter<'_>, loan: LoanLocation) -> bool {
-        (selection.product_ids.is_none() || selection.matches_product(self.book.product_id(loan)))
-            && (selection.teams.is_none() || selection.matches_team(self.register.case_record(loan).team))
+        (selection.product_ids.is_none() || selection.matches_product(self.loans.product_id(loan)))
+            && (selection.is_team_selected.is_none()
+                || selection.matches_team(self.register.case_record(loan).team_number))
     }
 
     /// Returns the case of a loan, if the loan exists.
     pub fn case(self, loan_id: LoanId) -> Option<LoanCollectionCase> {
-        self.collection_case_at(self.book.find(loan_id)?)
+        self.collection_case_at(self.loans.find(loan_id)?)
     }
 
     fn collection_case_at(self, found: LoanLocation) -> Option<LoanCollectionCase> {
-        let (today, (loan_id, _)) = (self.book.loans.today(), self.book.id_and_principal(found));
-        let (loan, record) = (self.book.performance(found)?, self.register.case_record(found));
-        let (officer, branch) = self.register.officer_and_branch(record.team);
-        let product_id = self.book.product_id(found);
+        let (today, (loan_id, _)) = (self.loans.loans.today(), self.loans.id_and_principal(found));
+        let (loan, record) = (self.loans.performance(found)?, self.register.case_record(found));
+        let (officer, branch) = self.register.officer_and_branch(record.team_number);
+        let product_id = self.loans.product_id(found);
         let mut promises = self.register.promises.get(&loan_id).cloned().unwrap_or_default();
         if let Some(open) = promises.last_mut().filter(|last| last.state == PromiseState::Open) {
-            open.update_amount_paid(loan.paid);
+            open.update_amount_paid(loan.total_paid);
         }
         Some(LoanCollectionCase {
             loan_id,
-            account_id: self.book.accounts.get(self.book.account_slot(found)).id,
+            account_id: self.loans.accounts.get(self.loans.account_slot(found)).id,
             product_id,
-            ledger: self.book.loans.product(product_id)?.ledger,
+            ledger: self.loans.loans.product(product_id)?.ledger,
             officer: officer.to_owned(),
             branch: branch.to_owned(),
             overdue_since: loan.overdue_since,
@@ -274,8 +276,8 @@ impl<'a> CollectionsView<'a> {
                 Money::ZERO
             },
             next_due: loan.next_due,
-            reminded_on: Day::from_number(record.reminded_on).filter(|_| record.reminders > 0),
-            reminders: record.reminders.into(),
+            reminded_on: Day::from_number(record.reminded_on).filter(|_| record.reminder_count > 0),
+            reminder_count: record.reminder_count.into(),
             promises,
         })
     }
@@ -287,12 +289,12 @@ impl<'a> CollectionsView<'a> {
         overdue: OverdueLoanSelection,
         (after, limit): (Option<ListCursor>, usize),
     ) -> CasePage {
-        let today = self.book.loans.today();
-        let days = i64::from(overdue.days_min.max(1))..=i64::from(overdue.days_max);
+        let today = self.loans.loans.today();
+        let days = i64::from(overdue.days_past_due_min.max(1))..=i64::from(overdue.days_past_due_max);
         self.select_case_page(filter, (after, limit), |loan| {
             let OpenLoanListEntry { id, principal, oldest_unpaid_due_date: since, .. } = loan;
             let is_listed = days.contains(&i64::from(since.days_until(today)))
-                && principal.get() >= i128::from(overdue.amount_min);
+                && principal.get() >= i128::from(overdue.principal_min);
             is_listed.then(|| match overdue.sort {
                 WorkListSortOrder::DaysPastDue => ListCursor::by_date(since, id),
                 WorkListSortOrder::Amount => ListCursor::by_amount(principal.get(), id),
@@ -308,13 +310,14 @@ impl<'a> CollectionsView<'a> {
         days: u32,
         (after, limit): (Option<ListCursor>, usize),
     ) -> CasePage {
-        let today = self.book.loans.today();
+        let today = self.loans.loans.today();
         let last = today.plus_days(days.into()).unwrap_or(Day::MAX);
         self.select_case_page(filter, (after, limit), |loan| {
             let mut due_on = loan.oldest_unpaid_due_date;
             // A takings loan's sales may already have covered its next minimum.
-            if due_on < today || matches!(loan.at, LoanLocation::Takings(_)) {
-                due_on = self.book.performance(loan.at)?.next_due.filter(|(_, due)| due.is_positive())?.0;
+            if due_on < today || matches!(loan.location, LoanLocation::TakingsLoan(_)) {
+                due_on =
+                    self.loans.performance(loan.location)?.next_due.filter(|(_, due)| due.is_positive())?.0;
             }
             (due_on <= last).then(|| ListCursor::by_date(due_on, loan.id))
         })
@@ -331,8 +334,8 @@ impl<'a> CollectionsView<'a> {
         // Whenever there are more than two pages of candidates, keep the best page. The first cursor that was
         // dropped becomes the bound that later candidates must precede.
         let (mut candidates, mut bound) = (Vec::<(ListCursor, LoanLocation)>::new(), None::<ListCursor>);
-        self.book.for_each_open(|open| {
-            let loan = open.at;
+        self.loans.for_each_open(|open| {
+            let loan = open.location;
             let Some(cursor) = self.is_selected(&selection, loan).then(|| position(open)).flatten() else {
                 return;
             };
@@ -368,24 +371,25 @@ impl<'a> CollectionsView<'a> {
     ) -> Vec<CollectionsReportTotal> {
         let selection = self.prepare_scan_filter(filter);
         let mut sums: BTreeMap<(LedgerCode, String, Day, Measure, i32), LoanTally> = BTreeMap::new();
-        let mut add =
-            |month_end: Day, (product, team, measure, detail): (ProductId, u16, Measure, i32), tally| {
-                let is_selected = selection.matches_product(product) && selection.matches_team(team);
-                let Some(terms) = self.book.loans.product(product).filter(|_| is_selected) else { return };
-                let group = match by {
-                    GroupBy::Total => String::new(),
-                    GroupBy::Product => product.to_string(),
-                    GroupBy::Officer => self.register.officer_and_branch(team).0.to_owned(),
-                    GroupBy::Branch => self.register.officer_and_branch(team).1.to_owned(),
-                };
-                sums.entry((terms.ledger, group, month_end, measure, detail)).or_default().add(tally);
+        let mut add = |month_end: Day,
+                       (product, team, measure, measure_bucket): (ProductId, u16, Measure, i32),
+                       tally| {
+            let is_selected = selection.matches_product(product) && selection.matches_team(team);
+            let Some(terms) = self.loans.loans.product(product).filter(|_| is_selected) else { return };
+            let group = match by {
+                GroupBy::Total => String::new(),
+                GroupBy::Product => product.to_string(),
+                GroupBy::Officer => self.register.officer_and_branch(team).0.to_owned(),
+                GroupBy::Branch => self.register.officer_and_branch(team).1.to_owned(),
             };
+            sums.entry((terms.ledger, group, month_end, measure, measure_bucket)).or_default().add(tally);
+        };
         let is_wanted = |day: &Day| (first..=last).contains(day);
-        for total in self.register.totals.values().skip(self.register.inherited_totals) {
+        for total in self.register.month_end_totals.values().skip(self.register.inherited_total_count) {
             let month_end = Day::from_number(total.month_end).filter(is_wanted);
             if let (Some(month_end), Some(measure)) = (month_end, Measure::from_number(total.measure)) {
-                let tally = LoanTally { loans: total.loans, amount: total.amount };
-                add(month_end, (total.product, total.team, measure, total.detail), tally);
+                let tally = LoanTally { loans: total.loan_count, amount: total.amount };
+                add(month_end, (total.product, total.team_number, measure, total.measure_bucket), tally);
             }
         }
         let (closing, current) = self.unstored_monthly_totals(&selection, with_current);
@@ -399,12 +403,12 @@ impl<'a> CollectionsView<'a> {
             add(Day::MAX, key, tally);
         }
         let sums = sums.into_iter().filter(|(_, tally)| *tally != LoanTally::default());
-        sums.map(|((ledger, group, day, measure, detail), tally)| CollectionsReportTotal {
+        sums.map(|((ledger, group, day, measure, measure_bucket), tally)| CollectionsReportTotal {
             ledger,
             group,
             month_end: Some(day).filter(|day| *day != Day::MAX),
             measure,
-            detail,
+            measure_bucket,
             tally,
         })
         .collect()
@@ -417,13 +421,15 @@ impl<'a> CollectionsView<'a> {
         selection: &ScanFilter<'_>,
         with_current: bool,
     ) -> (Option<(Day, MonthlyLoanTotals)>, MonthlyLoanTotals) {
-        let (book, today, mut current) = (self.book, self.book.loans.today(), MonthlyLoanTotals::new());
-        let (mut pass, mut measured) = (self.register.pass.clone(), BTreeMap::new());
+        let (book, today, mut current) = (self.loans, self.loans.loans.today(), MonthlyLoanTotals::new());
+        let (mut pass, mut measured) = (self.register.month_end_in_progress.clone(), BTreeMap::new());
         if let Some(pass) = &mut pass {
-            let (slots, first) =
-                (self.register.loan_slots_for_month_end(book.loans, pass.month.began_at), pass.next_slot);
+            let (slots, first) = (
+                self.register.loan_slots_for_month_end(book.loans, pass.month.began_at),
+                pass.next_loan_slot,
+            );
             for slot in slots.filter(|slot| *slot >= first) {
-                let loan = LoanLocation::Scheduled(slot);
+                let loan = LoanLocation::InstalmentLoan(slot);
                 if self.is_selected(selection, loan) {
                     measured.extend(
                         pass.add_loan_to_totals(book, slot, &self.register.case_record(loan))
@@ -432,20 +438,25 @@ impl<'a> CollectionsView<'a> {
                 }
             }
         }
-        let month =
-            ReportingMonth { first: month_start(today), as_of: today, began_at: self.register.last_ended_at };
-        let scheduled =
-            self.register.loan_slots_for_month_end(book.loans, month.began_at).map(LoanLocation::Scheduled);
-        let loans = scheduled.chain(book.served_takings_loans().map(LoanLocation::Takings));
+        let month = ReportingMonth {
+            first_day: month_start(today),
+            end_day_exclusive: today,
+            began_at: self.register.last_month_ended_at,
+        };
+        let scheduled = self
+            .register
+            .loan_slots_for_month_end(book.loans, month.began_at)
+            .map(LoanLocation::InstalmentLoan);
+        let loans = scheduled.chain(book.served_takings_loans().map(LoanLocation::TakingsLoan));
         for loan in loans.take_while(|_| with_current).filter(|loan| self.is_selected(selection, *loan)) {
             match loan {
-                LoanLocation::Scheduled(slot) => {
+                LoanLocation::InstalmentLoan(slot) => {
                     let before =
                         measured.get(&slot).copied().unwrap_or_else(|| self.register.case_record(loan));
                     month.add_scheduled_loan_to_totals(book, slot, &before, &mut current);
                 }
-                LoanLocation::Takings(key) => {
-                    let before = self.register.takings.get(&key).copied().unwrap_or_default();
+                LoanLocation::TakingsLoan(key) => {
+                    let before = self.register.takings_loan_cases.get(&key).copied().unwrap_or_default();
                     month.tally_takings_loans(book.microfinance.loan(key), &before, &mut current);
                 }
             }

@@ -22,20 +22,20 @@ pub(crate) use transfers::{InternalTransferBatch, TransferBatch, TransferWithRec
 #[derive(Clone, Copy)]
 pub(crate) struct BatchTimestamps {
     first: u64,
-    per_event: u64,
+    timestamps_per_event: u64,
     pub(crate) last: Timestamp,
 }
 
 impl BatchTimestamps {
-    fn ending_at(count: usize, per_event: u64, last: Timestamp) -> Self {
-        let total = u64::try_from(count).unwrap_or(u64::MAX).saturating_mul(per_event);
-        Self { first: last.get().saturating_sub(total).saturating_add(1), per_event, last }
+    fn ending_at(count: usize, timestamps_per_event: u64, last: Timestamp) -> Self {
+        let total = u64::try_from(count).unwrap_or(u64::MAX).saturating_mul(timestamps_per_event);
+        Self { first: last.get().saturating_sub(total).saturating_add(1), timestamps_per_event, last }
     }
 
     /// Returns the first timestamp of event `index`.
     #[inline]
     pub(crate) fn for_event(self, index: usize) -> Timestamp {
-        let before = u64::try_from(index).unwrap_or(u64::MAX).saturating_mul(self.per_event);
+        let before = u64::try_from(index).unwrap_or(u64::MAX).saturating_mul(self.timestamps_per_event);
         Timestamp::new(self.first.saturating_add(before))
     }
 }
@@ -46,7 +46,7 @@ pub(crate) struct EventPosition {
     pub(crate) index: usize,
     pub(crate) timestamps: BatchTimestamps,
     /// The timestamp of the first member of the event's chain; zero if the event is first or not in a chain.
-    pub(crate) chain: Timestamp,
+    pub(crate) chain_start_timestamp: Timestamp,
 }
 
 impl EventPosition {
@@ -109,14 +109,18 @@ pub(crate) fn run<B: BatchProcessor>(
             run_linked_chain::<B>(
                 book,
                 events,
-                EventPosition { index, timestamps, chain: Timestamp::ZERO },
+                EventPosition { index, timestamps, chain_start_timestamp: Timestamp::ZERO },
                 prefetch,
                 &mut results,
             );
             continue;
         }
-        let view = PlanningView { book, prefetch, overlay: None };
-        let planned = B::plan(view, events, EventPosition { index, timestamps, chain: Timestamp::ZERO });
+        let view = PlanningView { book, prefetch, planned_chain_changes: None };
+        let planned = B::plan(
+            view,
+            events,
+            EventPosition { index, timestamps, chain_start_timestamp: Timestamp::ZERO },
+        );
         results.push(match planned {
             Ok(plan) => B::post(book, &plan),
             Err(rejected) => {
@@ -131,20 +135,20 @@ pub(crate) fn run<B: BatchProcessor>(
 /// The extent of the chain that starts at an event, and whether it is unterminated.
 struct LinkedChainExtent {
     end: usize,
-    is_open: bool,
+    is_unterminated: bool,
 }
 
 impl LinkedChainExtent {
     fn starting_at<B: BatchProcessor>(events: &[B::Event], start: usize) -> Self {
         let linked = events[start..].iter().take_while(|event| B::is_linked(event)).count();
         let end = start.saturating_add(linked);
-        let is_open = end == events.len();
-        Self { end: if is_open { end } else { end.saturating_add(1) }, is_open }
+        let is_unterminated = end == events.len();
+        Self { end: if is_unterminated { end } else { end.saturating_add(1) }, is_unterminated }
     }
 
     /// Returns whether this event is linked but has no successor.
     fn is_unterminated(&self, index: usize) -> bool {
-        self.is_open && index.saturating_add(1) == self.end
+        self.is_unterminated && index.saturating_add(1) == self.end
     }
 }
 
@@ -159,7 +163,7 @@ fn run_linked_chain<B: BatchProcessor>(
     match plan_linked_chain::<B>(book, events, start, &chain, prefetch) {
         Ok(plans) => results.extend(plans.iter().map(|plan| B::post(book, plan))),
         Err(failure) => {
-            B::record_rejection(book, &events[failure.index], failure.rejected.status);
+            B::record_rejection(book, &events[failure.failed_event_index], failure.rejection.status);
             let outcomes =
                 (start.index..chain.end).map(|index| failure.chain_member_outcome::<B>(index, start, &chain));
             results.extend(outcomes.map(B::rejected));
@@ -169,9 +173,9 @@ fn run_linked_chain<B: BatchProcessor>(
 
 /// The member that failed a chain, and the timestamps planned for the members before it.
 struct ChainFailure<S> {
-    index: usize,
-    rejected: Outcome<S>,
-    planned: Vec<Timestamp>,
+    failed_event_index: usize,
+    rejection: Outcome<S>,
+    planned_timestamps: Vec<Timestamp>,
 }
 
 impl<S: Copy> ChainFailure<S> {
@@ -183,14 +187,14 @@ impl<S: Copy> ChainFailure<S> {
         start: EventPosition,
         chain: &LinkedChainExtent,
     ) -> Outcome<S> {
-        if index == self.index {
-            return self.rejected;
+        if index == self.failed_event_index {
+            return self.rejection;
         }
         let timestamp = start.timestamps.for_event(index);
         if chain.is_unterminated(index) {
             return reject(B::LINKED_EVENT_CHAIN_OPEN, timestamp);
         }
-        let planned = self.planned.get(index.saturating_sub(start.index));
+        let planned = self.planned_timestamps.get(index.saturating_sub(start.index));
         reject(B::LINKED_EVENT_FAILED, *planned.unwrap_or(&timestamp))
     }
 }
@@ -203,8 +207,8 @@ pub(crate) fn plan_as_one_chain<B: BatchProcessor>(
     prefetch: &Prefetch,
 ) -> Option<Vec<B::Plan>> {
     let timestamps = BatchTimestamps::ending_at(events.len(), B::TIMESTAMPS_PER_EVENT, last);
-    let start = EventPosition { index: 0, timestamps, chain: Timestamp::ZERO };
-    let chain = LinkedChainExtent { end: events.len(), is_open: false };
+    let start = EventPosition { index: 0, timestamps, chain_start_timestamp: Timestamp::ZERO };
+    let chain = LinkedChainExtent { end: events.len(), is_unterminated: false };
     plan_linked_chain::<B>(book, events, start, &chain, prefetch).ok()
 }
 
@@ -221,22 +225,22 @@ fn plan_linked_chain<B: BatchProcessor>(
     let mut plans: Vec<B::Plan> = Vec::with_capacity(chain.end.saturating_sub(start.index));
     for index in start.index..chain.end {
         let chain_timestamp = plans.first().map_or(Timestamp::ZERO, B::timestamp);
-        let view = PlanningView { book, prefetch, overlay: Some(&overlay) };
+        let view = PlanningView { book, prefetch, planned_chain_changes: Some(&overlay) };
         let planned = if chain.is_unterminated(index) {
             Err(reject(B::LINKED_EVENT_CHAIN_OPEN, start.timestamps.for_event(index)))
         } else {
-            B::plan(view, events, EventPosition { index, chain: chain_timestamp, ..start })
+            B::plan(view, events, EventPosition { index, chain_start_timestamp: chain_timestamp, ..start })
         };
         match planned {
             Ok(plan) => {
                 B::preview(&mut overlay, book, &plan);
                 plans.push(plan);
             }
-            Err(rejected) => {
+            Err(rejection) => {
                 return Err(ChainFailure {
-                    index,
-                    rejected,
-                    planned: plans.iter().map(B::timestamp).collect(),
+                    failed_event_index: index,
+                    rejection,
+                    planned_timestamps: plans.iter().map(B::timestamp).collect(),
                 });
             }
         }

@@ -105,13 +105,17 @@ fn plan_opening_balance(
     timestamp: Timestamp,
 ) -> Result<AccountOpeningPlan, Outcome<OpeningStatus>> {
     let transfer = event.opening_balance_transfer(&account.account);
-    let mut overlay = view.overlay.cloned().unwrap_or_default();
+    let mut overlay = view.planned_chain_changes.cloned().unwrap_or_default();
     overlay.add_planned_account(view.book, &account);
-    let view = PlanningView { overlay: Some(&overlay), ..view };
-    let (timestamp_after, chain, originator) =
+    let view = PlanningView { planned_chain_changes: Some(&overlay), ..view };
+    let (timestamp_after, chain_start_timestamp, originator) =
         (opening_transfer_timestamp(timestamp), Timestamp::ZERO, Originator::Client);
-    let request =
-        TransferRequest { transfer: &transfer, timestamp: timestamp_after, chain, initiator: originator };
+    let request = TransferRequest {
+        transfer: &transfer,
+        timestamp: timestamp_after,
+        chain_start_timestamp,
+        initiator: originator,
+    };
     match view.plan_transfer_in_command(request, (&[], 0)) {
         Ok(plan) => Ok(AccountOpeningPlan { transfer: Some(plan), account }),
         Err(rejection) => {

@@ -37,7 +37,12 @@ fn plan_batch_transfer(
         return Err(reject(status, timestamp));
     }
     view.plan_transfer_in_command(
-        TransferRequest { transfer, timestamp, chain: position.chain, initiator: originator },
+        TransferRequest {
+            transfer,
+            timestamp,
+            chain_start_timestamp: position.chain_start_timestamp,
+            initiator: originator,
+        },
         (events, position.index),
     )
 }
@@ -85,7 +90,7 @@ impl BatchProcessor for TransferBatch {
     fn record_rejection(book: &mut Book, event: &Transfer, status: Status) {
         // If this transfer pays the remaining balance of an expired spending rule, it is attempted only once,
         // whatever the outcome.
-        book.purposes.remainders.remove(&event.id);
+        book.account_restrictions.cross_shard_remainders.remove(&event.id);
         if debits_clearing_account(event) && status.is_checked_after_id() {
             book.mark_leg_id_rejected(event.id, status);
         } else if status.burns_id() {

@@ -61,7 +61,7 @@ impl ModelLoanTotals {
     fn add_loan(&mut self, loan: &LoanOutcome) {
         self.loans = self.loans.saturating_add(1);
         self.drawn += loan.drawn;
-        if let Some(bad) = loan.defaulted {
+        if let Some(bad) = loan.defaulted_principal {
             self.bad_loans = self.bad_loans.saturating_add(1);
             self.bad += bad;
         }
@@ -102,7 +102,7 @@ impl Decisions {
             return models;
         }
         for loan in loans.loan_outcomes(accounts) {
-            let Some(record) = self.find(loan.decision) else { continue };
+            let Some(record) = self.find(loan.decision_id) else { continue };
             let Some(model) = models.get_mut(record.model_index()) else { continue };
             model.bands.entry(model.scale.band(record.score())).or_default().add_loan(&loan);
             if loan.is_first_time_borrower {

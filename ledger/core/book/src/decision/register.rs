@@ -36,21 +36,21 @@ const PAGES_INDEXED_PER_STEP: usize = 16;
 pub struct DecisionRecord {
     id: u128,
     account: u128,
-    features: Hash,
-    hash: Hash,
+    features_hash: Hash,
+    decision_hash: Hash,
     timestamp: u64,
     score: i64,
     /// The business date, or the date of the timestamp if there is no business date yet.
     day: i32,
     /// The indices of the model and the policy among those registered in the book.
-    model: u32,
-    policy: u32,
+    model_index: u32,
+    policy_index: u32,
     /// The number of a [`DecisionOutcome`], or [`CONSENT_WITHDRAWN_OUTCOME`].
     outcome: u8,
     cause: u8,
     /// Non-zero if the customer has moved to another shard.
     has_moved_to_other_shard: u8,
-    reserved: u8,
+    padding: u8,
 }
 
 const _: () = assert!(size_of::<DecisionRecord>() == 128);
@@ -62,8 +62,8 @@ pub(crate) struct RegisteredModel {
     pub(crate) ledger: LedgerCode,
     pub(crate) scale: ScoreScale,
     /// The number and total amount of all its approvals to date.
-    pub(crate) approvals: u64,
-    pub(crate) approved: u128,
+    pub(crate) approval_count: u64,
+    pub(crate) approved_amount: u128,
 }
 
 /// A decision as returned by a lookup.
@@ -104,8 +104,8 @@ pub struct Decisions {
     policies: Vec<Hash>,
     model_indices: BTreeMap<(Hash, LedgerCode), u32>,
     policy_indices: BTreeMap<Hash, u32>,
-    by_case: BTreeMap<u128, u32>,
-    by_consent: BTreeMap<u128, u32>,
+    by_decision_id: BTreeMap<u128, u32>,
+    withdrawals_by_consent_id: BTreeMap<u128, u32>,
 }
 
 fn to_usize(number: u32) -> usize {
@@ -135,7 +135,7 @@ impl DecisionRecord {
     }
 
     pub(crate) fn model_index(&self) -> usize {
-        to_usize(self.model)
+        to_usize(self.model_index)
     }
 }
 
@@ -153,9 +153,9 @@ impl Decisions {
             cause,
             score: record.score(),
             model: self.models.get(record.model_index())?.hash,
-            policy: *self.policies.get(to_usize(record.policy))?,
-            features: record.features,
-            hash: record.hash,
+            policy: *self.policies.get(to_usize(record.policy_index))?,
+            features: record.features_hash,
+            hash: record.decision_hash,
         })
     }
 
@@ -173,7 +173,7 @@ impl Decisions {
 
     /// Returns whether a consent was withdrawn.
     pub fn is_withdrawn(&self, consent: u128) -> bool {
-        self.by_consent.contains_key(&consent)
+        self.withdrawals_by_consent_id.contains_key(&consent)
     }
 
     /// Returns the id of the decision or withdrawn consent at a position in order of recording.
@@ -182,15 +182,15 @@ impl Decisions {
     }
 
     pub(crate) fn find(&self, id: u128) -> Option<Cow<'_, DecisionRecord>> {
-        let stored = || usize::try_from(*self.records.ids[0].find_slots(id).last()?).ok();
-        let position = self.by_case.get(&id).map(|position| to_usize(*position)).or_else(stored)?;
+        let stored = || usize::try_from(*self.records.stored_id_indexes[0].find_slots(id).last()?).ok();
+        let position = self.by_decision_id.get(&id).map(|position| to_usize(*position)).or_else(stored)?;
         Some(self.records.get(position))
     }
 
     /// Moves the ids of a batch of old decisions from memory to the stored index. Returns `false` if no full page
     /// of decisions is old enough.
     pub(crate) fn move_old_ids_to_stored_index(&mut self, horizon: Day) -> bool {
-        let (records, first) = (&self.records, self.records.indexed);
+        let (records, first) = (&self.records, self.records.indexed_slot_count);
         let end_of = |pages: usize| first.saturating_add(pages.saturating_mul(per_page::<DecisionRecord>()));
         let is_old = |end: &usize| {
             *end <= records.len() && records.read(end.saturating_sub(1)).day <= horizon.number()
@@ -202,18 +202,18 @@ impl Decisions {
         for position in first..end {
             let record = self.records.read(position);
             if record.outcome != CONSENT_WITHDRAWN_OUTCOME {
-                self.by_case.remove(&record.id);
+                self.by_decision_id.remove(&record.id);
                 batch.push((record.id, u64::from(to_u32(position))));
             }
         }
-        self.records.ids[0].insert(batch);
-        self.records.indexed = end;
+        self.records.stored_id_indexes[0].insert(batch);
+        self.records.indexed_slot_count = end;
         true
     }
 
     /// Retires the decisions in the next resident page whose ids are stored. Returns the page after it.
     pub(crate) fn retire_page(&mut self, from: usize) -> Option<usize> {
-        let page = self.records.next_resident_page(from, self.records.indexed)?;
+        let page = self.records.next_resident_page(from, self.records.indexed_slot_count)?;
         let positions =
             self.records.select_cold_slots(page, &|_, record| record.outcome != CONSENT_WITHDRAWN_OUTCOME);
         self.records.evict(&positions);
@@ -222,8 +222,9 @@ impl Decisions {
 
     /// Returns whether an identical decision was already recorded for the application.
     pub(crate) fn is_duplicate(&self, account: AccountId, decision: &CreditDecision) -> bool {
-        self.find(decision.id)
-            .is_some_and(|existing| existing.hash == decision.hash && existing.account == account.get())
+        self.find(decision.id).is_some_and(|existing| {
+            existing.decision_hash == decision.hash && existing.account == account.get()
+        })
     }
 
     pub(crate) fn models(&self) -> &[RegisteredModel] {
@@ -249,45 +250,45 @@ impl Decisions {
         decision: &CreditDecision,
         (timestamp, day): (Timestamp, i32),
     ) {
-        let policy = self.policy_indices.get(&decision.policy).copied().unwrap_or_else(|| {
+        let policy_index = self.policy_indices.get(&decision.policy).copied().unwrap_or_else(|| {
             let position = to_u32(self.policies.len());
             self.policies.push(decision.policy);
             self.policy_indices.insert(decision.policy, position);
             position
         });
         let model_key = (decision.model, decision.ledger);
-        let model = self.model_indices.get(&model_key).copied().unwrap_or_else(|| {
+        let model_index = self.model_indices.get(&model_key).copied().unwrap_or_else(|| {
             let position = to_u32(self.models.len());
             let (hash, ledger) = model_key;
             self.models.push(RegisteredModel {
                 hash,
                 ledger,
                 scale: decision.scale,
-                approvals: 0,
-                approved: 0,
+                approval_count: 0,
+                approved_amount: 0,
             });
             self.model_indices.insert(model_key, position);
             position
         });
         if decision.is_approval() {
-            let registered = &mut self.models[to_usize(model)];
-            registered.approvals = registered.approvals.saturating_add(1);
-            registered.approved = registered.approved.saturating_add(decision.approved().get());
+            let registered = &mut self.models[to_usize(model_index)];
+            registered.approval_count = registered.approval_count.saturating_add(1);
+            registered.approved_amount = registered.approved_amount.saturating_add(decision.approved().get());
         }
         let position = self.records.push(DecisionRecord {
             id: decision.id,
             account: account.get(),
-            features: decision.features,
-            hash: decision.hash,
+            features_hash: decision.features,
+            decision_hash: decision.hash,
             timestamp: timestamp.get(),
             score: decision.score.get(),
             day,
-            model,
-            policy,
+            model_index,
+            policy_index,
             outcome: decision.outcome.number(),
             cause: decision.cause.number(),
             has_moved_to_other_shard: 0,
-            reserved: 0,
+            padding: 0,
         });
         self.add_record_to_index(to_u32(position));
     }
@@ -315,9 +316,9 @@ impl Decisions {
     fn add_record_to_index(&mut self, position: u32) {
         let record = self.records.read(to_usize(position));
         if record.outcome == CONSENT_WITHDRAWN_OUTCOME {
-            self.by_consent.insert(record.id, position);
-        } else if to_usize(position) >= self.records.indexed {
-            self.by_case.insert(record.id, position);
+            self.withdrawals_by_consent_id.insert(record.id, position);
+        } else if to_usize(position) >= self.records.indexed_slot_count {
+            self.by_decision_id.insert(record.id, position);
         }
     }
 
@@ -352,8 +353,8 @@ impl Decisions {
             writer.write_hash(&model.hash);
             writer.u32(model.ledger.get());
             writer.write_score_scale(model.scale);
-            writer.u64(model.approvals);
-            writer.u128(model.approved);
+            writer.u64(model.approval_count);
+            writer.u128(model.approved_amount);
         }
         writer.u32(to_u32(self.policies.len()));
         self.policies.iter().for_each(|policy| writer.write_hash(policy));
@@ -365,7 +366,7 @@ impl Decisions {
     /// # Errors
     /// Returns an error message if the bytes and the table are inconsistent.
     pub(crate) fn restore(bytes: &[u8], records: DecisionTable) -> Result<Self, RestoreError> {
-        Self::read(bytes, records).ok_or(RestoreError::Decisions)
+        Self::read(bytes, records).ok_or(RestoreError::CorruptDecisions)
     }
 
     fn read(bytes: &[u8], records: DecisionTable) -> Option<Self> {
@@ -378,8 +379,14 @@ impl Decisions {
             for position in 0..reader.u32()? {
                 let (hash, ledger) = (reader.read_hash()?, LedgerCode::new(reader.u32()?));
                 let scale = reader.read_score_scale()?;
-                let (approvals, approved) = (reader.u64()?, reader.u128()?);
-                decisions.models.push(RegisteredModel { hash, ledger, scale, approvals, approved });
+                let (approval_count, approved_amount) = (reader.u64()?, reader.u128()?);
+                decisions.models.push(RegisteredModel {
+                    hash,
+                    ledger,
+                    scale,
+                    approval_count,
+                    approved_amount,
+                });
                 decisions.model_indices.insert((hash, ledger), position);
             }
             for position in 0..reader.u32()? {
@@ -391,7 +398,7 @@ impl Decisions {
         let is_valid = |record: &DecisionRecord| {
             record.outcome == CONSENT_WITHDRAWN_OUTCOME
                 || (record.model_index() < decisions.models.len()
-                    && to_usize(record.policy) < decisions.policies.len()
+                    && to_usize(record.policy_index) < decisions.policies.len()
                     && record.outcome().is_some())
         };
         if !reader.has_only_zeros()
@@ -430,7 +437,7 @@ pub(crate) fn is_within_sandbox_limits(
 ) -> bool {
     let Some(sandbox) = decision.sandbox.filter(|_| decision.is_approval()) else { return true };
     let (approvals, approved) =
-        registered.map_or((0, 0), |registered| (registered.approvals, registered.approved));
+        registered.map_or((0, 0), |registered| (registered.approval_count, registered.approved_amount));
     let amount: Amount = decision.approved();
     approvals < u64::from(sandbox.approvals)
         && approved.checked_add(amount.get()).is_some_and(|sum| sum <= sandbox.amount.get())

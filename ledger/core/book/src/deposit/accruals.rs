@@ -30,10 +30,10 @@ const STANDARD_RATES_KEY: i32 = i32::MIN;
 #[derive(Default)]
 pub(crate) struct AccrualGroup {
     /// The total balance of the group's deposits, by rate tier.
-    pub(crate) shares: BalancesByTier,
-    pub(crate) earned: Accrued,
+    pub(crate) balances_by_tier: BalancesByTier,
+    pub(crate) accrued_interest: Accrued,
     /// Every deposit that has been in the group, if the group ends with the introductory period.
-    pub(crate) members: Vec<u32>,
+    pub(crate) deposit_indices: Vec<u32>,
 }
 
 /// Aggregated interest accruals. See the module documentation.
@@ -41,15 +41,15 @@ pub(crate) struct AccrualGroup {
 pub(crate) struct DepositAccruals {
     pub(crate) groups: BTreeMap<AccrualKey, AccrualGroup>,
     /// The amounts posted to the general ledger for each group: payable, and receivable as a negative amount.
-    pub(crate) posted: BTreeMap<u32, (i128, i128)>,
+    pub(crate) posted_by_group: BTreeMap<u32, (i128, i128)>,
     /// The totals include all days before this one.
-    pub(crate) through: Option<Day>,
+    pub(crate) accrued_until: Option<Day>,
     /// Whether each deposit is included in the totals, by deposit index.
-    included: Vec<bool>,
+    is_deposit_included: Vec<bool>,
     /// Deposits whose balance has changed since the totals were last advanced.
-    pub(crate) changed: Vec<u32>,
+    pub(crate) changed_deposits: Vec<u32>,
     /// Deposits queued to be added to the totals.
-    pub(crate) queued: Vec<u32>,
+    pub(crate) deposits_to_add: Vec<u32>,
 }
 
 fn to_usize(position: u32) -> usize {
@@ -59,24 +59,24 @@ fn to_usize(position: u32) -> usize {
 impl DepositAccruals {
     /// Queues a deposit whose record is new or was replaced.
     pub(crate) fn enqueue(&mut self, index: u32) {
-        self.queued.push(index);
+        self.deposits_to_add.push(index);
     }
 
     /// Records that a deposit's balance is about to change for the first time that day.
     pub(crate) fn mark_changed(&mut self, index: u32) {
-        self.changed.push(index);
+        self.changed_deposits.push(index);
     }
 
     pub(crate) fn is_in_accrual_totals(&self, index: u32) -> bool {
-        self.included.get(to_usize(index)).copied().unwrap_or(false)
+        self.is_deposit_included.get(to_usize(index)).copied().unwrap_or(false)
     }
 
     pub(crate) fn set_in_accrual_totals(&mut self, index: u32, is_in_accrual_totals: bool) {
         let position = to_usize(index);
-        if self.included.len() <= position {
-            self.included.resize(position.saturating_add(1), false);
+        if self.is_deposit_included.len() <= position {
+            self.is_deposit_included.resize(position.saturating_add(1), false);
         }
-        self.included[position] = is_in_accrual_totals;
+        self.is_deposit_included[position] = is_in_accrual_totals;
     }
 
     /// Adds a deposit to the totals under `key`.
@@ -88,10 +88,10 @@ impl DepositAccruals {
         shares: &BalancesByTier,
     ) {
         let totals = self.groups.entry(key).or_default();
-        totals.earned.add(earned, true);
-        totals.shares.add(shares, true);
+        totals.accrued_interest.add(earned, true);
+        totals.balances_by_tier.add(shares, true);
         if key.1 != STANDARD_RATES_KEY {
-            totals.members.push(index);
+            totals.deposit_indices.push(index);
         }
         self.set_in_accrual_totals(index, true);
     }
@@ -100,7 +100,7 @@ impl DepositAccruals {
     pub(crate) fn unpaid_interest_of_group(&self, group: u32) -> Accrued {
         let mut earned = Accrued::default();
         for (_, totals) in self.groups.range((group, STANDARD_RATES_KEY)..=(group, i32::MAX)) {
-            earned.add(&totals.earned, true);
+            earned.add(&totals.accrued_interest, true);
         }
         earned
     }

@@ -17,18 +17,18 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(crate) struct DepositDetails {
     /// The business date on which each product version took effect, if known, by version index.
-    effective_on: BTreeMap<u32, Day>,
+    version_effective_dates: BTreeMap<u32, Day>,
     /// The early withdrawal penalty charged, in minor units, by deposit index.
-    pub(crate) penalties: BTreeMap<u32, i128>,
+    pub(crate) early_withdrawal_penalties: BTreeMap<u32, i128>,
     /// Penalties before this day were charged under older rules and are not included in any total in this
     /// book.
-    pub(crate) penalties_from: Option<Day>,
+    pub(crate) penalties_counted_from: Option<Day>,
     /// The value date and amount of each future-valued transfer, by deposit and transfer.
-    future_valued: BTreeMap<(u32, u128), (Day, i128)>,
+    future_valued_transfers: BTreeMap<(u32, u128), (Day, i128)>,
     /// The future-valued transfers, ordered by value date.
-    due: BTreeSet<(Day, u32, u128)>,
+    future_valued_by_date: BTreeSet<(Day, u32, u128)>,
     /// The overdrawn days charged for the month in which the last period ended, by deposit index.
-    overdrawn: BTreeMap<u32, OverdrawnDays>,
+    charged_overdrawn_days: BTreeMap<u32, OverdrawnDays>,
     /// The number of outgoing payments, by deposit and month, for months that exceeded the free allowance.
     payment_counts: BTreeMap<(u32, i32), u16>,
     /// Reversed payments, by deposit and payment, for deposits whose withdrawals use non-earning interest
@@ -36,7 +36,7 @@ pub(crate) struct DepositDetails {
     reversals: BTreeMap<(u32, u128), ReversedPayment>,
     /// The timestamp of the original payment to a deposit, by the id of its reversal in flight to another
     /// shard.
-    returns_in_flight: BTreeMap<TransferId, Timestamp>,
+    reversals_in_flight: BTreeMap<TransferId, Timestamp>,
     /// The negative closing balances of days whose interest is posted.
     pub(crate) past_overdrafts: PastOverdrafts,
 }
@@ -49,20 +49,20 @@ impl DepositDetails {
 
     /// Records the day on which a product version takes effect.
     pub(crate) fn set_version_effective_date(&mut self, version: u32, on: Day) {
-        self.effective_on.insert(version, on);
+        self.version_effective_dates.insert(version, on);
     }
 
     /// Returns the day on which a version took effect, or the earliest possible day if none was recorded.
     pub(crate) fn version_effective_date(&self, version: u32) -> Day {
-        self.effective_on.get(&version).copied().unwrap_or(Day::MIN)
+        self.version_effective_dates.get(&version).copied().unwrap_or(Day::MIN)
     }
 
     /// Returns the part of a deposit's balance that has not reached its value date yet.
     pub(crate) fn future_dated_amount(&self, index: u32) -> i128 {
-        if self.future_valued.is_empty() {
+        if self.future_valued_transfers.is_empty() {
             return 0;
         }
-        let entries = self.future_valued.range((index, 0)..=(index, u128::MAX));
+        let entries = self.future_valued_transfers.range((index, 0)..=(index, u128::MAX));
         entries.fold(0, |sum, (_, (_, amount))| sum.saturating_add(*amount))
     }
 
@@ -73,24 +73,24 @@ impl DepositDetails {
         transfer: u128,
         future_value: Option<(Day, i128)>,
     ) {
-        if let Some((on, _)) = self.future_valued.remove(&(index, transfer)) {
-            self.due.remove(&(on, index, transfer));
+        if let Some((on, _)) = self.future_valued_transfers.remove(&(index, transfer)) {
+            self.future_valued_by_date.remove(&(on, index, transfer));
         }
         if let Some((on, amount)) = future_value {
-            self.future_valued.insert((index, transfer), (on, amount));
-            self.due.insert((on, index, transfer));
+            self.future_valued_transfers.insert((index, transfer), (on, amount));
+            self.future_valued_by_date.insert((on, index, transfer));
         }
     }
 
     /// Returns the overdrawn days of the month for which a deposit was last charged.
     pub(crate) fn overdrawn_days(&self, index: u32) -> OverdrawnDays {
-        self.overdrawn.get(&index).copied().unwrap_or_default()
+        self.charged_overdrawn_days.get(&index).copied().unwrap_or_default()
     }
 
     /// Records the overdrawn days charged, unless there were none.
     pub(crate) fn record_overdrawn_days(&mut self, index: u32, charged: OverdrawnDays) {
         if charged != OverdrawnDays::default() {
-            self.overdrawn.insert(index, charged);
+            self.charged_overdrawn_days.insert(index, charged);
         }
     }
 
@@ -136,22 +136,22 @@ impl DepositDetails {
 
     /// Records that a payment received by a deposit at `paid_at` is being returned to another shard.
     pub(crate) fn begin_payment_return(&mut self, id: TransferId, paid_at: Timestamp) {
-        self.returns_in_flight.insert(id, paid_at);
+        self.reversals_in_flight.insert(id, paid_at);
     }
 
     /// Removes a return that has been delivered or rejected.
     pub(crate) fn end_payment_return(&mut self, id: TransferId) -> Option<Timestamp> {
-        if self.returns_in_flight.is_empty() { None } else { self.returns_in_flight.remove(&id) }
+        if self.reversals_in_flight.is_empty() { None } else { self.reversals_in_flight.remove(&id) }
     }
 
     /// Discards the data of a deposit that stops earning or restarts.
     pub(crate) fn clear_deposit(&mut self, index: u32) {
         self.prune_payment_counts(index, i32::MAX);
-        self.penalties.remove(&index);
-        self.overdrawn.remove(&index);
+        self.early_withdrawal_penalties.remove(&index);
+        self.charged_overdrawn_days.remove(&index);
         self.past_overdrafts.clear(index);
         self.set_reversals(index, &[]);
-        let entries = self.future_valued.range((index, 0)..=(index, u128::MAX));
+        let entries = self.future_valued_transfers.range((index, 0)..=(index, u128::MAX));
         let transfers: Vec<u128> = entries.map(|((_, transfer), _)| *transfer).collect();
         for transfer in transfers {
             self.set_future_value_date(index, transfer, None);
@@ -160,7 +160,10 @@ impl DepositDetails {
 
     /// Returns a deposit and transfer whose value date is on or before the given day.
     pub(crate) fn next_due_future_dated_transfer(&self, by: Day) -> Option<(u32, u128)> {
-        self.due.first().filter(|(on, ..)| *on <= by).map(|(_, index, transfer)| (*index, *transfer))
+        self.future_valued_by_date
+            .first()
+            .filter(|(on, ..)| *on <= by)
+            .map(|(_, index, transfer)| (*index, *transfer))
     }
 
     pub(crate) fn write(&self, writer: &mut FieldWriter, versions: &[DepositProduct]) {
@@ -170,26 +173,26 @@ impl DepositDetails {
             writer.u32(*position);
             writer.v5_deposit_terms(&product.terms);
         });
-        let effective_on: Vec<(&u32, &Day)> = self.effective_on.iter().collect();
+        let effective_on: Vec<(&u32, &Day)> = self.version_effective_dates.iter().collect();
         writer.list(&effective_on, |writer, (version, on)| {
             writer.u32(**version);
             writer.day(**on);
         });
-        writer.optional(self.penalties_from, FieldWriter::day);
-        writer.u32(u32::try_from(self.penalties.len()).unwrap_or(u32::MAX));
-        for (index, penalty) in &self.penalties {
+        writer.optional(self.penalties_counted_from, FieldWriter::day);
+        writer.u32(u32::try_from(self.early_withdrawal_penalties.len()).unwrap_or(u32::MAX));
+        for (index, penalty) in &self.early_withdrawal_penalties {
             writer.u32(*index);
             writer.u128(penalty.cast_unsigned());
         }
-        writer.u32(u32::try_from(self.future_valued.len()).unwrap_or(u32::MAX));
-        for ((index, transfer), (on, amount)) in &self.future_valued {
+        writer.u32(u32::try_from(self.future_valued_transfers.len()).unwrap_or(u32::MAX));
+        for ((index, transfer), (on, amount)) in &self.future_valued_transfers {
             writer.u32(*index);
             writer.u128(*transfer);
             writer.day(*on);
             writer.u128(amount.cast_unsigned());
         }
-        writer.u32(u32::try_from(self.overdrawn.len()).unwrap_or(u32::MAX));
-        for (index, OverdrawnDays { month, days }) in &self.overdrawn {
+        writer.u32(u32::try_from(self.charged_overdrawn_days.len()).unwrap_or(u32::MAX));
+        for (index, OverdrawnDays { month, days }) in &self.charged_overdrawn_days {
             writer.u32(*index);
             writer.u32(month.cast_unsigned());
             writer.u32(*days);
@@ -211,7 +214,7 @@ impl DepositDetails {
             writer.day(reversal.back_on);
             writer.u128(reversal.amount.cast_unsigned());
         });
-        writer.map(&self.returns_in_flight, |writer, (id, paid_at)| {
+        writer.map(&self.reversals_in_flight, |writer, (id, paid_at)| {
             writer.u128(id.get());
             writer.u64(paid_at.get());
         });
@@ -223,7 +226,7 @@ impl DepositDetails {
             let (paid_on, back_on) = (reader.day()?, reader.day()?);
             Some((key, ReversedPayment { paid_on, back_on, amount: reader.u128()?.cast_signed() }))
         })?;
-        self.returns_in_flight =
+        self.reversals_in_flight =
             reader.map(|reader| Some((TransferId::new(reader.u128()?), Timestamp::new(reader.u64()?))))?;
         Some(())
     }
@@ -237,10 +240,10 @@ impl DepositDetails {
             Some(())
         })?;
         let effective_on = reader.list(super::PRODUCTS_MAX, |reader| Some((reader.u32()?, reader.day()?)))?;
-        details.effective_on = effective_on.into_iter().collect();
-        details.penalties_from = reader.optional(FieldReader::day)?;
+        details.version_effective_dates = effective_on.into_iter().collect();
+        details.penalties_counted_from = reader.optional(FieldReader::day)?;
         for _ in 0..reader.u32()? {
-            details.penalties.insert(reader.u32()?, reader.u128()?.cast_signed());
+            details.early_withdrawal_penalties.insert(reader.u32()?, reader.u128()?.cast_signed());
         }
         for _ in 0..reader.u32()? {
             let (index, transfer) = (reader.u32()?, reader.u128()?);
@@ -252,7 +255,7 @@ impl DepositDetails {
         }
         for _ in 0..reader.u32()? {
             let (index, month) = (reader.u32()?, reader.u32()?.cast_signed());
-            details.overdrawn.insert(index, OverdrawnDays { month, days: reader.u32()? });
+            details.charged_overdrawn_days.insert(index, OverdrawnDays { month, days: reader.u32()? });
         }
         for _ in 0..reader.u32()? {
             let key = (reader.u32()?, reader.u32()?.cast_signed());
@@ -263,8 +266,9 @@ impl DepositDetails {
 
     /// Returns whether every deposit index is below `deposits`.
     pub(crate) fn has_valid_indices(&self, deposits: usize) -> bool {
-        let per_transfer = self.future_valued.keys().chain(self.reversals.keys()).map(|(index, _)| index);
-        let per_deposit = self.penalties.keys().chain(self.overdrawn.keys());
+        let per_transfer =
+            self.future_valued_transfers.keys().chain(self.reversals.keys()).map(|(index, _)| index);
+        let per_deposit = self.early_withdrawal_penalties.keys().chain(self.charged_overdrawn_days.keys());
         let indices =
             per_deposit.chain(per_transfer).chain(self.payment_counts.keys().map(|(index, _)| index));
         indices.copied().all(|index| usize::try_from(index).is_ok_and(|index| index < deposits))

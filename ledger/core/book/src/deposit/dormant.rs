@@ -13,19 +13,19 @@ use fen_terms::Day;
 impl Deposits {
     /// Returns whether an account is blocked from paying until its customer reactivates it.
     pub(crate) fn is_dormant(&self, slot: AccountSlot) -> bool {
-        self.index_of_account(slot).is_some_and(|index| self.record(index).state & FLAG_DORMANT != 0)
+        self.index_of_account(slot).is_some_and(|index| self.record(index).flags & FLAG_DORMANT != 0)
     }
 
     /// Returns the day on which a deposit became dormant.
     pub(crate) fn dormant_since(&self, index: u32) -> Option<Day> {
         let record = self.record(index);
-        (record.state & FLAG_DORMANT != 0).then(|| day_from_number(record.dormant_on))
+        (record.flags & FLAG_DORMANT != 0).then(|| day_from_number(record.dormant_on))
     }
 
     /// Returns the day on which a deposit becomes dormant if it has no further activity.
     pub(crate) fn would_be_dormant_on(&self, index: u32) -> Option<Day> {
         let record = self.record(index);
-        let product = self.product_version_at(record.version);
+        let product = self.product_version_at(record.product_version_index);
         let can_become_dormant =
             product.dormant_after > 0 && product.terms.term.is_none() && record.is_open();
         let last_activity_on = day_from_number(record.last_activity_on.max(record.opened_on));
@@ -34,7 +34,7 @@ impl Deposits {
 
     /// Schedules a deposit's next dormancy check.
     pub(crate) fn schedule_dormancy_check(&mut self, index: u32) {
-        if self.record(index).state & FLAG_DORMANT == 0 {
+        if self.record(index).flags & FLAG_DORMANT == 0 {
             let on = self.would_be_dormant_on(index);
             self.set_dormancy_check(index, on);
         }

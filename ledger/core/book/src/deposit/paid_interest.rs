@@ -24,11 +24,11 @@ use std::collections::BTreeSet;
 /// The net changes on one value date.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct DailyNetMovement {
-    pub(super) on: Day,
+    pub(super) value_date: Day,
     /// Credits minus debits, excluding the deposit's own interest.
     pub(super) net_movement: i128,
     /// The interest posted, net of tax.
-    pub(super) posted: i128,
+    pub(super) net_interest_posted: i128,
 }
 
 /// The non-earning interest of one deposit (see the module documentation). Amounts are in minor units. A
@@ -36,11 +36,11 @@ pub(super) struct DailyNetMovement {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct NonEarningInterestState {
     /// Completed days, excluding reversed payments.
-    pub(super) days: Vec<DailyNetMovement>,
+    pub(super) daily_movements: Vec<DailyNetMovement>,
     /// The current day.
-    pub(super) on: Day,
+    pub(super) current_day: Day,
     /// The opening balance of the current day, including interest posted since.
-    pub(super) opening: i128,
+    pub(super) opening_balance: i128,
     /// The part of the opening balance that does not earn interest.
     pub(super) non_earning_interest: i128,
     /// Reversed payments with their ids.
@@ -67,8 +67,9 @@ fn cumulative_interest_drawn(days: &[DailyNetMovement]) -> (Vec<(Day, i128)>, i1
     let sums = days.iter().map(|day| {
         let drawn_amount = non_earning_interest_drawn(non_earning_interest, day.net_movement);
         sum = sum.saturating_add(drawn_amount);
-        non_earning_interest = non_earning_interest.saturating_sub(drawn_amount).saturating_add(day.posted);
-        (day.on, sum)
+        non_earning_interest =
+            non_earning_interest.saturating_sub(drawn_amount).saturating_add(day.net_interest_posted);
+        (day.value_date, sum)
     });
     (sums.collect(), non_earning_interest)
 }
@@ -96,15 +97,22 @@ fn interest_drawn_before_reversals(
 }
 
 /// Adjusts the given day, or the oldest retained day if that is later.
-fn adjust_daily_movement(days: &mut Vec<DailyNetMovement>, on: Day, net_movement: i128, posted: i128) {
-    let on = days.first().map_or(on, |first| on.max(first.on));
-    let position = days.partition_point(|day| day.on < on);
+fn adjust_daily_movement(
+    days: &mut Vec<DailyNetMovement>,
+    value_date: Day,
+    net_movement: i128,
+    net_interest_posted: i128,
+) {
+    let value_date = days.first().map_or(value_date, |first| value_date.max(first.value_date));
+    let position = days.partition_point(|day| day.value_date < value_date);
     match days.get_mut(position) {
-        Some(day) if day.on == on => {
+        Some(day) if day.value_date == value_date => {
             day.net_movement = day.net_movement.saturating_add(net_movement);
-            day.posted = day.posted.saturating_add(posted);
+            day.net_interest_posted = day.net_interest_posted.saturating_add(net_interest_posted);
         }
-        Some(_) | None => days.insert(position, DailyNetMovement { on, net_movement, posted }),
+        Some(_) | None => {
+            days.insert(position, DailyNetMovement { value_date, net_movement, net_interest_posted });
+        }
     }
 }
 
@@ -114,7 +122,11 @@ pub(super) fn merge_two_oldest_days(days: &mut Vec<DailyNetMovement>) {
     let (sums, non_earning_interest) = cumulative_interest_drawn(&[*first, *second]);
     let drawn_amount = sums.last().map_or(0, |(_, drawn_amount)| *drawn_amount);
     let net_movement = first.net_movement.saturating_add(second.net_movement).saturating_add(drawn_amount);
-    let merged = DailyNetMovement { on: second.on, net_movement, posted: non_earning_interest };
+    let merged = DailyNetMovement {
+        value_date: second.value_date,
+        net_movement,
+        net_interest_posted: non_earning_interest,
+    };
     days.remove(0);
     days[0] = merged;
 }
@@ -129,66 +141,82 @@ impl NonEarningInterestState {
     /// Starts tracking from the balance on a day.
     pub(crate) fn new(on: Day, balance: i128, non_earning_interest: i128) -> Self {
         let first_day = DailyNetMovement {
-            on,
+            value_date: on,
             net_movement: balance.saturating_sub(non_earning_interest),
-            posted: non_earning_interest,
+            net_interest_posted: non_earning_interest,
         };
-        Self { days: vec![first_day], on, opening: balance, non_earning_interest, reversals: Vec::new() }
+        Self {
+            daily_movements: vec![first_day],
+            current_day: on,
+            opening_balance: balance,
+            non_earning_interest,
+            reversals: Vec::new(),
+        }
     }
 
     /// Returns the part of a balance that does not earn interest.
     pub(crate) fn non_earning_amount(&self, balance: i128) -> i128 {
         self.non_earning_interest.saturating_sub(non_earning_interest_drawn(
             self.non_earning_interest,
-            balance.saturating_sub(self.opening),
+            balance.saturating_sub(self.opening_balance),
         ))
     }
 
     /// Completes the current day if it is before `today`.
     pub(crate) fn advance_to_day(&mut self, today: Day, balance: i128) {
-        if self.on < today {
+        if self.current_day < today {
             self.end_day(balance);
-            self.on = today;
+            self.current_day = today;
         }
     }
 
     fn end_day(&mut self, balance: i128) {
-        let net_movement = balance.saturating_sub(self.opening);
+        let net_movement = balance.saturating_sub(self.opening_balance);
         if net_movement != 0 {
-            self.days.push(DailyNetMovement { on: self.on, net_movement, posted: 0 });
+            self.daily_movements.push(DailyNetMovement {
+                value_date: self.current_day,
+                net_movement,
+                net_interest_posted: 0,
+            });
         }
-        (self.non_earning_interest, self.opening) = (self.non_earning_amount(balance), balance);
+        (self.non_earning_interest, self.opening_balance) = (self.non_earning_amount(balance), balance);
     }
 
     /// Adds interest to the last completed day if it was posted on that day, otherwise to a new entry.
-    fn add_posted_interest(&mut self, on: Day, net: i128) {
-        match self.days.last_mut() {
-            Some(last) if last.on == on => last.posted = last.posted.saturating_add(net),
-            Some(_) | None => self.days.push(DailyNetMovement { on, net_movement: 0, posted: net }),
+    fn add_posted_interest(&mut self, value_date: Day, net: i128) {
+        match self.daily_movements.last_mut() {
+            Some(last) if last.value_date == value_date => {
+                last.net_interest_posted = last.net_interest_posted.saturating_add(net);
+            }
+            Some(_) | None => self.daily_movements.push(DailyNetMovement {
+                value_date,
+                net_movement: 0,
+                net_interest_posted: net,
+            }),
         }
     }
 
     /// Records interest that was posted at the end of a day and is included in `balance`. It can be drawn
     /// from the next day, to which all further movements belong.
     pub(crate) fn record_posted_interest(&mut self, today: Day, balance: i128, net: i128) {
-        if self.on <= today {
+        if self.current_day <= today {
             self.end_day(balance.saturating_sub(net));
-            self.on = today.plus_days(1).unwrap_or(today);
+            self.current_day = today.plus_days(1).unwrap_or(today);
         }
         if net != 0 {
             self.add_posted_interest(today, net);
         }
         self.non_earning_interest = self.non_earning_interest.saturating_add(net);
-        self.opening = self.opening.saturating_add(net);
+        self.opening_balance = self.opening_balance.saturating_add(net);
     }
 
     /// Caps the non-earning interest at the day's opening balance. If overdrafts bear interest, it is also kept at
     /// or above zero, so that overdraft interest does not count towards it.
     pub(crate) fn clamp_non_earning_interest(&mut self, charges_overdraft_interest: bool) {
         let minimum = if charges_overdraft_interest { 0 } else { self.non_earning_interest.min(0) };
-        let bounded = self.non_earning_interest.clamp(minimum, self.opening.max(0));
+        let bounded = self.non_earning_interest.clamp(minimum, self.opening_balance.max(0));
         if bounded != self.non_earning_interest {
-            let on = self.days.last().map_or(self.on, |last| last.on);
+            let on = self.daily_movements.last().map_or(self.current_day, |last| last.value_date);
             self.add_posted_interest(on, bounded.saturating_sub(self.non_earning_interest));
             self.non_earning_interest = bounded;
         }
@@ -203,11 +231,11 @@ impl NonEarningInterestState {
         changed: &ValueDateChange,
         posted: &[(Day, i128)],
     ) -> (Self, Vec<(Day, i128)>) {
-        let mut days = self.days.clone();
+        let mut days = self.daily_movements.clone();
         days.push(DailyNetMovement {
-            on: self.on,
-            net_movement: balance.saturating_sub(self.opening),
-            posted: 0,
+            value_date: self.current_day,
+            net_movement: balance.saturating_sub(self.opening_balance),
+            net_interest_posted: 0,
         });
         let before = interest_drawn_before_reversals(&days, &self.reversals);
         for (on, amount) in &changed.net_movement {
@@ -218,17 +246,30 @@ impl NonEarningInterestState {
         }
         let reversals = changed.reversals.clone();
         let after = interest_drawn_before_reversals(&days, &reversals);
-        let current_day = days.pop().unwrap_or(DailyNetMovement { on: self.on, net_movement: 0, posted: 0 });
+        let current_day = days.pop().unwrap_or(DailyNetMovement {
+            value_date: self.current_day,
+            net_movement: 0,
+            net_interest_posted: 0,
+        });
         let balance = posted.iter().fold(balance, |sum, (_, net)| sum.saturating_add(*net));
-        let opening = balance.saturating_sub(current_day.net_movement);
+        let opening_balance = balance.saturating_sub(current_day.net_movement);
         let (_, non_earning_interest) = cumulative_interest_drawn(&days);
         let on_days: BTreeSet<Day> = before.iter().chain(&after).map(|(on, _)| *on).collect();
         let extra_earning = on_days.into_iter().map(|on| {
             (on, step_function_value_on(&after, on).saturating_sub(step_function_value_on(&before, on)))
         });
         let extra_earning = extra_earning.collect();
-        let non_earning_interest = non_earning_interest.saturating_add(current_day.posted);
-        (Self { days, on: current_day.on, opening, non_earning_interest, reversals }, extra_earning)
+        let non_earning_interest = non_earning_interest.saturating_add(current_day.net_interest_posted);
+        (
+            Self {
+                daily_movements: days,
+                current_day: current_day.value_date,
+                opening_balance,
+                non_earning_interest,
+                reversals,
+            },
+            extra_earning,
+        )
     }
 
     /// Returns the state after a payment is reversed today, as if it had never been made.
@@ -239,7 +280,7 @@ impl NonEarningInterestState {
         reversal: ReversedPayment,
     ) -> Self {
         let net_movement =
-            vec![(self.on, reversal.amount), (reversal.paid_on, reversal.amount.saturating_neg())];
+            vec![(self.current_day, reversal.amount), (reversal.paid_on, reversal.amount.saturating_neg())];
         let mut reversals = self.reversals.clone();
         reversals.push((payment, reversal));
         self.with_value_date_change(balance, &ValueDateChange { net_movement, reversals }, &[]).0
@@ -277,8 +318,9 @@ impl NonEarningInterestState {
 
     /// Returns the net movements by value date.
     pub(crate) fn net_movements(&self, balance: i128) -> impl Iterator<Item = Movement> {
-        let current_day = (self.on, balance.saturating_sub(self.opening));
-        let net_movement = self.days.iter().map(|day| (day.on, day.net_movement)).chain([current_day]);
+        let current_day = (self.current_day, balance.saturating_sub(self.opening_balance));
+        let net_movement =
+            self.daily_movements.iter().map(|day| (day.value_date, day.net_movement)).chain([current_day]);
         let reversals = self.reversals.iter().flat_map(|(_, reversal)| {
             [(reversal.paid_on, reversal.amount), (reversal.back_on, reversal.amount.saturating_neg())]
         });
@@ -293,13 +335,21 @@ impl NonEarningInterestState {
     /// Reads the state from a checkpoint that stores it inline.
     pub(super) fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
         let on = reader.day()?;
-        let (opening, non_earning_interest) = (reader.u128()?.cast_signed(), reader.u128()?.cast_signed());
-        let days = reader.list(usize::from(u16::MAX), |reader| {
+        let (opening_balance, non_earning_interest) =
+            (reader.u128()?.cast_signed(), reader.u128()?.cast_signed());
+        let daily_movements = reader.list(usize::from(u16::MAX), |reader| {
             let on = reader.day()?;
-            let (net_movement, posted) = (reader.u128()?.cast_signed(), reader.u128()?.cast_signed());
-            Some(DailyNetMovement { on, net_movement, posted })
+            let (net_movement, net_interest_posted) =
+                (reader.u128()?.cast_signed(), reader.u128()?.cast_signed());
+            Some(DailyNetMovement { value_date: on, net_movement, net_interest_posted })
         })?;
-        Some(Self { days, on, opening, non_earning_interest, reversals: Vec::new() })
+        Some(Self {
+            daily_movements,
+            current_day: on,
+            opening_balance,
+            non_earning_interest,
+            reversals: Vec::new(),
+        })
     }
 }
 

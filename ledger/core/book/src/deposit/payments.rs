@@ -17,18 +17,18 @@ fn truncated_month_number(month: i32) -> u8 {
 impl DepositRecord {
     /// Returns the truncated number of the last month with a payment, and the number of payments in it.
     fn last_payment_month_and_count(&self) -> (u8, u16) {
-        let [_, month, low, high] = self.state.to_le_bytes();
+        let [_, month, low, high] = self.flags.to_le_bytes();
         (month, u16::from_le_bytes([low, high]))
     }
 
     fn set_last_payment_month_and_count(&mut self, month: u8, count: u16) {
-        let ([state, ..], [low, high]) = (self.state.to_le_bytes(), count.to_le_bytes());
-        self.state = u32::from_le_bytes([state, month, low, high]);
+        let ([state, ..], [low, high]) = (self.flags.to_le_bytes(), count.to_le_bytes());
+        self.flags = u32::from_le_bytes([state, month, low, high]);
     }
 
     /// Returns the number of payments to charge for, and the number whose charge is to be refunded.
     pub(crate) fn charge_and_refund_counts(&self) -> (u32, u32) {
-        let payments = self.payments.cast_signed();
+        let payments = self.uncharged_payment_count.cast_signed();
         (payments.max(0).unsigned_abs(), payments.min(0).unsigned_abs())
     }
 }
@@ -45,13 +45,13 @@ impl Deposits {
     }
 
     fn newest_product_version(&self, index: u32) -> &DepositProduct {
-        let agreed = self.product_version_at(self.record(index).version);
+        let agreed = self.product_version_at(self.record(index).product_version_index);
         self.current_product_version(agreed.id).map_or(agreed, |(_, newest)| newest)
     }
 
     /// Returns the earliest month for which reversing a payment refunds its charge.
     fn first_refundable_month(&self, index: u32, today: Day) -> i32 {
-        year_month_number(day_from_number(self.record(index).from))
+        year_month_number(day_from_number(self.record(index).period_start))
             .min(year_month_number(today).saturating_sub(1))
     }
 
@@ -68,7 +68,7 @@ impl Deposits {
             count = before.saturating_add(1);
         } else if before > free {
             let months_ago = i32::from(truncated_month_number(current_month).wrapping_sub(last));
-            self.details.record_payment_count(
+            self.sparse_details.record_payment_count(
                 index,
                 (current_month.saturating_sub(months_ago), before),
                 since,
@@ -77,7 +77,7 @@ impl Deposits {
         let record = self.record_mut(index);
         record.set_last_payment_month_and_count(truncated_month_number(current_month), count);
         if count > free {
-            record.payments = record.payments.wrapping_add(1);
+            record.uncharged_payment_count = record.uncharged_payment_count.wrapping_add(1);
         }
     }
 
@@ -93,11 +93,11 @@ impl Deposits {
         if last == truncated_month_number(payment_month) {
             self.record_mut(index).set_last_payment_month_and_count(last, count.saturating_sub(1));
         } else {
-            count = self.details.decrement_payment_count(index, payment_month);
+            count = self.sparse_details.decrement_payment_count(index, payment_month);
         }
         if count > free {
             let record = self.record_mut(index);
-            record.payments = record.payments.wrapping_sub(1);
+            record.uncharged_payment_count = record.uncharged_payment_count.wrapping_sub(1);
         }
     }
 }

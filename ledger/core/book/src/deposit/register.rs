@@ -40,21 +40,21 @@ pub(crate) const NO_PROCESSING_DAY: i32 = i32::MAX;
 #[repr(C)]
 pub struct DepositRecord {
     /// The interest posted since opening, less reversals.
-    pub(crate) interest: i128,
+    pub(crate) interest_posted: i128,
     /// The tax withheld from that interest.
-    pub(crate) tax: i128,
+    pub(crate) tax_withheld: i128,
     /// The non-earning part of the account's balance: interest that does not earn interest yet.
     pub(crate) non_earning_interest: i128,
     /// The deposit's account.
     pub(crate) account: AccountSlot,
     /// The index of its product version among all versions.
-    pub(crate) version: u32,
+    pub(crate) product_version_index: u32,
     /// The opening day.
     pub(crate) opened_on: i32,
     /// The first day of the open period.
-    pub(crate) from: i32,
+    pub(crate) period_start: i32,
     /// The day from which the current balance applies.
-    pub(crate) since: i32,
+    pub(crate) balance_since: i32,
     /// The day at the start of which a posting for the preceding days is due.
     pub(crate) next_processing_day: i32,
     /// The index, plus one, of the oldest closing balance that is still needed.
@@ -64,10 +64,10 @@ pub struct DepositRecord {
     /// The first byte holds [`FLAG_OPEN`], [`FLAG_RENEWS_AT_MATURITY`], [`FLAG_DORMANT`] and
     /// [`FLAG_MONTHLY_FEE_CHARGED`]. From behaviour version 5, the second byte holds the truncated number of the last
     /// month with an outgoing payment, and the upper half holds that month's payment count.
-    pub(crate) state: u32,
+    pub(crate) flags: u32,
     /// Outgoing payments that have not been charged for yet. From behaviour version 5 this is signed:
     /// chargeable payments, minus those that were charged for and later reversed.
-    pub(crate) payments: u32,
+    pub(crate) uncharged_payment_count: u32,
     /// The last day with activity not initiated by the bank, or zero if there has been none.
     pub(crate) last_activity_on: i32,
     /// The day of the next dormancy check, or the day on which the deposit became dormant. Zero means never.
@@ -76,11 +76,11 @@ pub struct DepositRecord {
 
 impl DepositRecord {
     pub(crate) fn is_open(&self) -> bool {
-        self.state & FLAG_OPEN != 0
+        self.flags & FLAG_OPEN != 0
     }
 
     pub(crate) fn renews_at_maturity(&self) -> bool {
-        self.state & FLAG_RENEWS_AT_MATURITY != 0
+        self.flags & FLAG_RENEWS_AT_MATURITY != 0
     }
 }
 
@@ -89,10 +89,10 @@ impl DepositRecord {
 #[repr(C)]
 pub struct Step {
     balance: i128,
-    on: i32,
+    effective_on: i32,
     /// The index of the next step, plus one.
-    next: u32,
-    reserved: u64,
+    next_step_link: u32,
+    padding: u64,
 }
 
 /// The deposit records, by index.
@@ -104,13 +104,13 @@ pub(crate) type ClosingBalanceTable = PagedTable<Step, { per_page::<Step>() }>;
 #[derive(Default)]
 pub struct Deposits {
     /// Every version of every product, in the order in which they took effect.
-    versions: Vec<DepositProduct>,
+    product_versions: Vec<DepositProduct>,
     pub(crate) records: DepositTable,
-    steps: ClosingBalanceTable,
+    closing_balances: ClosingBalanceTable,
     /// The index, plus one, of the head of the free list of steps, which is linked through `next`.
-    free: u32,
+    free_list_head: u32,
     /// The index, plus one, of each account's deposit record.
-    of_account: Vec<u32>,
+    record_link_by_account: Vec<u32>,
     /// The schedule of postings, as pairs of `next_processing_day` and deposit index.
     day_end_schedule: BTreeSet<(i32, u32)>,
     /// The schedule of dormancy checks for deposits that are not dormant.
@@ -118,12 +118,12 @@ pub struct Deposits {
     /// The end-of-day sweeps between accounts.
     pub(crate) sweeps: Sweeps,
     /// Sparse data that only a few deposits have.
-    pub(crate) details: DepositDetails,
+    pub(crate) sparse_details: DepositDetails,
     /// Movements by value date, for deposits whose interest does not itself earn interest.
-    pub(crate) value_days: ValueDays,
+    pub(crate) value_date_movements: ValueDays,
     /// Interest that has accrued but has not been posted.
     pub(crate) accruals: DepositAccruals,
-    up_to_date: UpToDateDepositCache,
+    up_to_date_cache: UpToDateDepositCache,
     /// The explicitly specified value dates of deposit transfers.
     specified_value_date: BTreeMap<(u32, u128), i32>,
 }
@@ -142,19 +142,19 @@ pub(crate) fn holder_balance(account: &Account) -> i128 {
 impl Deposits {
     /// Returns the current version of a product and its index among all versions.
     pub(crate) fn current_product_version(&self, id: u128) -> Option<(u32, &DepositProduct)> {
-        let found = self.versions.iter().enumerate().rev().find(|(_, product)| product.id == id);
+        let found = self.product_versions.iter().enumerate().rev().find(|(_, product)| product.id == id);
         found.map(|(position, product)| (to_u32(position), product))
     }
 
     pub(crate) fn product_version_at(&self, position: u32) -> &DepositProduct {
-        &self.versions[to_usize(position)]
+        &self.product_versions[to_usize(position)]
     }
 
     /// Returns the 1-based version number within the version's product.
     pub(crate) fn version_number(&self, position: u32) -> u32 {
         let id = self.product_version_at(position).id;
         to_u32(
-            self.versions
+            self.product_versions
                 .iter()
                 .take(to_usize(position).saturating_add(1))
                 .filter(|other| other.id == id)
@@ -163,17 +163,17 @@ impl Deposits {
     }
 
     pub(crate) fn version_count(&self) -> usize {
-        self.versions.len()
+        self.product_versions.len()
     }
 
     pub(crate) fn add_product_version(&mut self, product: DepositProduct) {
-        self.up_to_date.invalidate_all();
-        self.versions.push(product);
+        self.up_to_date_cache.invalidate_all();
+        self.product_versions.push(product);
     }
 
     /// Returns the index of an account's deposit record, or of the latest one if the account has had several.
     pub(crate) fn index_of_account(&self, slot: AccountSlot) -> Option<u32> {
-        self.of_account.get(to_usize(slot.get())).and_then(|position| position.checked_sub(1))
+        self.record_link_by_account.get(to_usize(slot.get())).and_then(|position| position.checked_sub(1))
     }
 
     pub(crate) fn record(&self, index: u32) -> &DepositRecord {
@@ -182,7 +182,7 @@ impl Deposits {
 
     pub(crate) fn record_mut(&mut self, index: u32) -> &mut DepositRecord {
         let record = self.records.get_mut(to_usize(index));
-        self.up_to_date.remove(record.account);
+        self.up_to_date_cache.remove(record.account);
         record
     }
 
@@ -190,19 +190,19 @@ impl Deposits {
     /// to it.
     #[inline]
     pub(crate) fn is_up_to_date(&self, slot: AccountSlot, today: Day) -> bool {
-        self.up_to_date.is_up_to_date(slot, today) && self.sweeps.is_empty()
+        self.up_to_date_cache.is_up_to_date(slot, today) && self.sweeps.is_empty()
     }
 
     /// Prefetches the cache entry that [`Deposits::is_up_to_date`] will read.
     #[inline]
     pub(crate) fn prefetch_up_to_date(&self, slot: AccountSlot) {
-        self.up_to_date.prefetch(slot);
+        self.up_to_date_cache.prefetch(slot);
     }
 
     /// Marks a record as up to date if further payments on `today` would not change it.
     pub(crate) fn mark_up_to_date(&mut self, index: u32, today: Day) {
         let record = self.record(index);
-        let is_current = record.since >= today.number()
+        let is_current = record.balance_since >= today.number()
             && record.last_activity_on == today.number()
             && record.non_earning_interest <= 0;
         if is_current
@@ -210,19 +210,19 @@ impl Deposits {
             && !self.is_term_deposit(index)
             && !self.charges_for_payments(index)
         {
-            self.up_to_date.insert(record.account, today);
+            self.up_to_date_cache.insert(record.account, today);
         }
     }
 
     /// Returns whether a deposit has a fixed term.
     pub(crate) fn is_term_deposit(&self, index: u32) -> bool {
-        self.product_version_at(self.record(index).version).terms.term.is_some()
+        self.product_version_at(self.record(index).product_version_index).terms.term.is_some()
     }
 
     /// Returns the maturity date of a term deposit.
     pub(crate) fn maturity_date(&self, index: u32) -> Option<Day> {
         let record = self.record(index);
-        match self.product_version_at(record.version).terms.term? {
+        match self.product_version_at(record.product_version_index).terms.term? {
             Term::Months(months) => day_from_number(record.opened_on).plus_months(i32::from(months)),
             Term::MaturesOn(matures_on) => Some(matures_on),
         }
@@ -232,10 +232,10 @@ impl Deposits {
     /// free allowance.
     pub(crate) fn count_payments_by_month(&mut self) {
         for index in 0..to_u32(self.records.len()) {
-            let payments = self.record(index).payments;
+            let payments = self.record(index).uncharged_payment_count;
             if payments > 0 {
                 let free = u32::from(self.free_payments_per_month(index));
-                self.record_mut(index).payments = payments.saturating_sub(free);
+                self.record_mut(index).uncharged_payment_count = payments.saturating_sub(free);
             }
         }
     }
@@ -248,16 +248,16 @@ impl Deposits {
     fn add_to_indexes(&mut self, index: u32) {
         let record = *self.record(index);
         let slot = to_usize(record.account.get());
-        if self.of_account.len() <= slot {
-            self.of_account.resize(slot.saturating_add(1), 0);
+        if self.record_link_by_account.len() <= slot {
+            self.record_link_by_account.resize(slot.saturating_add(1), 0);
         }
-        self.of_account[slot] = index.saturating_add(1);
-        self.up_to_date.remove(record.account);
+        self.record_link_by_account[slot] = index.saturating_add(1);
+        self.up_to_date_cache.remove(record.account);
         self.accruals.enqueue(index);
         if record.next_processing_day != NO_PROCESSING_DAY {
             self.day_end_schedule.insert((record.next_processing_day, index));
         }
-        if record.dormant_on != 0 && record.state & FLAG_DORMANT == 0 {
+        if record.dormant_on != 0 && record.flags & FLAG_DORMANT == 0 {
             self.dormancy_checks.insert((record.dormant_on, index));
         }
     }
@@ -318,10 +318,11 @@ impl Deposits {
         }
     }
 
-    /// Records the balance that has applied since [`DepositRecord::since`], before it changes on a later day.
+    /// Records the balance that has applied since [`DepositRecord::balance_since`], before it changes on a later day.
     pub(crate) fn record_closing_balance(&mut self, index: u32, balance: i128, today: Day) {
         self.prepare_for_balance_change(index, balance, today);
-        let (since, non_earning_interest) = (self.record(index).since, self.non_earning_balance(index));
+        let (since, non_earning_interest) =
+            (self.record(index).balance_since, self.non_earning_balance(index));
         if !self.sweeps.is_empty() {
             self.sweeps.mark_changed(index, today);
         }
@@ -330,44 +331,45 @@ impl Deposits {
         }
         self.accruals.mark_changed(index);
         self.push_closing_balance(index, since, balance.saturating_sub(non_earning_interest));
-        self.record_mut(index).since = today.number();
+        self.record_mut(index).balance_since = today.number();
     }
 
     /// Returns the part of a deposit's balance that earns no interest today.
     pub(crate) fn non_earning_balance(&self, index: u32) -> i128 {
-        self.record(index).non_earning_interest.saturating_add(self.details.future_dated_amount(index))
+        self.record(index).non_earning_interest.saturating_add(self.sparse_details.future_dated_amount(index))
     }
 
     /// Returns every version of a product, newest first, each with its index among all versions.
     pub(crate) fn product_versions(&self, id: u128) -> impl Iterator<Item = (u32, &DepositProduct)> {
-        let versions = self.versions.iter().enumerate().rev().filter(move |(_, product)| product.id == id);
+        let versions =
+            self.product_versions.iter().enumerate().rev().filter(move |(_, product)| product.id == id);
         versions.map(|(position, product)| (to_u32(position), product))
     }
 
     /// Returns the open savings accounts of a product.
     pub(crate) fn open_savings_accounts_of(&self, id: u128) -> Vec<u32> {
         let is_match = |index: &u32| {
-            let product = self.product_version_at(self.record(*index).version);
+            let product = self.product_version_at(self.record(*index).product_version_index);
             self.record(*index).is_open() && product.id == id && product.terms.term.is_none()
         };
         (0..to_u32(self.records.len())).filter(is_match).collect()
     }
 
     /// Appends the newest closing balance.
-    fn push_closing_balance(&mut self, index: u32, on: i32, balance: i128) {
+    fn push_closing_balance(&mut self, index: u32, effective_on: i32, balance: i128) {
         let last_balance_link = self.record(index).last_balance_link;
-        let step = Step { balance, on, next: 0, reserved: 0 };
-        let number = if let Some(free) = self.free.checked_sub(1) {
-            let slot = self.steps.get_mut(to_usize(free));
-            self.free = slot.next;
+        let step = Step { balance, effective_on, next_step_link: 0, padding: 0 };
+        let number = if let Some(free) = self.free_list_head.checked_sub(1) {
+            let slot = self.closing_balances.get_mut(to_usize(free));
+            self.free_list_head = slot.next_step_link;
             *slot = step;
             free
         } else {
-            to_u32(self.steps.push(step))
+            to_u32(self.closing_balances.push(step))
         };
         let link = number.saturating_add(1);
         match last_balance_link.checked_sub(1) {
-            Some(last) => self.steps.get_mut(to_usize(last)).next = link,
+            Some(last) => self.closing_balances.get_mut(to_usize(last)).next_step_link = link,
             None => self.record_mut(index).first_balance_link = link,
         }
         self.record_mut(index).last_balance_link = link;
@@ -400,7 +402,7 @@ impl Deposits {
         if from >= to || amount == 0 {
             return;
         }
-        let since = day_from_number(self.record(index).since);
+        let since = day_from_number(self.record(index).balance_since);
         let mut steps = self.earning_balances_by_day(index, 0);
         steps.pop();
         let ends = steps.iter().skip(1).map(|(on, _)| *on).chain([since]);
@@ -422,7 +424,7 @@ impl Deposits {
     /// Returns the interest-earning balance before the last change.
     pub(crate) fn last_closing_balance(&self, index: u32) -> i128 {
         let last = self.record(index).last_balance_link.checked_sub(1);
-        last.map_or(0, |last| self.steps.get(to_usize(last)).balance)
+        last.map_or(0, |last| self.closing_balances.get(to_usize(last)).balance)
     }
 
     /// Returns whether any deposits exist, open or closed.
@@ -433,7 +435,7 @@ impl Deposits {
     /// Returns the index of a product's first savings version.
     pub(crate) fn first_savings_version(&self, id: u128) -> u32 {
         let is_match = |product: &DepositProduct| product.id == id && product.terms.term.is_none();
-        to_u32(self.versions.iter().position(is_match).unwrap_or_default())
+        to_u32(self.product_versions.iter().position(is_match).unwrap_or_default())
     }
 
     /// Resets the accrual totals and requeues all deposits.
@@ -448,28 +450,30 @@ impl Deposits {
         let mut balances = Vec::new();
         let mut next = record.first_balance_link;
         while let Some(number) = next.checked_sub(1) {
-            let step = self.steps.get(to_usize(number));
-            balances.push((day_from_number(step.on), step.balance));
-            next = step.next;
+            let step = self.closing_balances.get(to_usize(number));
+            balances.push((day_from_number(step.effective_on), step.balance));
+            next = step.next_step_link;
         }
-        let non_earning =
-            self.non_earning_interest(index, present).saturating_add(self.details.future_dated_amount(index));
-        balances.push((day_from_number(record.since), present.saturating_sub(non_earning)));
+        let non_earning = self
+            .non_earning_interest(index, present)
+            .saturating_add(self.sparse_details.future_dated_amount(index));
+        balances.push((day_from_number(record.balance_since), present.saturating_sub(non_earning)));
         balances
     }
 
     /// Frees the closing balances that are not needed for `from` or any later day.
     pub(crate) fn prune_balance_history_before(&mut self, index: u32, from: Day) {
         while let Some(first) = self.record(index).first_balance_link.checked_sub(1) {
-            let next = self.steps.get(to_usize(first)).next;
-            let ends = next
-                .checked_sub(1)
-                .map_or(self.record(index).since, |next| self.steps.get(to_usize(next)).on);
+            let next = self.closing_balances.get(to_usize(first)).next_step_link;
+            let ends = next.checked_sub(1).map_or(self.record(index).balance_since, |next| {
+                self.closing_balances.get(to_usize(next)).effective_on
+            });
             if ends > from.number() {
                 return;
             }
-            *self.steps.get_mut(to_usize(first)) = Step { next: self.free, ..Step::default() };
-            self.free = first.saturating_add(1);
+            *self.closing_balances.get_mut(to_usize(first)) =
+                Step { next_step_link: self.free_list_head, ..Step::default() };
+            self.free_list_head = first.saturating_add(1);
             let record = self.record_mut(index);
             record.first_balance_link = next;
             if next == 0 {

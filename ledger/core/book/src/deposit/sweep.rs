@@ -44,9 +44,9 @@ impl Sweep {
 pub(crate) struct SweepEntry {
     pub(crate) sweep: Sweep,
     /// Index of the target deposit.
-    pub(crate) to: u32,
+    pub(crate) target_deposit_index: u32,
     /// The day at whose start the account is next checked. `None` if its balance has not changed.
-    pub(crate) check_on: Option<Day>,
+    pub(crate) next_check_on: Option<Day>,
 }
 
 /// All sweeps, keyed by the index of their source deposit.
@@ -55,9 +55,9 @@ pub(crate) struct Sweeps {
     by_deposit: BTreeMap<u32, SweepEntry>,
     pending_checks: BTreeSet<(Day, u32)>,
     /// Number of sweeps that target each deposit.
-    pub(crate) inbound_counts: BTreeMap<u32, u32>,
+    pub(crate) sweep_count_by_target: BTreeMap<u32, u32>,
     /// The day at whose start sweeps last ran. Changes made at that point are checked one day later.
-    pub(crate) through: Option<Day>,
+    pub(crate) last_run_on: Option<Day>,
 }
 
 impl Sweeps {
@@ -77,9 +77,9 @@ impl Sweeps {
 
     pub(crate) fn insert(&mut self, index: u32, entry: SweepEntry) {
         self.remove(index);
-        let count = self.inbound_counts.entry(entry.to).or_default();
+        let count = self.sweep_count_by_target.entry(entry.target_deposit_index).or_default();
         *count = count.saturating_add(1);
-        if let Some(on) = entry.check_on {
+        if let Some(on) = entry.next_check_on {
             self.pending_checks.insert((on, index));
         }
         self.by_deposit.insert(index, entry);
@@ -87,27 +87,27 @@ impl Sweeps {
 
     pub(crate) fn remove(&mut self, index: u32) {
         let Some(entry) = self.by_deposit.remove(&index) else { return };
-        if let Some(on) = entry.check_on {
+        if let Some(on) = entry.next_check_on {
             self.pending_checks.remove(&(on, index));
         }
-        match self.inbound_counts.get_mut(&entry.to) {
+        match self.sweep_count_by_target.get_mut(&entry.target_deposit_index) {
             Some(count) if *count > 1 => *count = count.saturating_sub(1),
             Some(_) | None => {
-                self.inbound_counts.remove(&entry.to);
+                self.sweep_count_by_target.remove(&entry.target_deposit_index);
             }
         }
         if self.by_deposit.is_empty() {
-            self.through = None;
+            self.last_run_on = None;
         }
     }
 
     /// Records that a swept account's balance changed today, and schedules a check for the end of the day.
     pub(crate) fn mark_changed(&mut self, index: u32, today: Day) {
-        let after = self.through.map_or(today, |through| through.max(today));
-        if let Some(entry) = self.by_deposit.get_mut(&index).filter(|entry| entry.check_on.is_none())
+        let after = self.last_run_on.map_or(today, |through| through.max(today));
+        if let Some(entry) = self.by_deposit.get_mut(&index).filter(|entry| entry.next_check_on.is_none())
             && let Some(on) = after.plus_days(1)
         {
-            entry.check_on = Some(on);
+            entry.next_check_on = Some(on);
             self.pending_checks.insert((on, index));
         }
     }
@@ -118,18 +118,18 @@ impl Sweeps {
         let (on, index) = *self.pending_checks.first().filter(|(on, _)| *on <= deadline)?;
         self.pending_checks.remove(&(on, index));
         let entry = self.by_deposit.get_mut(&index)?;
-        entry.check_on = None;
+        entry.next_check_on = None;
         Some((index, *entry))
     }
 
     pub(crate) fn write(&self, writer: &mut FieldWriter) {
-        writer.optional(self.through, FieldWriter::day);
+        writer.optional(self.last_run_on, FieldWriter::day);
         writer.u32(u32::try_from(self.by_deposit.len()).unwrap_or(u32::MAX));
         for (index, entry) in &self.by_deposit {
             writer.u32(*index);
-            writer.u32(entry.to);
+            writer.u32(entry.target_deposit_index);
             writer.sweep(&entry.sweep);
-            writer.optional(entry.check_on, FieldWriter::day);
+            writer.optional(entry.next_check_on, FieldWriter::day);
         }
     }
 
@@ -137,17 +137,19 @@ impl Sweeps {
         let through = reader.optional(FieldReader::day)?;
         let mut sweeps = Self::default();
         for _ in 0..reader.u32()? {
-            let (index, to) = (reader.u32()?, reader.u32()?);
-            let (sweep, check_on) = (reader.sweep()?, reader.optional(FieldReader::day)?);
-            sweeps.insert(index, SweepEntry { sweep, to, check_on });
+            let (index, target_deposit_index) = (reader.u32()?, reader.u32()?);
+            let (sweep, next_check_on) = (reader.sweep()?, reader.optional(FieldReader::day)?);
+            sweeps.insert(index, SweepEntry { sweep, target_deposit_index, next_check_on });
         }
-        sweeps.through = through;
+        sweeps.last_run_on = through;
         Some(sweeps)
     }
 
     /// Returns whether every deposit index is less than `deposits`.
     pub(crate) fn indexes_in_bounds(&self, deposits: usize) -> bool {
         let is_in_bounds = |index: u32| usize::try_from(index).is_ok_and(|index| index < deposits);
-        self.by_deposit.iter().all(|(index, entry)| is_in_bounds(*index) && is_in_bounds(entry.to))
+        self.by_deposit
+            .iter()
+            .all(|(index, entry)| is_in_bounds(*index) && is_in_bounds(entry.target_deposit_index))
     }
 }

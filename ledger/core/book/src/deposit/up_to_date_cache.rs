@@ -18,19 +18,20 @@ pub(crate) struct UpToDateDepositCache {
     generation: u16,
     day: Option<Day>,
     /// The generation in which each account was cached.
-    generations: Vec<u16>,
+    generation_by_account: Vec<u16>,
 }
 
 impl UpToDateDepositCache {
     /// Returns whether an account's record is up to date for `today`.
     #[inline]
     pub(crate) fn is_up_to_date(&self, slot: AccountSlot, today: Day) -> bool {
-        self.day == Some(today) && self.generations.get(slot_to_index(slot)) == Some(&self.generation)
+        self.day == Some(today)
+            && self.generation_by_account.get(slot_to_index(slot)) == Some(&self.generation)
     }
 
     #[inline]
     pub(crate) fn prefetch(&self, slot: AccountSlot) {
-        if let Some(generation) = self.generations.get(slot_to_index(slot)) {
+        if let Some(generation) = self.generation_by_account.get(slot_to_index(slot)) {
             crate::cpu_cache::prefetch(generation);
         }
     }
@@ -40,21 +41,21 @@ impl UpToDateDepositCache {
             self.invalidate_all();
             self.day = Some(today);
         }
-        if self.generations.len() <= slot_to_index(slot) {
-            self.generations.resize(slot_to_index(slot).saturating_add(1), 0);
+        if self.generation_by_account.len() <= slot_to_index(slot) {
+            self.generation_by_account.resize(slot_to_index(slot).saturating_add(1), 0);
         }
-        self.generations[slot_to_index(slot)] = self.generation;
+        self.generation_by_account[slot_to_index(slot)] = self.generation;
     }
 
     pub(crate) fn remove(&mut self, slot: AccountSlot) {
-        if let Some(generation) = self.generations.get_mut(slot_to_index(slot)) {
+        if let Some(generation) = self.generation_by_account.get_mut(slot_to_index(slot)) {
             *generation = 0;
         }
     }
 
     pub(crate) fn invalidate_all(&mut self) {
         self.generation = self.generation.checked_add(1).unwrap_or_else(|| {
-            self.generations.clear();
+            self.generation_by_account.clear();
             1
         });
     }

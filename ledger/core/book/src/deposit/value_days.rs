@@ -24,16 +24,16 @@ const PACKED_VALUE_DAYS_BYTES_MAX: usize = 598;
 #[repr(C)]
 pub(crate) struct PackedValueDays {
     /// The opening balance of the current day, including interest posted since.
-    opening: i128,
+    opening_balance: i128,
     /// The part of the opening balance that does not earn interest.
     non_earning_interest: i128,
     /// The deposit's index plus one, or zero if the record is free.
-    owner: u32,
+    deposit_link: u32,
     /// The current day, as a day number.
-    on: i32,
-    /// Number of bytes used in `days`.
-    len: u16,
-    days: [u8; PACKED_VALUE_DAYS_BYTES_MAX],
+    current_day: i32,
+    /// Number of bytes used in `encoded_movements`.
+    encoded_len: u16,
+    encoded_movements: [u8; PACKED_VALUE_DAYS_BYTES_MAX],
 }
 
 const _: () =
@@ -54,7 +54,7 @@ pub(crate) struct ValueDays {
     pub(crate) table: PackedValueDaysTable,
     /// Record numbers by deposit index.
     by_deposit: BTreeMap<u32, u32>,
-    free: BTreeSet<u32>,
+    free_records: BTreeSet<u32>,
 }
 
 /// Appends a varint: seven bits per byte, least significant first.
@@ -96,11 +96,12 @@ fn zigzag_decode(number: u128) -> i128 {
 fn encode_days(days: &[DailyNetMovement]) -> Vec<u8> {
     let (mut bytes, mut previous) = (Vec::with_capacity(PACKED_VALUE_DAYS_BYTES_MAX), 0_i32);
     for day in days {
-        let delta = day.on.number().wrapping_sub(previous).cast_unsigned();
-        previous = day.on.number();
-        let presence_bits = u128::from(day.net_movement != 0) | (u128::from(day.posted != 0) << 1);
+        let delta = day.value_date.number().wrapping_sub(previous).cast_unsigned();
+        previous = day.value_date.number();
+        let presence_bits =
+            u128::from(day.net_movement != 0) | (u128::from(day.net_interest_posted != 0) << 1);
         write_varint(&mut bytes, (u128::from(delta) << 2) | presence_bits);
-        for amount in [day.net_movement, day.posted].into_iter().filter(|amount| *amount != 0) {
+        for amount in [day.net_movement, day.net_interest_posted].into_iter().filter(|amount| *amount != 0) {
             write_varint(&mut bytes, zigzag_encode(amount));
         }
     }
@@ -114,39 +115,43 @@ fn decode_days(mut bytes: &[u8]) -> Option<Vec<DailyNetMovement>> {
         previous = previous.wrapping_add(u32::try_from(header >> 2).ok()?.cast_signed());
         let mut amount =
             |bit: u128| if header & bit == 0 { Some(0) } else { read_varint(&mut bytes).map(zigzag_decode) };
-        let (moved, posted) = (amount(1)?, amount(2)?);
-        days.push(DailyNetMovement { on: Day::from_number(previous)?, net_movement: moved, posted });
+        let (moved, net_interest_posted) = (amount(1)?, amount(2)?);
+        days.push(DailyNetMovement {
+            value_date: Day::from_number(previous)?,
+            net_movement: moved,
+            net_interest_posted,
+        });
     }
     Some(days)
 }
 
 impl PackedValueDays {
     fn from_paid_interest(index: u32, paid: &NonEarningInterestState) -> Self {
-        let mut days = paid.days.clone();
+        let mut days = paid.daily_movements.clone();
         let mut bytes = encode_days(&days);
         while bytes.len() > PACKED_VALUE_DAYS_BYTES_MAX {
             merge_two_oldest_days(&mut days);
             bytes = encode_days(&days);
         }
         let mut packed = Self {
-            opening: paid.opening,
+            opening_balance: paid.opening_balance,
             non_earning_interest: paid.non_earning_interest,
-            owner: index.saturating_add(1),
-            on: paid.on.number(),
-            len: u16::try_from(bytes.len()).unwrap_or(u16::MAX),
-            days: [0; PACKED_VALUE_DAYS_BYTES_MAX],
+            deposit_link: index.saturating_add(1),
+            current_day: paid.current_day.number(),
+            encoded_len: u16::try_from(bytes.len()).unwrap_or(u16::MAX),
+            encoded_movements: [0; PACKED_VALUE_DAYS_BYTES_MAX],
         };
-        packed.days[..bytes.len()].copy_from_slice(&bytes);
+        packed.encoded_movements[..bytes.len()].copy_from_slice(&bytes);
         packed
     }
 
     fn read(&self) -> Option<NonEarningInterestState> {
-        let days = decode_days(self.days.get(..usize::from(self.len))?)?;
-        let (on, reversals) = (Day::from_number(self.on)?, Vec::new());
+        let daily_movements = decode_days(self.encoded_movements.get(..usize::from(self.encoded_len))?)?;
+        let (current_day, reversals) = (Day::from_number(self.current_day)?, Vec::new());
         Some(NonEarningInterestState {
-            days,
-            on,
-            opening: self.opening,
+            daily_movements,
+            current_day,
+            opening_balance: self.opening_balance,
             non_earning_interest: self.non_earning_interest,
             reversals,
         })
@@ -159,7 +164,7 @@ impl ValueDays {
     pub(crate) fn restore(table: PackedValueDaysTable) -> Option<Self> {
         let mut restored = Self { table, ..Self::default() };
         for (record, number) in restored.table.iter().zip(0_u32..) {
-            match record.owner.checked_sub(1) {
+            match record.deposit_link.checked_sub(1) {
                 Some(index) => {
                     record.read()?;
                     if restored.by_deposit.insert(index, number).is_some() {
@@ -167,7 +172,7 @@ impl ValueDays {
                     }
                 }
                 None => {
-                    restored.free.insert(number);
+                    restored.free_records.insert(number);
                 }
             }
         }
@@ -193,16 +198,16 @@ impl ValueDays {
 
     /// Returns the part of a deposit's balance that earns no interest, or `None` if its days are not tracked.
     pub(crate) fn non_earning_amount(&self, index: u32, balance: i128) -> Option<i128> {
-        let PackedValueDays { opening, non_earning_interest, .. } = self.packed_days(index)?;
+        let PackedValueDays { opening_balance, non_earning_interest, .. } = self.packed_days(index)?;
         Some(non_earning_interest.saturating_sub(non_earning_interest_drawn(
             *non_earning_interest,
-            balance.saturating_sub(*opening),
+            balance.saturating_sub(*opening_balance),
         )))
     }
 
     /// Returns whether the deposit's current day is earlier than `today`.
     pub(crate) fn has_day_ended(&self, index: u32, today: Day) -> bool {
-        self.packed_days(index).is_some_and(|record| record.on < today.number())
+        self.packed_days(index).is_some_and(|record| record.current_day < today.number())
     }
 
     pub(crate) fn get(&self, index: u32) -> Option<NonEarningInterestState> {
@@ -211,13 +216,13 @@ impl ValueDays {
 
     /// Returns the first retained day of a deposit.
     pub(crate) fn first_day(&self, index: u32) -> Option<Day> {
-        self.get(index)?.days.first().map(|day| day.on)
+        self.get(index)?.daily_movements.first().map(|day| day.value_date)
     }
 
     /// Stores a deposit's state.
     pub(crate) fn insert(&mut self, index: u32, paid: &NonEarningInterestState) {
         let record = PackedValueDays::from_paid_interest(index, paid);
-        if let Some(number) = self.by_deposit.get(&index).copied().or_else(|| self.free.pop_first()) {
+        if let Some(number) = self.by_deposit.get(&index).copied().or_else(|| self.free_records.pop_first()) {
             *self.table.get_mut(to_usize(number)) = record;
             self.by_deposit.insert(index, number);
         } else {
@@ -229,7 +234,7 @@ impl ValueDays {
     pub(crate) fn remove(&mut self, index: u32) {
         if let Some(number) = self.by_deposit.remove(&index) {
             *self.table.get_mut(to_usize(number)) = PackedValueDays::default();
-            self.free.insert(number);
+            self.free_records.insert(number);
         }
     }
 }
@@ -250,9 +255,9 @@ mod tests {
             .zip(amounts.iter().rev())
             .zip(1..)
             .map(|((moved, posted), number)| DailyNetMovement {
-                on: day_from_number(20_000 + number * number * number),
+                value_date: day_from_number(20_000 + number * number * number),
                 net_movement: *moved,
-                posted: *posted,
+                net_interest_posted: *posted,
             })
             .collect();
         assert_eq!(decode_days(&encode_days(&days)), Some(days));
@@ -272,12 +277,12 @@ mod tests {
             all.insert(7, &paid);
             let stored = all.get(7).unwrap();
             assert_eq!(
-                (stored.on, stored.opening, stored.non_earning_interest),
-                (paid.on, paid.opening, paid.non_earning_interest)
+                (stored.current_day, stored.opening_balance, stored.non_earning_interest),
+                (paid.current_day, paid.opening_balance, paid.non_earning_interest)
             );
             paid = stored;
         }
-        assert!(paid.days.len() > 100, "{}", paid.days.len());
+        assert!(paid.daily_movements.len() > 100, "{}", paid.daily_movements.len());
         let non_earning_interest = paid.non_earning_amount(1_000_000);
         assert_eq!(all.non_earning_amount(7, 1_000_000), Some(non_earning_interest));
         let no_change = super::super::paid_interest::ValueDateChange::default();
@@ -303,7 +308,7 @@ mod tests {
             table.push(*record);
         }
         let restored = ValueDays::restore(table).unwrap();
-        assert_eq!((&restored.by_deposit, &restored.free), (&all.by_deposit, &all.free));
+        assert_eq!((&restored.by_deposit, &restored.free_records), (&all.by_deposit, &all.free_records));
         assert_eq!(restored.get(400), Some(paid(400)));
         assert!(!restored.contains(5) && !restored.indexes_in_bounds(400) && restored.indexes_in_bounds(401));
     }

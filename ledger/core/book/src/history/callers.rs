@@ -17,14 +17,14 @@ impl Book {
     /// they are appended to the log.
     pub fn set_caller(&mut self, name: &str) {
         assert!(name.len() <= CALLER_NAME_BYTES_MAX, "the log only accepts names within the length limit");
-        if self.callers.current != name {
-            name.clone_into(&mut self.callers.current);
+        if self.callers.current_caller != name {
+            name.clone_into(&mut self.callers.current_caller);
         }
     }
 
     /// Returns the caller of subsequent commands.
     pub fn caller(&self) -> &str {
-        &self.callers.current
+        &self.callers.current_caller
     }
 
     /// Returns the state of caller records in the history.
@@ -35,7 +35,7 @@ impl Book {
     /// Starts recording callers if this behaviour version does so and the previous one did not.
     pub(crate) fn start_recording_callers(&mut self, version: Behaviour) {
         if version >= CALLERS_RECORDED_SINCE && self.callers.recorded.since.is_none() {
-            let next = self.tail.next_number();
+            let next = self.journal_tail.next_number();
             self.callers.recorded = RecordedCallers { since: Some(next), name: String::new(), told_at: next };
         }
     }
@@ -44,10 +44,10 @@ impl Book {
     /// caller.
     #[inline]
     pub(crate) fn record_caller(&mut self) {
-        let CallerTrackingState { current: current_caller, recorded } = &self.callers;
+        let CallerTrackingState { current_caller, recorded } = &self.callers;
         let Some(since) = recorded.since else { return };
         if *current_caller == recorded.name {
-            let distance = self.tail.next_number().get().saturating_sub(recorded.told_at.get());
+            let distance = self.journal_tail.next_number().get().saturating_sub(recorded.told_at.get());
             // If no caller was ever named, readers have no caller record to search for, so none is needed. Earlier
             // behaviour versions never repeated the record for an anonymous caller.
             let is_anonymous = current_caller.is_empty()
@@ -58,7 +58,7 @@ impl Book {
         }
         let name = current_caller.clone();
         self.record_text(CALLER_CODE, &name);
-        (self.callers.recorded.name, self.callers.recorded.told_at) = (name, self.tail.next_number());
+        (self.callers.recorded.name, self.callers.recorded.told_at) = (name, self.journal_tail.next_number());
     }
 
     /// Returns the caller of a record in the tail, from the last non-money record before it. Returns `None`
@@ -70,7 +70,7 @@ impl Book {
     /// Returns the caller of a record in the tail, considering only callers recorded before `timestamp`. See
     /// [`caller_before`].
     pub fn tail_caller_named(&self, number: RecordNumber, timestamp: Timestamp) -> Option<String> {
-        let tail = self.tail.chunks().rev().flat_map(|chunk| {
+        let tail = self.journal_tail.chunks().rev().flat_map(|chunk| {
             let below =
                 usize::try_from(number.get().saturating_sub(chunk.first().get())).unwrap_or(usize::MAX);
             chunk.records.iter().take(below.min(chunk.records.len())).rev()

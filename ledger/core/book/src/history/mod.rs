@@ -24,10 +24,10 @@ use zerocopy::IntoBytes;
 impl Book {
     fn write_non_money(&mut self, non_money: &NonMoneyRecord) {
         assert!(non_money.body.len() <= BODY_MAX, "a single-event command fits in a non-money record");
-        let timestamp = self.tail.last_transfer_timestamp();
+        let timestamp = self.journal_tail.last_transfer_timestamp();
         for record in non_money.to_journal_records(timestamp) {
-            self.tail.reserve_record_space();
-            self.tail.push(&record, [NO_SLOT, NO_SLOT]);
+            self.journal_tail.reserve_record_space();
+            self.journal_tail.push(&record, [NO_SLOT, NO_SLOT]);
         }
     }
 
@@ -160,10 +160,10 @@ impl Book {
 
     /// Starts and records a business date. Does nothing if the date has already started.
     pub(crate) fn begin_business_date(&mut self, day: Day, last_before: Timestamp) {
-        if self.loans.days.today().is_some_and(|today| day <= today) {
+        if self.loans.business_days.today().is_some_and(|today| day <= today) {
             return;
         }
-        self.loans.days.begin_business_day(day, last_before);
+        self.loans.business_days.begin_business_day(day, last_before);
         let closed = day.plus_days(-1).unwrap_or(day);
         let through = BusinessDate::new(closed.number());
         self.write_non_money(&NonMoneyRecord {

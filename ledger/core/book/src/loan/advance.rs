@@ -15,16 +15,16 @@ use fen_terms::Day;
 #[derive(Default)]
 pub(super) struct AdvancePayments {
     /// The principal and interest of each instalment, by row key.
-    paid: Vec<(u32, Parts)>,
+    paid_by_row_key: Vec<(u32, Parts)>,
     /// `NextInstalments` if the instalments were paid in order from the next one, `LastInstalments` if in order
     /// from the last one, and otherwise `None`.
-    order: Option<InAdvance>,
+    instalment_order: Option<InAdvance>,
 }
 
 impl AdvancePayments {
     /// Returns the keys of the instalments that were paid.
     pub(super) fn paid_instalment_keys(&self) -> impl Iterator<Item = u32> {
-        self.paid.iter().map(|(key, _)| *key)
+        self.paid_by_row_key.iter().map(|(key, _)| *key)
     }
 }
 
@@ -57,26 +57,27 @@ impl LoanLifecycle<'_> {
             return AdvancePayments::default();
         }
         let future = || self.rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on > on);
-        let order = if self.is_paid_in_order(future()) {
+        let instalment_order = if self.is_paid_in_order(future()) {
             Some(InAdvance::NextInstalments)
         } else {
             self.is_paid_in_order(future().rev()).then_some(InAdvance::LastInstalments)
         };
-        let paid = future().map(|row| (row.key, self.paid_in_advance(row)));
-        let paid: Vec<(u32, Parts)> = paid.filter(|(_, parts)| *parts != Parts::ZERO).collect();
-        for (key, parts) in &paid {
+        let paid_by_row_key = future().map(|row| (row.key, self.paid_in_advance(row)));
+        let paid_by_row_key: Vec<(u32, Parts)> =
+            paid_by_row_key.filter(|(_, parts)| *parts != Parts::ZERO).collect();
+        for (key, parts) in &paid_by_row_key {
             let Some(row) = self.rows.iter_mut().find(|row| row.key == *key) else { continue };
             row.paid = row.paid - *parts;
             row.paid_early =
                 Parts { principal: row.paid.principal, interest: row.paid.interest, ..row.paid_early };
         }
-        let principal: Money = paid.iter().map(|(_, parts)| parts.principal).sum();
+        let principal: Money = paid_by_row_key.iter().map(|(_, parts)| parts.principal).sum();
         if principal.is_positive() {
             let is_day_charged = self.contract.settlement_day == SettlementDay::BearsInterest;
             let counts_from = on.plus_days(1).filter(|_| is_day_charged).unwrap_or(on);
-            self.movements.push((counts_from, -principal));
+            self.principal_movements.push((counts_from, -principal));
         }
-        AdvancePayments { paid, order }
+        AdvancePayments { paid_by_row_key, instalment_order }
     }
 
     /// Allocates withdrawn money to the current schedule. Returns the excess over the amount owed.
@@ -85,17 +86,17 @@ impl LoanLifecycle<'_> {
         advance: &AdvancePayments,
         effect: &mut Effect,
     ) -> Money {
-        if advance.paid.is_empty() {
+        if advance.paid_by_row_key.is_empty() {
             return Money::ZERO;
         }
         self.assign_subsidy_to_rows();
         let on = effect.on;
-        let withdrawn: Parts = advance.paid.iter().map(|(_, parts)| *parts).sum();
+        let withdrawn: Parts = advance.paid_by_row_key.iter().map(|(_, parts)| *parts).sum();
         effect.parts = effect.parts - withdrawn;
         let mut rest = withdrawn.total();
-        for (key, parts) in &advance.paid {
+        for (key, parts) in &advance.paid_by_row_key {
             let is_due = self.rows.iter().any(|row| row.key == *key && row.age(on) != Age::InAdvance);
-            if is_due || advance.order.is_none() {
+            if is_due || advance.instalment_order.is_none() {
                 for component in [Component::Interest, Component::Principal] {
                     let paid = self.pay_row(*key, component, parts[component], on);
                     effect.parts[component] += paid;
@@ -103,7 +104,8 @@ impl LoanLifecycle<'_> {
                 }
             }
         }
-        rest = self.pay_in_advance(rest, advance.order.unwrap_or(self.contract.in_advance), effect);
+        rest =
+            self.pay_in_advance(rest, advance.instalment_order.unwrap_or(self.contract.in_advance), effect);
         self.allocate_payment(rest, on, InAdvance::NextInstalments, effect)
     }
 

@@ -18,7 +18,7 @@ impl LoanLifecycle<'_> {
         let (days_past_due, rate, before) = (self.days_past_due(on), self.terms.rate, self.due_dates());
         if !before.contains(&on) && self.event_behaviour.keeps_closed_periods_closed() {
             // An instalment that the change makes due today is not final yet.
-            self.billed_before = self.billed_before.min(Some(on));
+            self.instalments_final_before = self.instalments_final_before.min(Some(on));
         }
         self.settle_if_fully_repaid(on);
         let advance = self.unallocate_advance_payments(on);

@@ -26,21 +26,21 @@ const LOANS_PER_THREAD_MIN: usize = 20_000;
 /// Totals over a product's loans.
 #[derive(Default)]
 struct ProductLoanTotals {
-    posted: Position,
+    posted_position: Position,
     exposure: Money,
-    /// The number of borrowers with a list of open loans. `listed` is the total principal of those loans.
-    borrowers: u32,
-    listed: Money,
-    earning: ProductUnbilledInterest,
+    /// The number of borrowers with a list of open loans. `borrower_list_principal` is the total principal of those loans.
+    borrower_count: u32,
+    borrower_list_principal: Money,
+    unbilled_interest: ProductUnbilledInterest,
 }
 
 impl ProductLoanTotals {
     fn merge(&mut self, other: &Self) {
-        self.posted.add(&other.posted);
+        self.posted_position.add(&other.posted_position);
         self.exposure += other.exposure;
-        self.borrowers = self.borrowers.saturating_add(other.borrowers);
-        self.listed += other.listed;
-        self.earning.merge(&other.earning);
+        self.borrower_count = self.borrower_count.saturating_add(other.borrower_count);
+        self.borrower_list_principal += other.borrower_list_principal;
+        self.unbilled_interest.merge(&other.unbilled_interest);
     }
 }
 
@@ -58,13 +58,23 @@ impl Loans {
         let mut errors = Vec::new();
         let mut sums = self.totals_by_product(accounts);
         for (id, shelf) in &self.products {
-            let ProductLoanTotals { posted: mut sum, exposure, borrowers, listed, earning } =
-                sums.remove(id).unwrap_or_default();
-            if exposure != shelf.exposure || listed != exposure || borrowers != shelf.borrowers {
+            let ProductLoanTotals {
+                posted_position: mut sum,
+                exposure,
+                borrower_count,
+                borrower_list_principal,
+                unbilled_interest,
+            } = sums.remove(id).unwrap_or_default();
+            if exposure != shelf.exposure
+                || borrower_list_principal != exposure
+                || borrower_count != shelf.borrower_count
+            {
                 errors.push(format!("product {id}: exposure does not match its loans"));
             }
-            let stored = &shelf.accruals;
-            if (&earning.lines, earning.recognised_early) != (&stored.lines, stored.recognised_early) {
+            let stored = &shelf.unbilled_interest;
+            if (&unbilled_interest.groups_by_rate, unbilled_interest.recognised_early)
+                != (&stored.groups_by_rate, stored.recognised_early)
+            {
                 errors
                     .push(format!("product {id}: unbilled interest of its loans does not match its totals"));
             }
@@ -72,8 +82,8 @@ impl Loans {
             sum[Role::InterestIncome] -= stored.posted + stored.posted_for_moved_loans;
             for role in Role::ALL {
                 let control_balance = control_account_balance(accounts, *id, *role);
-                if sum[*role] != shelf.posted[*role]
-                    || control_balance != Some(sum[*role] + shelf.settled[*role])
+                if sum[*role] != shelf.posted_position[*role]
+                    || control_balance != Some(sum[*role] + shelf.third_party_settlements[*role])
                 {
                     let name = role.name();
                     errors.push(format!(
@@ -120,18 +130,19 @@ impl Loans {
             let record = self.register.record(slot);
             let (posted, unbilled) = self.posted_position_and_accrual(slot, accounts);
             let sum = sums.entry(self.register.agreement(slot).product_id).or_default();
-            sum.posted.add(&posted);
+            sum.posted_position.add(&posted);
             sum.exposure += record.principal_towards_limits();
             if !record.has_moved_to_other_shard() {
-                sum.earning.replace_accrual(&UnbilledAccrual::default(), &unbilled);
+                sum.unbilled_interest.replace_accrual(&UnbilledAccrual::default(), &unbilled);
             }
             // Count each borrower's list once, at its first loan.
             if record.principal_towards_limits().is_positive()
                 && self.register.is_first_in_borrower_list(slot, accounts)
             {
                 let borrower = self.register.borrower(slot, accounts);
-                sum.borrowers = sum.borrowers.saturating_add(1);
-                sum.listed += self.register.principal_owed_by(borrower, accounts).unwrap_or_default();
+                sum.borrower_count = sum.borrower_count.saturating_add(1);
+                sum.borrower_list_principal +=
+                    self.register.principal_owed_by(borrower, accounts).unwrap_or_default();
             }
         }
         sums
@@ -145,7 +156,7 @@ impl Loans {
     ) -> (Position, UnbilledAccrual) {
         let Some(mut run) = self.register.compact_loan(slot) else {
             let loan = self.loan_at(slot, accounts);
-            return (loan.posted, loan.unbilled.clone());
+            return (loan.posted_position, loan.unbilled_interest.clone());
         };
         let posted = run.control_account_position();
         // During day-end, a loan may be ahead of the business date.
@@ -166,11 +177,11 @@ impl Loans {
         let (loan, record) = (self.loan_at(slot, accounts), self.register.record(slot));
         let as_of = self.today().max(record.position_date());
         let outlook = self.evaluate_as_posted(&loan, as_of);
-        let mut unbilled = loan.unbilled.clone();
+        let mut unbilled = loan.unbilled_interest.clone();
         let compact = self.register.compact_loan(slot).map(|mut run| {
             run.advance_to(as_of);
             unbilled = run.unbilled_accrual();
-            run.compact
+            run.state
         });
         // After a behaviour upgrade, the next day-end reposts the loan. See `schedule_funder_reallocation`.
         let is_repost_pending = compact.is_none()
@@ -187,15 +198,15 @@ impl Loans {
             stored == expected || (is_early && self.may_reprice(slot))
         };
         let is_consistent = outlook.as_ref().is_ok_and(|outlook| {
-            outlook.position == loan.posted
+            outlook.position == loan.posted_position
                 && (wakes_in_time(outlook.next_processing_day) || is_repost_pending)
-                && outlook.compact == compact
+                && outlook.compact_state == compact
         });
         if !is_consistent {
             return Some(format!("loan {}: posted position does not match its events", loan.id));
         }
-        let accrual_matches =
-            outlook.is_ok_and(|outlook| are_accruals_equivalent(&outlook.unbilled, &unbilled, as_of));
+        let accrual_matches = outlook
+            .is_ok_and(|outlook| are_accruals_equivalent(&outlook.unbilled_interest, &unbilled, as_of));
         let message = || {
             format!(
                 "loan {}: interest accrued according to its events does not match its product's totals",

@@ -23,7 +23,7 @@ const NANOSECONDS_PER_DAY: u64 = NANOSECONDS_PER_SECOND.saturating_mul(86_400);
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct BankDays {
     /// Each day with the last timestamp before it.
-    starts: Vec<(Day, Timestamp)>,
+    day_start_timestamps: Vec<(Day, Timestamp)>,
 }
 
 /// Returns the UTC calendar date of a timestamp.
@@ -54,41 +54,41 @@ impl BankDays {
     /// Starts a day. Timestamps after `last_before` belong to it. Does nothing if the day has already
     /// started.
     pub(crate) fn begin_business_day(&mut self, day: Day, last_before: Timestamp) {
-        if let Some((newest, timestamp)) = self.starts.last() {
+        if let Some((newest, timestamp)) = self.day_start_timestamps.last() {
             if day <= *newest {
                 return;
             }
             assert!(last_before >= *timestamp, "a later day starts at a later timestamp");
         }
-        self.starts.push((day, last_before));
+        self.day_start_timestamps.push((day, last_before));
     }
 
     /// Returns the last timestamp before a day that is started by a loan event or the first day-end, given
     /// the latest timestamp `before`. If the bank's first day is the current calendar date, it starts at
     /// midnight, so entries booked since then stay on it.
     pub(crate) fn last_timestamp_before_day(&self, day: Day, before: Timestamp) -> Timestamp {
-        let is_first_today = self.starts.is_empty() && calendar_day(before) == day;
+        let is_first_today = self.day_start_timestamps.is_empty() && calendar_day(before) == day;
         let yesterday = day.plus_days(-1).filter(|_| is_first_today);
         yesterday.map_or(before, |yesterday| end_of_calendar_day(yesterday).min(before))
     }
 
     /// Restores the table from a checkpoint. Returns `None` if the entries are out of order.
-    pub(crate) fn restore(starts: Vec<(Day, Timestamp)>) -> Option<Self> {
+    pub(crate) fn restore(day_start_timestamps: Vec<(Day, Timestamp)>) -> Option<Self> {
         let in_order = |pair: &[(Day, Timestamp)]| match pair {
             [(day, timestamp), (next_day, next_timestamp)] => day < next_day && timestamp <= next_timestamp,
             _ => true,
         };
-        starts.windows(2).all(in_order).then_some(Self { starts })
+        day_start_timestamps.windows(2).all(in_order).then_some(Self { day_start_timestamps })
     }
 
     /// Returns the entries, oldest first: each day with the last timestamp before it.
     pub fn lines(&self) -> &[(Day, Timestamp)] {
-        &self.starts
+        &self.day_start_timestamps
     }
 
     /// Returns the current business date, or `None` before the first one.
     pub fn today(&self) -> Option<Day> {
-        self.starts.last().map(|(day, _)| *day)
+        self.day_start_timestamps.last().map(|(day, _)| *day)
     }
 
     /// Returns the last timestamp included in a day's closing balance, or `None` for the current day and
@@ -96,24 +96,29 @@ impl BankDays {
     /// the first business date starts. If the bank has never closed a day, all days are calendar days, and
     /// the current one contains `now`.
     pub fn closing_timestamp(&self, day: Day, now: Timestamp) -> Option<Timestamp> {
-        let next = self.starts.partition_point(|(start_day, _)| *start_day <= day);
-        match self.starts.get(next) {
+        let next = self.day_start_timestamps.partition_point(|(start_day, _)| *start_day <= day);
+        match self.day_start_timestamps.get(next) {
             Some((first, timestamp)) if next == 0 => {
                 let is_last = day.plus_days(1) == Some(*first);
                 Some(if is_last { *timestamp } else { end_of_calendar_day(day).min(*timestamp) })
             }
             Some((_, timestamp)) => Some(*timestamp),
-            None if self.starts.is_empty() && calendar_day(now) > day => Some(end_of_calendar_day(day)),
+            None if self.day_start_timestamps.is_empty() && calendar_day(now) > day => {
+                Some(end_of_calendar_day(day))
+            }
             None => None,
         }
     }
 
     /// Returns the business date on which a timestamp was booked.
     pub fn day_of(&self, timestamp: Timestamp) -> BusinessDate {
-        let started_count = self.starts.partition_point(|(_, before)| *before < timestamp);
-        let found = started_count.checked_sub(1).and_then(|last| self.starts.get(last)).map(|(day, _)| *day);
+        let started_count = self.day_start_timestamps.partition_point(|(_, before)| *before < timestamp);
+        let found = started_count
+            .checked_sub(1)
+            .and_then(|last| self.day_start_timestamps.get(last))
+            .map(|(day, _)| *day);
         let day = found.unwrap_or_else(|| {
-            let last = self.starts.first().and_then(|(first, _)| first.plus_days(-1));
+            let last = self.day_start_timestamps.first().and_then(|(first, _)| first.plus_days(-1));
             last.map_or(calendar_day(timestamp), |last| calendar_day(timestamp).min(last))
         });
         BusinessDate::new(day.number())

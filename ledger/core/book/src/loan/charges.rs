@@ -101,7 +101,8 @@ impl LoanLifecycle<'_> {
         let waived = waive(self)?;
         if self.days_past_due(on) < days_past_due && self.event_behaviour.starts_probation_after_waiver() {
             self.start_probation_after_concession(on, days_past_due);
-            self.concessions.waived_days_past_due = self.concessions.waived_days_past_due.max(days_past_due);
+            self.forgiven_debt.days_past_due_at_waiver =
+                self.forgiven_debt.days_past_due_at_waiver.max(days_past_due);
         }
         Ok(waived)
     }

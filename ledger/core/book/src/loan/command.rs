@@ -100,7 +100,7 @@ impl LoanCommand {
     /// # Errors
     /// Returns an error message if the bytes are not a command that this release supports.
     pub fn decode(body: &[u8]) -> Result<Self, String> {
-        Self::read(body).ok_or_else(|| DecodeError::LoanCommand { bytes: body.len() }.to_string())
+        Self::read(body).ok_or_else(|| DecodeError::InvalidLoanCommand { bytes: body.len() }.to_string())
     }
 
     fn read(body: &[u8]) -> Option<Self> {
@@ -131,7 +131,7 @@ impl LoanCommand {
     pub(crate) fn validate(body: &[u8]) -> Result<(), DecodeError> {
         let is_valid = LoanOperationDecoder::from_body(body)
             .map_or_else(|| Self::read(body).is_some(), |orders| orders.event_and_reversed_ids().is_some());
-        if is_valid { Ok(()) } else { Err(DecodeError::LoanCommand { bytes: body.len() }) }
+        if is_valid { Ok(()) } else { Err(DecodeError::InvalidLoanCommand { bytes: body.len() }) }
     }
 
     /// Returns the number of events in an encoded command and the timestamps that they need, or zeros if it

@@ -18,7 +18,7 @@ use super::money::Money;
 struct WaivedInterest {
     row_key: u32,
     /// The loan's highest days past due while this interest was unpaid. See `suspense.rs`.
-    mark: u32,
+    days_past_due_max: u32,
     amount: Money,
 }
 
@@ -29,16 +29,17 @@ pub(super) struct ForgivenDebt {
     /// The principal that was waived while the loan was an asset.
     pub(super) principal_expensed: Money,
     /// Whether a negotiated settlement closed the loan.
-    pub(super) is_negotiated: bool,
+    pub(super) is_negotiated_settlement: bool,
     /// The highest days past due at a waiver since the last repayment. A waiver does not end non-accrual.
-    pub(super) waived_days_past_due: u32,
+    pub(super) days_past_due_at_waiver: u32,
 }
 
 impl ForgivenDebt {
     /// Returns the interest of a row that was waived without ever having been income.
     pub(super) fn cancelled_interest(&self, row_key: u32, classes: &Classes) -> Money {
-        let is_cancelled =
-            |waived: &&WaivedInterest| waived.row_key == row_key && classes.is_non_accrual(waived.mark);
+        let is_cancelled = |waived: &&WaivedInterest| {
+            waived.row_key == row_key && classes.is_non_accrual(waived.days_past_due_max)
+        };
         self.interest.iter().filter(is_cancelled).map(|waived| waived.amount).sum()
     }
 }

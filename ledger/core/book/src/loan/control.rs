@@ -146,7 +146,7 @@ pub(crate) fn counterparty_product_and_role(account: AccountId) -> Option<(u64, 
 /// credits negative.
 #[derive(Clone, Copy, Debug)]
 pub struct Position {
-    money: [Money; ROLES],
+    balance_by_role: [Money; ROLES],
     /// One bit for each role that may be non-zero. A loan touches only a few roles, and only those are read.
     nonzero_role_bits: u32,
 }
@@ -155,13 +155,13 @@ const _: () = assert!(ROLES <= 32, "each role has a bit");
 
 impl Default for Position {
     fn default() -> Self {
-        Self { money: [Money::ZERO; ROLES], nonzero_role_bits: 0 }
+        Self { balance_by_role: [Money::ZERO; ROLES], nonzero_role_bits: 0 }
     }
 }
 
 impl PartialEq for Position {
     fn eq(&self, other: &Self) -> bool {
-        self.money == other.money
+        self.balance_by_role == other.balance_by_role
     }
 }
 
@@ -170,14 +170,14 @@ impl Eq for Position {}
 impl Index<Role> for Position {
     type Output = Money;
     fn index(&self, role: Role) -> &Money {
-        &self.money[usize::from(role.number())]
+        &self.balance_by_role[usize::from(role.number())]
     }
 }
 
 impl IndexMut<Role> for Position {
     fn index_mut(&mut self, role: Role) -> &mut Money {
         self.nonzero_role_bits |= 1 << role.number();
-        &mut self.money[usize::from(role.number())]
+        &mut self.balance_by_role[usize::from(role.number())]
     }
 }
 

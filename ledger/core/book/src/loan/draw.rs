@@ -47,7 +47,7 @@ impl LoanLifecycle<'_> {
         let spreads_over_past = !starts_schedule && self.terms.later_draws == LaterDraws::WholeTerm;
         let keeps_past = spreads_over_past && self.contract.behaviour.keeps_past_instalments_on_draw();
         let past = if keeps_past { self.first_instalment_for_draw(on) } else { 0 };
-        let first_affected = past.saturating_sub(self.schedule_start().instalments);
+        let first_affected = past.saturating_sub(self.schedule_start().prior_instalment_count);
         let offset = self.instalments_before_bullet();
         let current = self.first_due_after(on);
         let deferred_before = self.planned_interest_of_billing_row(current);
@@ -69,7 +69,7 @@ impl LoanLifecycle<'_> {
             current,
             self.planned_interest_of_billing_row(current) - deferred_before,
         );
-        self.movements.push((on, -amount));
+        self.principal_movements.push((on, -amount));
         self.charge_draw_day_interest(amount, on);
         if keeps_past {
             // The share of the draw that would have fallen on past instalments goes to the last instalment.
@@ -114,7 +114,7 @@ impl LoanLifecycle<'_> {
             self.contract.interest_on == InterestOn::Balance && !self.is_interest_fixed();
         let is_prepaid_today =
             self.rows.iter().any(|row| row.kind == RowKind::Prepayment && row.due_on == on);
-        let latest_movement = self.movements.iter().map(|(day, _)| *day).fold(on, Day::max);
+        let latest_movement = self.principal_movements.iter().map(|(day, _)| *day).fold(on, Day::max);
         let start = if accrues_on_balance && is_prepaid_today { latest_movement } else { on };
         let current = self.current_instalment_index(on).and_then(|index| self.rows.get_mut(index));
         if let Some(row) = current.filter(|_| self.event_behaviour.draw_keeps_past_interest()) {
@@ -164,7 +164,10 @@ impl LoanLifecycle<'_> {
         {
             return 0;
         }
-        self.instalment_row_indices().skip(self.schedule_start().instalments).count().saturating_sub(1)
+        self.instalment_row_indices()
+            .skip(self.schedule_start().prior_instalment_count)
+            .count()
+            .saturating_sub(1)
     }
 
     /// Freezes the fixed interest that the current period has accrued by a day, so that interest added to the
@@ -210,8 +213,8 @@ impl LoanLifecycle<'_> {
     /// Starts a new schedule from the next draw, on the contractual terms and at the current rate.
     fn begin_schedule(&mut self) {
         self.later_schedules.push(ScheduleStart {
-            instalments: self.instalment_row_indices().count(),
-            draws: self.draws.len(),
+            prior_instalment_count: self.instalment_row_indices().count(),
+            prior_draw_count: self.draws.len(),
         });
         self.terms.grace = self.contract.terms.grace;
         self.terms.timing = self.contract.terms.timing.clone();
@@ -223,7 +226,8 @@ impl LoanLifecycle<'_> {
     /// Returns the plan for all draws so far under the current terms.
     pub(super) fn planned_instalments(&self) -> Result<Vec<Instalment>, LoanStatus> {
         let mut terms = self.terms.clone();
-        terms.disbursements = self.draws.iter().skip(self.schedule_start().draws).copied().collect();
+        terms.disbursements =
+            self.draws.iter().skip(self.schedule_start().prior_draw_count).copied().collect();
         terms.principal =
             to_schedule_money(terms.disbursements.iter().map(|draw| from_schedule_money(draw.amount)).sum());
         terms.disbursed_on = self.schedule_start_date();
@@ -264,7 +268,7 @@ impl LoanLifecycle<'_> {
             - before.map_or(Money::ZERO, |row| from_schedule_money(row.interest));
         let is_in_grace = ordinal < usize::from(self.terms.grace.principal);
         let is_level = self.terms.amortisation == Amortisation::EqualInstalment && !is_in_grace;
-        let ordinal = self.schedule_start().instalments.saturating_add(ordinal);
+        let ordinal = self.schedule_start().prior_instalment_count.saturating_add(ordinal);
         let index = self.instalment_row_indices().nth(ordinal).unwrap_or(self.rows.len());
         if index == self.rows.len() {
             let row = Row::new(self.allocate_row_key(), RowKind::Instalment, after.from, after.due);

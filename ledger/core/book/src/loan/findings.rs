@@ -90,7 +90,7 @@ impl Loans {
         // The audit reports a loan whose events cannot be folded.
         let mut state = loan.replay_events(&loan.events, as_of).ok()?.with_event_behaviour(self.behaviour);
         state.posting_behaviour = loan.behaviour;
-        let mut differences = ledger_differences(&state, &loan.posted, product, as_of);
+        let mut differences = ledger_differences(&state, &loan.posted_position, product, as_of);
         let mut rejection = None;
         if loan.contract.behaviour < Behaviour::NEWEST {
             let newest = EventBehaviourVersions::uniform(Behaviour::NEWEST);
@@ -157,7 +157,8 @@ fn ledger_differences(
     // Principal that was charged back can bear interest again.
     if state.is_settled_early && state.rows.iter().all(|row| row.credited.is_zero()) {
         let unpaid = state.outstanding().interest;
-        let allowed = state.settlements.last().map_or(Money::ZERO, |settlement| settlement.interest_unpaid);
+        let allowed =
+            state.early_settlements.last().map_or(Money::ZERO, |settlement| settlement.interest_unpaid);
         let correct = unpaid.min(allowed).or_zero();
         differences.push(difference("interest owed after settlement", unpaid, correct));
     }

@@ -16,7 +16,7 @@ use fen_terms::Day;
 impl LoanLifecycle<'_> {
     /// Returns the position of an instalment within its schedule, given its position among all instalments.
     fn position_in_schedule(&self, ordinal: usize) -> usize {
-        ordinal.saturating_sub(self.schedule_start_for(ordinal).instalments)
+        ordinal.saturating_sub(self.schedule_start_for(ordinal).prior_instalment_count)
     }
 
     /// Returns the position among the instalments of the row with this index.
@@ -99,8 +99,11 @@ impl LoanLifecycle<'_> {
             }
         }
         let affected = usize::from(self.terms.grace.interest).saturating_add(1);
-        let indices: Vec<usize> =
-            self.instalment_row_indices().skip(self.schedule_start().instalments).take(affected).collect();
+        let indices: Vec<usize> = self
+            .instalment_row_indices()
+            .skip(self.schedule_start().prior_instalment_count)
+            .take(affected)
+            .collect();
         for index in indices {
             if let Some(row) = self.rows.get_mut(index).filter(|row| row.due_on <= on) {
                 row.span = None;
@@ -157,7 +160,7 @@ impl LoanLifecycle<'_> {
     /// `first`.
     pub(super) fn deferred_interest_billing_row(&self, first: usize) -> Option<usize> {
         let grace = usize::from(self.grace_in_instalments().interest);
-        let ordinal = self.schedule_start().instalments.saturating_add(grace);
+        let ordinal = self.schedule_start().prior_instalment_count.saturating_add(grace);
         let is_pending = grace > 0 && first <= ordinal && self.event_behaviour.honours_interest_grace();
         is_pending.then(|| self.instalment_row_indices().nth(ordinal)).flatten()
     }
@@ -217,7 +220,8 @@ impl LoanLifecycle<'_> {
     /// whose last instalment defers its interest cannot be planned again.
     pub(super) fn end_interest_grace_before_last_instalment(&mut self) {
         if self.event_behaviour.honours_interest_grace() && self.grace_in_instalments().interest > 0 {
-            let count = self.instalment_row_indices().skip(self.schedule_start().instalments).count();
+            let count =
+                self.instalment_row_indices().skip(self.schedule_start().prior_instalment_count).count();
             let grace_max = u16::try_from(count.saturating_sub(1)).unwrap_or(u16::MAX);
             self.terms.grace.interest = self.terms.grace.interest.min(grace_max);
         }
@@ -229,7 +233,8 @@ impl LoanLifecycle<'_> {
         let grace = self.grace_in_instalments();
         let count = usize::from(grace.interest.max(grace.interest_free));
         let count = if self.event_behaviour.honours_interest_grace() { count } else { 0 };
-        let indices = self.instalment_row_indices().skip(self.schedule_start().instalments).take(count);
+        let indices =
+            self.instalment_row_indices().skip(self.schedule_start().prior_instalment_count).take(count);
         indices.filter_map(|index| self.rows.get(index)).map(|row| row.key).collect()
     }
 }

@@ -32,12 +32,13 @@ impl LoanLifecycle<'_> {
         let principal =
             self.drawn() - self.non_instalment_principal() - before - settled.iter().copied().sum::<Money>();
         let Some(start) = indices.first().and_then(|index| self.rows.get(*index)) else { return Ok(()) };
-        self.changed_periods.principal = principal.or_zero();
-        self.changed_periods.draws = self.draws.len();
+        self.changed_periods.rescheduled_principal = principal.or_zero();
+        self.changed_periods.included_draw_count = self.draws.len();
         if !principal.is_positive() {
             return Ok(());
         }
-        let past = u16::try_from(first.saturating_sub(self.schedule_start().instalments)).unwrap_or(u16::MAX);
+        let past = u16::try_from(first.saturating_sub(self.schedule_start().prior_instalment_count))
+            .unwrap_or(u16::MAX);
         let remaining_grace = |grace: u16| grace.saturating_sub(past);
         let Grace { principal: principal_grace, interest, interest_free } = self.terms.grace;
         let grace = Grace {

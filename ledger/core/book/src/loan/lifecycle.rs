@@ -108,8 +108,8 @@ pub struct WatchPeriodState {
 /// The start of a schedule, as the number of instalments and draws that precede it.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(super) struct ScheduleStart {
-    pub(super) instalments: usize,
-    pub(super) draws: usize,
+    pub(super) prior_instalment_count: usize,
+    pub(super) prior_draw_count: usize,
 }
 
 /// How periods are charged after changes to the schedule.
@@ -118,17 +118,17 @@ pub(super) struct ChangedPeriods {
     /// The periods before and after each rescheduling.
     pub(super) spans: Vec<Span>,
     /// The principal for which the instalments were last solved. Their flat interest is fixed on it.
-    pub(super) principal: Money,
-    /// The number of draws that `principal` includes, or zero if the instalments were never solved again.
-    pub(super) draws: usize,
+    pub(super) rescheduled_principal: Money,
+    /// The number of draws that `rescheduled_principal` includes, or zero if the instalments were never solved again.
+    pub(super) included_draw_count: usize,
 }
 
 /// An early settlement.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct EarlySettlement {
-    pub(super) on: Day,
+    pub(super) settled_on: Day,
     /// The principal of each row that accrues no interest from then on, sorted by row key.
-    pub(super) principal: Vec<(u32, Money)>,
+    pub(super) principal_by_row_key: Vec<(u32, Money)>,
     /// The billed interest that stayed unpaid, if the principal was repaid before it.
     pub(super) interest_unpaid: Money,
 }
@@ -149,15 +149,15 @@ pub struct LoanLifecycle<'a> {
     pub(super) rates: Vec<(Day, Rate)>,
     /// Reductions (positive) and increases of the outstanding principal, each with its value date for
     /// interest.
-    pub(super) movements: Vec<(Day, Money)>,
+    pub(super) principal_movements: Vec<(Day, Money)>,
     /// How interest is calculated if this is a bullet loan.
-    pub(super) bullet: BulletInterestMethod,
+    pub(super) bullet_interest_method: BulletInterestMethod,
     /// Fees and penalties charged.
     pub charges: Vec<AppliedCharge>,
     /// The amount paid in excess of everything owed.
     pub overpaid: Money,
     /// The repayments from which the overpaid balance came, oldest first: index in `effects`, date and amount.
-    pub(super) overpaid_from: Vec<(usize, Day, Money)>,
+    pub(super) overpayment_sources: Vec<(usize, Day, Money)>,
     /// The effect of each event, in the order applied.
     pub effects: Vec<Effect>,
     /// The balances at charge-off, if the loan was charged off.
@@ -174,13 +174,13 @@ pub struct LoanLifecycle<'a> {
     /// never recalculated.
     pub(super) is_settled_early: bool,
     /// The early settlements, in date order.
-    pub(super) settlements: Vec<EarlySettlement>,
+    pub(super) early_settlements: Vec<EarlySettlement>,
     /// The number of draws before the last early settlement.
-    pub(super) settled_draws: usize,
+    pub(super) settled_draw_count: usize,
     /// The amounts that were paid when a draw last followed an early settlement, by row key.
     pub(super) paid_by_settlement: BTreeMap<u32, Parts>,
     /// The key of the row that holds the arrears from when the rest was restructured.
-    pub(super) arrears_key: u32,
+    pub(super) arrears_row_key: u32,
     /// The probation, if the loan was restructured.
     pub watched: Option<WatchPeriodState>,
     /// The behaviour version by which the position is posted. During a fold, it is the newest so far.
@@ -189,7 +189,7 @@ pub struct LoanLifecycle<'a> {
     pub(super) event_behaviour: Behaviour,
     /// With interest on the balance, the instalments due before this day are final. `None` until an event is
     /// applied under a behaviour version that makes billed instalments final.
-    pub(super) billed_before: Option<Day>,
+    pub(super) instalments_final_before: Option<Day>,
     /// How the periods are charged after changes to the schedule.
     pub(super) changed_periods: ChangedPeriods,
     /// The subsidies that later changes do not recalculate, by row key.
@@ -209,14 +209,14 @@ pub struct LoanLifecycle<'a> {
     /// The amount that would have settled the loan when it was written off.
     pub(crate) owed_at_write_off: Money,
     /// The interest and principal that were forgiven.
-    pub(super) concessions: ForgivenDebt,
+    pub(super) forgiven_debt: ForgivenDebt,
     /// The price and the gain or loss, if the loan was sold for a price.
     pub(super) sale_price: Option<SalePriceAndGain>,
     /// The disbursement fees since the loan was last fully repaid.
-    pub(super) fee_schedules: Vec<FeeAmortisation>,
+    pub(super) fee_amortisations: Vec<FeeAmortisation>,
     /// The plan before the day's first change of rate. Present only while the latest events are changes of rate.
     pub(super) plan_before_rate_change: Option<PlanBeforeRateChange>,
-    pub(super) next_key: u32,
+    pub(super) next_row_key: u32,
 }
 
 impl<'a> LoanLifecycle<'a> {
@@ -265,11 +265,11 @@ impl<'a> LoanLifecycle<'a> {
             draws: Vec::new(),
             later_schedules: Vec::new(),
             rates: vec![(Day::MIN, contract.terms.rate)],
-            movements: Vec::new(),
-            bullet: BulletInterestMethod::initial(contract),
+            principal_movements: Vec::new(),
+            bullet_interest_method: BulletInterestMethod::initial(contract),
             charges: Vec::new(),
             overpaid: Money::ZERO,
-            overpaid_from: Vec::new(),
+            overpayment_sources: Vec::new(),
             effects: Vec::new(),
             charged_off: None,
             written_off_on: None,
@@ -277,14 +277,14 @@ impl<'a> LoanLifecycle<'a> {
             sold: None,
             penalties_accrued_to: Day::MIN,
             is_settled_early: false,
-            settlements: Vec::new(),
-            settled_draws: 0,
+            early_settlements: Vec::new(),
+            settled_draw_count: 0,
             paid_by_settlement: BTreeMap::new(),
-            arrears_key: 0,
+            arrears_row_key: 0,
             watched: None,
             posting_behaviour: contract.behaviour,
             event_behaviour: contract.behaviour,
-            billed_before: None,
+            instalments_final_before: None,
             changed_periods: ChangedPeriods::default(),
             fixed_subsidies: BTreeMap::new(),
             subsidises_by_day: false,
@@ -294,11 +294,11 @@ impl<'a> LoanLifecycle<'a> {
             penalty_days_past_due_max: BTreeMap::new(),
             waived_penalties: Vec::new(),
             owed_at_write_off: Money::ZERO,
-            concessions: ForgivenDebt::default(),
+            forgiven_debt: ForgivenDebt::default(),
             sale_price: None,
-            fee_schedules: Vec::new(),
+            fee_amortisations: Vec::new(),
             plan_before_rate_change: None,
-            next_key: 0,
+            next_row_key: 0,
         }
     }
 
@@ -312,7 +312,7 @@ impl<'a> LoanLifecycle<'a> {
         if self.draws.is_empty() && !matches!(event.kind, EventKind::Disburse { .. }) {
             return Err(LoanStatus::EventMustNotPrecedeDisbursement);
         }
-        if self.concessions.is_negotiated {
+        if self.forgiven_debt.is_negotiated_settlement {
             return Err(LoanStatus::LoanClosed);
         }
         // The days before the event keep the rules under which they were posted.
@@ -329,9 +329,10 @@ impl<'a> LoanLifecycle<'a> {
         let mut effect = Effect { event: event.id, on, parts: Parts::ZERO, overpaid: Money::ZERO };
         let overpaid_before = self.overpaid;
         let is_repayment = matches!(event.kind, EventKind::Repay { .. } | EventKind::Prepay { .. });
-        if is_repayment || (self.concessions.waived_days_past_due > 0 && self.outstanding().total().is_zero())
+        if is_repayment
+            || (self.forgiven_debt.days_past_due_at_waiver > 0 && self.outstanding().total().is_zero())
         {
-            self.concessions.waived_days_past_due = 0;
+            self.forgiven_debt.days_past_due_at_waiver = 0;
         }
         match event.kind {
             EventKind::Disburse { amount } => effect.parts = self.disburse(amount, on)?,
@@ -397,7 +398,7 @@ impl<'a> LoanLifecycle<'a> {
         self.event_behaviour = self.event_behaviour.max(self.posting_behaviour);
         if !self.outstanding().principal.is_positive() {
             self.watched = None;
-            self.fee_schedules.clear();
+            self.fee_amortisations.clear();
         }
         self.start_probation_after_concession(on, self.days_past_due(on));
         self.add_draw_to_schedule(amount, on)?;
@@ -468,8 +469,8 @@ impl<'a> LoanLifecycle<'a> {
     }
 
     pub(super) fn allocate_row_key(&mut self) -> u32 {
-        let key = self.next_key;
-        self.next_key = key.saturating_add(1);
+        let key = self.next_row_key;
+        self.next_row_key = key.saturating_add(1);
         key
     }
 
@@ -481,7 +482,7 @@ impl<'a> LoanLifecycle<'a> {
         // Nothing is billed on a written-off loan. Before behaviour version 5, billing continued.
         let is_written_off =
             self.written_off_on.is_some() && self.contract.behaviour.stops_billing_after_write_off();
-        let is_final = self.is_settled_early || is_written_off || self.concessions.is_negotiated;
+        let is_final = self.is_settled_early || is_written_off || self.forgiven_debt.is_negotiated_settlement;
         if self.contract.interest_on == InterestOn::Balance && !is_final {
             self.recalculate_instalments(0, Some(self.actual_balance_until(as_of)));
         }
@@ -494,7 +495,7 @@ impl<'a> LoanLifecycle<'a> {
     /// is the last day of the loan, it is the last day of a period, or the current instalment has already
     /// billed its interest. The interest up to the end of the day is then certain and already payable.
     pub(super) fn actual_balance_until(&self, day: Day) -> Day {
-        let latest = self.movements.iter().map(|(day, _)| *day).fold(day, Day::max);
+        let latest = self.principal_movements.iter().map(|(day, _)| *day).fold(day, Day::max);
         let ends_period = |row: &Row| row.kind == RowKind::Instalment && row.due_on == latest;
         let is_last_day = latest > day
             && self.event_behaviour.keeps_settlement_final()
@@ -530,7 +531,7 @@ impl<'a> LoanLifecycle<'a> {
                 paid == withheld.principal,
                 "the withheld down payment must match the draw's down payment row"
             );
-            self.movements.push((on, paid));
+            self.principal_movements.push((on, paid));
         }
         if fee.is_positive() {
             let mut row = Row::new(self.allocate_row_key(), RowKind::DrawFee, on, on);

@@ -30,24 +30,24 @@ pub(crate) struct ProductVersions {
     /// All versions, oldest first.
     pub(crate) versions: Vec<Product>,
     /// The slots of the product's control accounts.
-    pub(crate) controls: ControlAccountSlots,
+    pub(crate) control_account_slots: ControlAccountSlots,
     /// The sum of its loans' positions.
-    pub(crate) posted: Position,
+    pub(crate) posted_position: Position,
     /// The amounts that external parties have paid or been paid to settle their shares of the loans.
-    pub(crate) settled: Position,
+    pub(crate) third_party_settlements: Position,
     /// The principal outstanding.
     pub(crate) exposure: Money,
     /// The number of borrowers with an outstanding balance.
-    pub(crate) borrowers: u32,
+    pub(crate) borrower_count: u32,
     /// The exposure and the number of borrowers, in that order, that other shards may hold; see
     /// [`crate::Book::set_remote_product_usage`].
-    pub(crate) remote_usage: [i128; 2],
+    pub(crate) other_shards_limit_usage: [i128; 2],
     /// The subsidy cap in use, by borrower. Borrowers who use none are omitted.
-    pub(crate) subsidies: BTreeMap<u128, Money>,
+    pub(crate) subsidy_used_by_borrower: BTreeMap<u128, Money>,
     /// The interest that the loans have accrued but not billed.
-    pub(crate) accruals: ProductUnbilledInterest,
+    pub(crate) unbilled_interest: ProductUnbilledInterest,
     /// Whether any version has a floating rate or a repricing. Derived from the versions.
-    pub(crate) announces_rates: bool,
+    pub(crate) has_rate_changes: bool,
 }
 
 impl ProductVersions {
@@ -78,7 +78,7 @@ pub struct Loans {
     /// The business date, or `None` before the first event.
     pub(crate) business_date: Option<Day>,
     /// The start time of each business day.
-    pub(crate) days: BankDays,
+    pub(crate) business_days: BankDays,
     /// The behaviour version of the whole book, which applies to new loans.
     pub(crate) behaviour: Behaviour,
 }
@@ -91,7 +91,7 @@ impl Loans {
 
     /// Returns the start times of the business days.
     pub fn days(&self) -> &BankDays {
-        &self.days
+        &self.business_days
     }
 
     /// Returns the date as of which loans are evaluated: the business date, or the earliest possible date
@@ -128,7 +128,7 @@ impl Loans {
         let Some((product, role)) = counterparty_product_and_role(account) else { return };
         let entry = self.products.iter_mut().find(|(id, _)| control_account_product_bits(**id) == product);
         if let Some((_, entry)) = entry {
-            entry.settled[role] += paid;
+            entry.third_party_settlements[role] += paid;
         }
     }
 
@@ -149,7 +149,7 @@ impl Loans {
 
     /// Returns the number of loans that have no compact state and are folded from their events on each use.
     pub fn folded_count(&self) -> usize {
-        self.register.expanded.len()
+        self.register.expanded_loans.len()
     }
 
     /// Returns whether a loan with this id exists.
@@ -166,7 +166,7 @@ impl Loans {
     /// Returns whether an operation with this id was applied to any of the loans.
     pub fn contains_event(&self, id: EventId) -> bool {
         let event = self.register.events.find_slot(id).map(|event| self.register.events.record(event));
-        event.is_some_and(|event| !self.register.record(event.loan).has_moved_to_other_shard())
+        event.is_some_and(|event| !self.register.record(event.loan_slot).has_moved_to_other_shard())
     }
 
     /// Returns a loan with its events.
@@ -193,7 +193,7 @@ impl Loans {
 
     /// Returns the loan in a slot, with its events.
     pub(crate) fn loan_at(&self, slot: LoanSlot, accounts: &Accounts) -> Cow<'_, Loan> {
-        match self.register.expanded.get(&slot) {
+        match self.register.expanded_loans.get(&slot) {
             Some(loan) => Cow::Borrowed(loan),
             None => Cow::Owned(self.load_loan(slot, accounts)),
         }
@@ -211,18 +211,18 @@ impl Loans {
             .compact_loan(slot)
             .map(|run| (run.control_account_position(), run.unbilled_accrual()));
         let is_compact = run.is_some();
-        let (posted, unbilled) = run.unwrap_or_default();
+        let (posted_position, unbilled_interest) = run.unwrap_or_default();
         let line =
             if is_compact { CreditLineState::None } else { self.register.credit_line_of(slot, accounts) };
         let opened_on =
-            self.register.first_event_slot(slot).map(|event| self.register.events.record(event).on);
+            self.register.first_event_slot(slot).map(|event| self.register.events.record(event).value_date);
         Loan {
             id: record.id,
             product_id: agreement.product_id,
-            product_version: agreement.version,
+            product_version: agreement.product_version,
             account_id: accounts.get(record.account).id,
             contract,
-            facts: (*self.register.facts.get(to_usize(slot))).into(),
+            facts: (*self.register.origination_records.get(to_usize(slot))).into(),
             line: match line {
                 CreditLineState::Open(amount) => Some(amount),
                 CreditLineState::None | CreditLineState::Cancelled => None,
@@ -230,10 +230,10 @@ impl Loans {
             is_cancelled: line == CreditLineState::Cancelled,
             opened_on: opened_on.and_then(Day::from_number).unwrap_or(Day::MIN),
             events: self.register.events_of(slot, accounts),
-            posted,
-            unbilled,
+            posted_position,
+            unbilled_interest,
             oldest_unpaid_due_date: None,
-            subsidy_held: Money::ZERO,
+            subsidy_cap_used: Money::ZERO,
             behaviour: record.behaviour_version(),
             event_behaviours: self.register.event_behaviours_of(slot),
         }
@@ -273,14 +273,14 @@ impl Loans {
         if operation.loan_id == 0 {
             let referenced_event = operation.act.event().and_then(find_event);
             let event = find_event(operation.id).or(referenced_event);
-            operation.loan_id = event.map_or(0, |event| self.register.record(event.loan).id);
+            operation.loan_id = event.map_or(0, |event| self.register.record(event.loan_slot).id);
         }
         if operation.effective_on.is_zero() {
             let clock_date = || {
                 let is_used = self.behaviour.dates_first_loan_by_clock();
                 is_used.then(|| BusinessDate::new(calendar_day(timestamp).number()))
             };
-            let original = find_event(operation.id).map(|existing| BusinessDate::new(existing.on));
+            let original = find_event(operation.id).map(|existing| BusinessDate::new(existing.value_date));
             operation.effective_on =
                 original.or(self.business_date()).or_else(clock_date).unwrap_or_default();
         }
@@ -324,24 +324,25 @@ impl Loans {
 
     /// Registers the first or a later version of a product. Returns `None` if a control account is missing.
     pub(crate) fn register_product(&mut self, product: &Product, accounts: &Accounts) -> Option<()> {
-        let mut controls = [AccountSlot::ZERO; ROLES];
-        for (slot, role) in controls.iter_mut().zip(Role::ALL) {
+        let mut control_account_slots = [AccountSlot::ZERO; ROLES];
+        for (slot, role) in control_account_slots.iter_mut().zip(Role::ALL) {
             *slot = accounts.slot_of(control_account(product.id, *role))?;
         }
         self.control_account_product_bits.insert(control_account_product_bits(product.id));
         let entry = self.products.entry(product.id).or_insert_with(|| ProductVersions {
             versions: Vec::new(),
-            controls,
-            posted: Position::default(),
-            settled: Position::default(),
+            control_account_slots,
+            posted_position: Position::default(),
+            third_party_settlements: Position::default(),
             exposure: Money::ZERO,
-            borrowers: 0,
-            remote_usage: [0; 2],
-            subsidies: BTreeMap::new(),
-            accruals: ProductUnbilledInterest::default(),
-            announces_rates: false,
+            borrower_count: 0,
+            other_shards_limit_usage: [0; 2],
+            subsidy_used_by_borrower: BTreeMap::new(),
+            unbilled_interest: ProductUnbilledInterest::default(),
+            has_rate_changes: false,
         });
-        entry.announces_rates |= product.pricing.floating.is_some() || product.pricing.repricing.is_some();
+        entry.has_rate_changes |=
+            product.pricing.floating_rate.is_some() || product.pricing.repricing.is_some();
         entry.versions.push(product.clone());
         Some(())
     }
@@ -366,7 +367,7 @@ impl Loans {
     pub(crate) fn schedule_funder_reallocation(&mut self, accounts: &Accounts) {
         let Some(tomorrow) = self.business_date.and_then(|today| today.plus_days(1)) else { return };
         let has_funders = |loan: &Loan| !self.product_of(loan).funders.is_empty();
-        let expanded = self.register.expanded.iter().filter(|(_, loan)| has_funders(loan));
+        let expanded = self.register.expanded_loans.iter().filter(|(_, loan)| has_funders(loan));
         let slots: Vec<LoanSlot> = expanded.map(|(slot, _)| *slot).collect();
         for slot in slots {
             let before = *self.register.record(slot);
@@ -395,10 +396,10 @@ impl Loans {
             position: position(&state_of, product, as_of),
             exposure: if is_derecognised { Money::ZERO } else { state_of.outstanding().principal },
             next_processing_day: next_change(&state_of, product, as_of),
-            compact: compact_terms
+            compact_state: compact_terms
                 .and_then(|compact_terms| CompactLoanState::from_lifecycle(&state_of, &compact_terms, as_of)),
-            unbilled: state_of.unbilled_accrual(product, as_of),
-            subsidy_held: state_of.subsidy_reserved(),
+            unbilled_interest: state_of.unbilled_accrual(product, as_of),
+            subsidy_cap_used: state_of.subsidy_reserved(),
             oldest_unpaid_due_date: state_of.oldest_unpaid_due_date(),
         })
     }
@@ -414,7 +415,7 @@ impl Loans {
         let evaluation = Self::evaluate_with_product(loan, product, &loan.events, as_of, self.behaviour)?;
         let cap = loan.contract.subsidy.and_then(|subsidy| subsidy.borrower_max);
         let available = cap.map(|cap| self.subsidy_available(loan, cap));
-        match available.filter(|available_max| evaluation.subsidy_held > *available_max) {
+        match available.filter(|available_max| evaluation.subsidy_cap_used > *available_max) {
             Some(available_max) if loan.contract.behaviour.reserves_only_scheduled_subsidy() => {
                 loan.contract.subsidy_room = available_max;
                 Self::evaluate_with_product(loan, product, &loan.events, as_of, self.behaviour)
@@ -427,8 +428,9 @@ impl Loans {
     /// remainder.
     fn subsidy_available(&self, loan: &Loan, cap: Money) -> Money {
         let entry = self.products.get(&loan.product_id);
-        let held = entry.and_then(|entry| entry.subsidies.get(&customer_id_of(loan.account_id)));
-        loan.subsidy_held + (cap - held.copied().unwrap_or_default()).or_zero()
+        let held =
+            entry.and_then(|entry| entry.subsidy_used_by_borrower.get(&customer_id_of(loan.account_id)));
+        loan.subsidy_cap_used + (cap - held.copied().unwrap_or_default()).or_zero()
     }
 
     /// Returns the subsidy that a loan may claim after its last event, a further draw or a reschedule. This
@@ -482,10 +484,10 @@ impl Loans {
             return;
         }
         let entry = self.products.get_mut(&product_id).expect("a loan's product is in the catalog");
-        let held = entry.subsidies.entry(customer_id_of(account_id)).or_default();
+        let held = entry.subsidy_used_by_borrower.entry(customer_id_of(account_id)).or_default();
         *held += delta;
         if held.is_zero() {
-            entry.subsidies.remove(&customer_id_of(account_id));
+            entry.subsidy_used_by_borrower.remove(&customer_id_of(account_id));
         }
     }
 
@@ -522,20 +524,21 @@ impl Loans {
         as_of: Day,
         accounts: &Accounts,
     ) {
-        let change = evaluation.position.since(&loan.posted);
-        self.update_accruals(loan.product_id, &loan.unbilled, &evaluation.unbilled);
+        let change = evaluation.position.since(&loan.posted_position);
+        self.update_accruals(loan.product_id, &loan.unbilled_interest, &evaluation.unbilled_interest);
         let before = *self.register.record(slot);
         let record = self.register.records.get_mut(to_usize(slot));
         record.set_next_processing_day(evaluation.next_processing_day);
-        if let Some(compact) = &evaluation.compact {
+        if let Some(compact) = &evaluation.compact_state {
             record.set_compact(compact);
             self.register.remove_expanded_loan(slot);
         } else {
-            let delta = evaluation.subsidy_held - loan.subsidy_held;
+            let delta = evaluation.subsidy_cap_used - loan.subsidy_cap_used;
             record.set_expanded(evaluation.exposure, as_of, loan.contract.subsidy_room, self.behaviour);
-            (loan.posted, loan.behaviour) = (evaluation.position, self.behaviour);
+            (loan.posted_position, loan.behaviour) = (evaluation.position, self.behaviour);
             loan.oldest_unpaid_due_date = evaluation.oldest_unpaid_due_date;
-            (loan.unbilled, loan.subsidy_held) = (evaluation.unbilled.clone(), evaluation.subsidy_held);
+            (loan.unbilled_interest, loan.subsidy_cap_used) =
+                (evaluation.unbilled_interest.clone(), evaluation.subsidy_cap_used);
             let (product_id, account_id) = (loan.product_id, loan.account_id);
             self.register.insert_expanded_loan(slot, loan);
             self.record_subsidy_usage(product_id, account_id, delta);
@@ -564,7 +567,7 @@ impl Loans {
     /// Updates a product's accruals after a change in a loan's unbilled interest.
     fn update_accruals(&mut self, product_id: ProductId, before: &UnbilledAccrual, after: &UnbilledAccrual) {
         let entry = self.products.get_mut(&product_id).expect("a loan's product is in the catalog");
-        entry.accruals.replace_accrual(before, after);
+        entry.unbilled_interest.replace_accrual(before, after);
     }
 
     fn update_totals(&mut self, slot: LoanSlot, before: &LoanRecord, change: &Position, accounts: &Accounts) {
@@ -573,10 +576,10 @@ impl Loans {
         let owed = self.register.record(slot).principal_towards_limits();
         let product_id = self.register.agreement(slot).product_id;
         let entry = self.products.get_mut(&product_id).expect("a loan's product is in the catalog");
-        entry.posted.add(change);
+        entry.posted_position.add(change);
         entry.exposure += owed - before.principal_towards_limits();
-        let count = entry.borrowers.checked_add_signed(borrowers);
-        entry.borrowers = count.expect("the borrower count never goes below zero");
+        let count = entry.borrower_count.checked_add_signed(borrowers);
+        entry.borrower_count = count.expect("the borrower count never goes below zero");
     }
 
     /// Removes a loan from the day-end calendar until its next event.
@@ -587,14 +590,14 @@ impl Loans {
     /// Returns the first date on which any loan changes without an event.
     pub(crate) fn earliest_processing_day(&mut self) -> Option<Day> {
         let records = &self.register.records;
-        self.register.calendar.first_day(|slot| records.get(to_usize(slot)).next_processing_day())
+        self.register.day_end_schedule.first_day(|slot| records.get(to_usize(slot)).next_processing_day())
     }
 
     /// Takes the loans that change on a date without an event, up to the given limit.
     pub(crate) fn take_loans_due_for_day_end(&mut self, day: Day, limit: usize) -> Vec<LoanSlot> {
         let records = &self.register.records;
         self.register
-            .calendar
+            .day_end_schedule
             .take_loans_scheduled_on(day, limit, |slot| records.get(to_usize(slot)).next_processing_day())
     }
 }
@@ -613,11 +616,11 @@ pub(crate) struct LoanEvaluation {
     pub(crate) exposure: Money,
     pub(crate) next_processing_day: Option<Day>,
     /// The compact state, if the loan can still be represented by one.
-    pub(crate) compact: Option<CompactLoanState>,
+    pub(crate) compact_state: Option<CompactLoanState>,
     /// The unbilled interest.
-    pub(crate) unbilled: UnbilledAccrual,
+    pub(crate) unbilled_interest: UnbilledAccrual,
     /// The part of the borrower's subsidy cap that the loan uses.
-    pub(crate) subsidy_held: Money,
+    pub(crate) subsidy_cap_used: Money,
     /// The due date of the oldest unsettled row, if the loan is open.
     pub(crate) oldest_unpaid_due_date: Option<Day>,
 }

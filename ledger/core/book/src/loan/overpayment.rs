@@ -10,7 +10,7 @@ impl LoanLifecycle<'_> {
         if rest.is_positive() {
             self.overpaid += rest;
             // The current event's effect is pushed later and will have this index.
-            self.overpaid_from.push((self.effects.len(), on, rest));
+            self.overpayment_sources.push((self.effects.len(), on, rest));
         }
     }
 
@@ -26,7 +26,7 @@ impl LoanLifecycle<'_> {
     /// Uses the overpaid balance to pay newly owed amounts, dating each part on the day it was originally
     /// paid.
     pub(super) fn apply_overpayments_by_paid_date(&mut self) {
-        let origins = core::mem::take(&mut self.overpaid_from);
+        let origins = core::mem::take(&mut self.overpayment_sources);
         for (index, on, amount) in origins {
             let available = amount.min(self.overpaid);
             let mut used = Effect { event: 0, on, parts: Parts::ZERO, overpaid: Money::ZERO };
@@ -37,7 +37,7 @@ impl LoanLifecycle<'_> {
                 effect.overpaid -= available - rest;
             }
             if rest.is_positive() {
-                self.overpaid_from.push((index, on, rest));
+                self.overpayment_sources.push((index, on, rest));
             }
         }
     }
@@ -59,7 +59,7 @@ impl LoanLifecycle<'_> {
             // overpaid balance.
             self.overpaid += repaid - row.pay(Component::Principal, repaid, on);
         }
-        self.movements.push((on, -new_principal));
+        self.principal_movements.push((on, -new_principal));
         new_principal
     }
 

@@ -18,70 +18,75 @@ const DEBUG_CHECKED_ROWS_MAX: usize = 24;
 /// An index of a loan's balance by day.
 pub(super) struct LoanBalanceByDay {
     as_of: Option<Day>,
-    interest_on: InterestOn,
+    interest_basis: InterestOn,
     is_schedule_frozen: bool,
     /// The days on which the balance or the rate changes, in order.
-    changes: Vec<Day>,
+    change_dates: Vec<Day>,
     /// The actual balance from each day on.
-    actual: Vec<(Day, Money)>,
+    actual_balances: Vec<(Day, Money)>,
     /// The cumulative amount drawn, by day.
-    drawn: Vec<(Day, Money)>,
+    cumulative_drawn: Vec<(Day, Money)>,
     /// The due dates, in order.
-    due: Vec<Day>,
+    due_dates: Vec<Day>,
     /// The position of each row among the due dates.
-    positions: Vec<usize>,
+    due_date_index_by_row: Vec<usize>,
     /// The scheduled principal of each row, which leaves the balance on its due date.
-    scheduled: FenwickTree,
+    scheduled_principal: FenwickTree,
     /// The part of that principal that was paid in advance.
     paid_in_advance: FenwickTree,
     /// For each early settlement, its date and the principal that accrues no interest from then on.
-    settled: Vec<(Day, FenwickTree)>,
+    early_settlements: Vec<(Day, FenwickTree)>,
 }
 
 impl LoanBalanceByDay {
     /// Builds the index. It uses actual balances before `as_of` and planned balances from then on, treating
     /// overdue amounts as paid.
     pub(super) fn new(state: &LoanLifecycle<'_>, as_of: Option<Day>) -> Self {
-        let mut changes: Vec<Day> = state.balance_or_rate_change_dates(as_of).collect();
-        changes.sort_unstable();
-        changes.dedup();
+        let mut change_dates: Vec<Day> = state.balance_or_rate_change_dates(as_of).collect();
+        change_dates.sort_unstable();
+        change_dates.dedup();
         let mut order: Vec<usize> = (0..state.rows.len()).collect();
         order.sort_by_key(|index| state.rows.get(*index).map(|row| row.due_on));
-        let mut positions = vec![0; order.len()];
+        let mut due_date_index_by_row = vec![0; order.len()];
         for (position, index) in order.iter().enumerate() {
-            if let Some(row_position) = positions.get_mut(*index) {
+            if let Some(row_position) = due_date_index_by_row.get_mut(*index) {
                 *row_position = position;
             }
         }
         let rows = || order.iter().filter_map(|index| state.rows.get(*index));
-        let settlement_sums = |EarlySettlement { on, principal, .. }: &EarlySettlement| {
-            (*on, FenwickTree::new(rows().map(|row| principal_settled_early(principal, row.key))))
+        let settlement_sums = |EarlySettlement { settled_on, principal_by_row_key, .. }: &EarlySettlement| {
+            (
+                *settled_on,
+                FenwickTree::new(rows().map(|row| principal_settled_early(principal_by_row_key, row.key))),
+            )
         };
         let needs_settlements = as_of.is_none() || state.contract.interest_on == InterestOn::Schedule;
-        let settlements = state.settlements.iter().filter(|_| needs_settlements);
+        let settlements = state.early_settlements.iter().filter(|_| needs_settlements);
         Self {
             as_of,
-            interest_on: state.contract.interest_on,
+            interest_basis: state.contract.interest_on,
             is_schedule_frozen: state.is_schedule_frozen,
-            changes,
-            actual: cumulative_sums(state.movements.iter().map(|(day, amount)| (*day, -*amount))),
-            drawn: cumulative_sums(
+            change_dates,
+            actual_balances: cumulative_sums(
+                state.principal_movements.iter().map(|(day, amount)| (*day, -*amount)),
+            ),
+            cumulative_drawn: cumulative_sums(
                 state.draws.iter().map(|draw| (draw.on, from_schedule_money(draw.amount))),
             ),
-            due: rows().map(|row| row.due_on).collect(),
-            positions,
-            scheduled: FenwickTree::new(rows().map(Row::principal_scheduled)),
+            due_dates: rows().map(|row| row.due_on).collect(),
+            due_date_index_by_row,
+            scheduled_principal: FenwickTree::new(rows().map(Row::principal_scheduled)),
             paid_in_advance: FenwickTree::new(
                 rows().map(|row| principal_paid_in_advance(row, state.is_schedule_frozen)),
             ),
-            settled: settlements.map(settlement_sums).collect(),
+            early_settlements: settlements.map(settlement_sums).collect(),
         }
     }
 
     /// Updates the sums after a row's principal has changed.
     pub(super) fn update(&mut self, index: usize, row: &Row) {
-        if let Some(position) = self.positions.get(index) {
-            self.scheduled.set(*position, row.principal_scheduled());
+        if let Some(position) = self.due_date_index_by_row.get(index) {
+            self.scheduled_principal.set(*position, row.principal_scheduled());
             self.paid_in_advance.set(*position, principal_paid_in_advance(row, self.is_schedule_frozen));
         }
     }
@@ -93,8 +98,8 @@ impl LoanBalanceByDay {
         from: Day,
         to: Day,
     ) -> impl Iterator<Item = (Day, Day)> {
-        let first = self.changes.partition_point(|day| *day <= from);
-        let within = self.changes.iter().copied().skip(first).take_while(move |day| *day < to);
+        let first = self.change_dates.partition_point(|day| *day <= from);
+        let within = self.change_dates.iter().copied().skip(first).take_while(move |day| *day < to);
         let ends = within.clone().chain((from < to).then_some(to));
         core::iter::once(from).chain(within).zip(ends)
     }
@@ -103,7 +108,7 @@ impl LoanBalanceByDay {
     /// [`LoanLifecycle::accruing_balance_on`].
     pub(super) fn interest_base_on(&self, state: &LoanLifecycle<'_>, day: Day) -> Money {
         let owed = if self.as_of.is_some_and(|as_of| day < as_of) {
-            sum_as_of(&self.actual, day)
+            sum_as_of(&self.actual_balances, day)
         } else if self.as_of.is_some() {
             self.planned_balance_on(
                 day,
@@ -112,7 +117,7 @@ impl LoanBalanceByDay {
         } else {
             self.planned_balance_on(day, self.settled_principal_due_after(day))
         };
-        let interest_base = match self.interest_on {
+        let interest_base = match self.interest_basis {
             InterestOn::Schedule => {
                 owed.min(self.planned_balance_on(day, self.settled_principal_due_after(day)))
             }
@@ -128,19 +133,19 @@ impl LoanBalanceByDay {
 
     /// Returns the number of rows that are due on or before a day.
     fn count_rows_due_by(&self, day: Day) -> usize {
-        self.due.partition_point(|due_on| *due_on <= day)
+        self.due_dates.partition_point(|due_on| *due_on <= day)
     }
 
     /// Returns the amount drawn, less the principal due by a day, less the principal already repaid on later
     /// rows.
     fn planned_balance_on(&self, day: Day, repaid_of_later_rows: Money) -> Money {
-        sum_as_of(&self.drawn, day)
-            - self.scheduled.prefix_sum(self.count_rows_due_by(day))
+        sum_as_of(&self.cumulative_drawn, day)
+            - self.scheduled_principal.prefix_sum(self.count_rows_due_by(day))
             - repaid_of_later_rows
     }
 
     fn settled_principal_due_after(&self, day: Day) -> Money {
-        let settlement = self.settled.iter().rfind(|(on, _)| *on <= day);
+        let settlement = self.early_settlements.iter().rfind(|(on, _)| *on <= day);
         settlement
             .map_or(Money::ZERO, |(_, sums)| sums.total() - sums.prefix_sum(self.count_rows_due_by(day)))
     }

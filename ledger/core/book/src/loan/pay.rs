@@ -12,10 +12,10 @@ use fen_terms::Day;
 
 /// The rows and components that one allocation pass pays.
 struct AllocationPass<'a> {
-    on: Day,
-    age: Age,
+    payment_date: Day,
+    arrears_category: Age,
     components: &'a [Component],
-    in_advance: InAdvance,
+    advance_payment_rule: InAdvance,
 }
 
 impl LoanLifecycle<'_> {
@@ -55,17 +55,22 @@ impl LoanLifecycle<'_> {
     pub(super) fn allocate_payment(
         &mut self,
         amount: Money,
-        on: Day,
-        in_advance: InAdvance,
+        payment_date: Day,
+        advance_payment_rule: InAdvance,
         effect: &mut Effect,
     ) -> Money {
         let allocation = self.contract.allocation;
         let mut remaining = amount;
         match allocation.direction {
             Direction::Horizontal => {
-                for age in allocation.ages() {
-                    let components: Vec<Component> = allocation.components(age).collect();
-                    let pass = AllocationPass { on, age, components: &components, in_advance };
+                for arrears_category in allocation.ages() {
+                    let components: Vec<Component> = allocation.components(arrears_category).collect();
+                    let pass = AllocationPass {
+                        payment_date,
+                        arrears_category,
+                        components: &components,
+                        advance_payment_rule,
+                    };
                     remaining = self.run_allocation_pass(remaining, &pass, effect);
                 }
             }
@@ -73,7 +78,12 @@ impl LoanLifecycle<'_> {
                 for target in *allocation.order() {
                     remaining = self.run_allocation_pass(
                         remaining,
-                        &AllocationPass { on, age: target.age, components: &[target.component], in_advance },
+                        &AllocationPass {
+                            payment_date,
+                            arrears_category: target.age,
+                            components: &[target.component],
+                            advance_payment_rule,
+                        },
                         effect,
                     );
                 }
@@ -93,14 +103,19 @@ impl LoanLifecycle<'_> {
     pub(super) fn pay_in_advance(
         &mut self,
         amount: Money,
-        in_advance: InAdvance,
+        advance_payment_rule: InAdvance,
         effect: &mut Effect,
     ) -> Money {
-        let age = Age::InAdvance;
-        let components: Vec<Component> = self.contract.allocation.components(age).collect();
+        let arrears_category = Age::InAdvance;
+        let components: Vec<Component> = self.contract.allocation.components(arrears_category).collect();
         self.run_allocation_pass(
             amount,
-            &AllocationPass { on: effect.on, age, components: &components, in_advance },
+            &AllocationPass {
+                payment_date: effect.on,
+                arrears_category,
+                components: &components,
+                advance_payment_rule,
+            },
             effect,
         )
     }
@@ -122,15 +137,16 @@ impl LoanLifecycle<'_> {
             }
             let before = remaining;
             for component in pass.components {
-                remaining = self.pay_equally(remaining, pass.on, *component, &keys, effect);
+                remaining = self.pay_equally(remaining, pass.payment_date, *component, &keys, effect);
             }
             if remaining == before {
                 exhausted.extend(keys);
             }
         }
-        let is_spread = pass.age == Age::InAdvance && pass.in_advance == InAdvance::Spread;
+        let is_spread =
+            pass.arrears_category == Age::InAdvance && pass.advance_payment_rule == InAdvance::Spread;
         if is_spread && remaining.is_positive() && self.allocates_whole_advance_payment() {
-            let pass = AllocationPass { in_advance: InAdvance::LastInstalments, ..*pass };
+            let pass = AllocationPass { advance_payment_rule: InAdvance::LastInstalments, ..*pass };
             return self.run_allocation_pass(remaining, &pass, effect);
         }
         remaining
@@ -141,12 +157,12 @@ impl LoanLifecycle<'_> {
     fn rows_to_pay(&self, pass: &AllocationPass<'_>, exhausted: &[u32]) -> Vec<u32> {
         let owes = |row: &&Row| {
             let outstanding = row.outstanding();
-            row.age(pass.on) == pass.age
+            row.age(pass.payment_date) == pass.arrears_category
                 && !exhausted.contains(&row.key)
                 && pass.components.iter().any(|component| outstanding[*component].is_positive())
         };
         let mut keys = self.rows.iter().filter(owes).map(|row| row.key);
-        match (pass.age, pass.in_advance) {
+        match (pass.arrears_category, pass.advance_payment_rule) {
             (Age::InAdvance, InAdvance::Spread) => keys.collect(),
             (Age::InAdvance, InAdvance::LastInstalments) => keys.next_back().into_iter().collect(),
             (Age::PastDue | Age::Due, _) | (Age::InAdvance, InAdvance::NextInstalments) => {
@@ -199,7 +215,7 @@ impl LoanLifecycle<'_> {
             let is_early = row.age(on) == Age::InAdvance;
             let counts_from =
                 if is_early && includes_payment_day { on.plus_days(1).unwrap_or(on) } else { on };
-            self.movements.push((counts_from, paid));
+            self.principal_movements.push((counts_from, paid));
         }
         if accrues_on_balance && matches!(component, Component::Principal | Component::Interest) {
             self.recalculate_instalments(0, Some(self.actual_balance_until(on)));
@@ -335,14 +351,19 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    pub(super) fn pay_amounts_due(&mut self, amount: Money, on: Day, effect: &mut Effect) -> Money {
+    pub(super) fn pay_amounts_due(&mut self, amount: Money, payment_date: Day, effect: &mut Effect) -> Money {
         let mut remaining = amount;
-        for age in [Age::PastDue, Age::Due] {
-            let components: Vec<Component> = self.contract.allocation.components(age).collect();
-            let in_advance = InAdvance::NextInstalments;
+        for arrears_category in [Age::PastDue, Age::Due] {
+            let components: Vec<Component> = self.contract.allocation.components(arrears_category).collect();
+            let advance_payment_rule = InAdvance::NextInstalments;
             remaining = self.run_allocation_pass(
                 remaining,
-                &AllocationPass { on, age, components: &components, in_advance },
+                &AllocationPass {
+                    payment_date,
+                    arrears_category,
+                    components: &components,
+                    advance_payment_rule,
+                },
                 effect,
             );
         }
@@ -394,7 +415,7 @@ impl LoanLifecycle<'_> {
         row.level = ConstantAmount::Principal(paid.principal);
         effect.parts += paid;
         self.record_period_subsidy_fraction(current, ChargedDays::Before(counts_from));
-        self.movements.push((counts_from, paid.principal));
+        self.principal_movements.push((counts_from, paid.principal));
         if let Some(current) = self.rows.get_mut(current)
             && (keeps_accrued || paid.interest == interest)
         {

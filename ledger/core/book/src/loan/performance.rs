@@ -46,13 +46,13 @@ pub(crate) struct LoanPerformance {
     /// Whether the loan was restructured and is still under observation.
     pub(crate) is_restructured: bool,
     /// All principal and interest paid, excluding recoveries.
-    pub(crate) collected: Money,
+    pub(crate) principal_interest_paid: Money,
     /// Everything that the borrower has paid.
-    pub(crate) paid: Money,
+    pub(crate) total_paid: Money,
     /// The principal and interest that fell due for the first time in the requested period.
-    pub(crate) due: Money,
+    pub(crate) due_in_period: Money,
     /// For a repaid loan, the principal and interest that were scheduled after the period.
-    pub(crate) due_later: Money,
+    pub(crate) due_after_period: Money,
 }
 
 impl LoanPerformance {
@@ -112,7 +112,7 @@ impl LoanLifecycle<'_> {
         let unpaid_on = |day: Day| -> Money {
             unpaid().filter(|row| row.due_on == day).map(|row| row.outstanding().total()).sum()
         };
-        let due_later = if portfolio_status == LoanPortfolioStatus::Repaid {
+        let due_after_period = if portfolio_status == LoanPortfolioStatus::Repaid {
             self.originally_due_between(as_of, Day::MAX)
         } else {
             Money::ZERO
@@ -126,10 +126,13 @@ impl LoanLifecycle<'_> {
             overdue: unpaid().filter(|row| row.due_on < as_of).map(|row| row.outstanding().total()).sum(),
             next_due: next_due_on.map(|day| (day, unpaid_on(day))),
             is_restructured,
-            collected: principal_and_interest(self.charged_off.as_ref().map_or(&paid, |before| &before.paid)),
-            paid: paid.total() + self.overpaid,
-            due: self.originally_due_between(first, left_on.into_iter().flatten().fold(as_of, Day::min)),
-            due_later,
+            principal_interest_paid: principal_and_interest(
+                self.charged_off.as_ref().map_or(&paid, |before| &before.paid),
+            ),
+            total_paid: paid.total() + self.overpaid,
+            due_in_period: self
+                .originally_due_between(first, left_on.into_iter().flatten().fold(as_of, Day::min)),
+            due_after_period,
         }
     }
 }
@@ -143,7 +146,7 @@ impl Loans {
             Some(compact) => {
                 compact.oldest_unpaid_due_date(self.register.agreement(slot).compact_terms.as_ref()?)
             }
-            None => self.register.expanded.get(&slot)?.oldest_unpaid_due_date,
+            None => self.register.expanded_loans.get(&slot)?.oldest_unpaid_due_date,
         }
     }
 
@@ -159,7 +162,8 @@ impl Loans {
             let unpaid_on = record.compact_state().map_or_else(
                 || self.oldest_unpaid_due_date(slot),
                 |compact| {
-                    let key = (record.agreement, compact.disbursed_on, compact.settled);
+                    let key =
+                        (record.agreement_number, compact.disbursed_on, compact.settled_instalment_count);
                     let hash = key.0.wrapping_mul(397).wrapping_add(u32::from(key.2).wrapping_mul(1_021));
                     let hash = usize::try_from(hash.wrapping_add_signed(key.1.number())).unwrap_or(0);
                     let entry = &mut cache[hash % DUE_DATES_CACHED];
@@ -203,21 +207,28 @@ impl Loans {
             return Some(state.performance(first, as_of, is_restructured));
         };
         run.advance_to(as_of);
-        let (compact, is_closed) = (run.compact, run.is_closed());
-        let collected = compact.principal - compact.owed + compact.interest_paid;
+        let (compact, is_closed) = (run.state, run.is_closed());
+        let principal_interest_paid =
+            compact.disbursed_principal - compact.outstanding_principal + compact.interest_paid;
         Some(LoanPerformance {
             portfolio_status: if is_closed { LoanPortfolioStatus::Repaid } else { LoanPortfolioStatus::Open },
             first_drawn_on: Some(compact.disbursed_on),
-            drawn: compact.principal,
-            principal: compact.owed,
+            drawn: compact.disbursed_principal,
+            principal: compact.outstanding_principal,
             overdue_since: run.overdue_since(as_of),
             overdue: as_of.plus_days(-1).map_or(Money::ZERO, |yesterday| run.amount_due_through(yesterday)),
             next_due: run.next_due_date_and_amount(as_of),
             is_restructured: false,
-            collected,
-            paid: collected + compact.settled_penalty_interest + compact.current_penalty_paid,
-            due: run.scheduled_amount_between(first, as_of),
-            due_later: if is_closed { run.scheduled_amount_between(as_of, Day::MAX) } else { Money::ZERO },
+            principal_interest_paid,
+            total_paid: principal_interest_paid
+                + compact.settled_penalty_interest
+                + compact.current_penalty_paid,
+            due_in_period: run.scheduled_amount_between(first, as_of),
+            due_after_period: if is_closed {
+                run.scheduled_amount_between(as_of, Day::MAX)
+            } else {
+                Money::ZERO
+            },
         })
     }
 }

@@ -216,15 +216,16 @@ impl Loans {
     /// state.
     fn portfolio_entry(&self, slot: LoanSlot, accounts: &Accounts) -> PortfolioLoan {
         let is_first_time_borrower =
-            OriginationData::from(*self.register.facts.get(to_usize(slot))).is_first_time_borrower;
-        if let Some((compact, CompactLoanSummary { status: classification, provision, is_closed })) =
+            OriginationData::from(*self.register.origination_records.get(to_usize(slot)))
+                .is_first_time_borrower;
+        if let Some((compact, CompactLoanSummary { classification, provision, is_closed })) =
             self.register.compact_summary(slot, self.today())
         {
             return PortfolioLoan {
                 is_first_time_borrower,
                 first_drawn_on: Some(compact.disbursed_on),
-                drawn: compact.principal,
-                principal: compact.owed,
+                drawn: compact.disbursed_principal,
+                principal: compact.outstanding_principal,
                 control_position: None,
                 classification,
                 provision,
@@ -274,10 +275,11 @@ impl Loans {
             let is_defaulted = portfolio_entry.category == PortfolioLoanCategory::Open
                 && portfolio_entry.classification.class.is_non_performing();
             Some(LoanOutcome {
-                decision: OriginationData::from(*self.register.facts.get(to_usize(slot))).decision,
+                decision_id: OriginationData::from(*self.register.origination_records.get(to_usize(slot)))
+                    .decision,
                 is_first_time_borrower: portfolio_entry.is_first_time_borrower,
                 drawn: portfolio_entry.drawn,
-                defaulted: portfolio_entry
+                defaulted_principal: portfolio_entry
                     .lost_principal
                     .or(is_defaulted.then_some(portfolio_entry.principal)),
             })
@@ -287,11 +289,11 @@ impl Loans {
 
 /// The outcome of a loan, for evaluating the credit decision behind it.
 pub(crate) struct LoanOutcome {
-    pub(crate) decision: u128,
+    pub(crate) decision_id: u128,
     pub(crate) is_first_time_borrower: bool,
     pub(crate) drawn: Money,
     /// The defaulted principal, if any.
-    pub(crate) defaulted: Option<Money>,
+    pub(crate) defaulted_principal: Option<Money>,
 }
 
 /// Returns the principal lost, if the loan was written off or charged off.
@@ -326,7 +328,7 @@ impl Loans {
         for (id, versions) in &self.products {
             let product = versions.current();
             let funders = product.funders.iter().map(|funder| (funder.id, Money::ZERO)).collect();
-            let (ledger, borrowers) = (product.ledger, u64::from(versions.borrowers));
+            let (ledger, borrowers) = (product.ledger, u64::from(versions.borrower_count));
             let empty =
                 ProductPortfolio { product_id: *id, ledger, funders, borrowers, ..Default::default() };
             products.insert(*id, empty);

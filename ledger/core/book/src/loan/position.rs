@@ -80,7 +80,7 @@ pub fn position(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Pos
     };
     position[Role::Overpaid] = -state.overpaid;
     position[Role::Recovery] -= state.recovered;
-    position[Role::Waived] += state.concessions.principal_expensed;
+    position[Role::Waived] += state.forgiven_debt.principal_expensed;
     bill_loss_compensation(&mut position, product);
     if product.funders.is_empty() {
         // The bank holds the entire loan.

@@ -26,7 +26,7 @@ pub struct Repricing {
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct ProductPricingRules {
     /// The floating rate, if the product has one.
-    pub floating: Option<FloatingRate>,
+    pub floating_rate: Option<FloatingRate>,
     /// The latest repricing of fixed-rate loans, if any.
     pub repricing: Option<Repricing>,
     /// Whether the disbursement fee is earned over the loan's term.

@@ -349,7 +349,7 @@ impl Product {
     /// Returns a new loan's rate. A floating rate is annual, and defaults to the reference plus the margin.
     fn loan_rate(&self, loan_terms: &SpecifiedTerms) -> Result<Rate, LoanStatus> {
         let specified = merge_product_and_loan_term(self.terms.rate, loan_terms.rate)?;
-        let Some(floating) = self.pricing.floating else {
+        let Some(floating) = self.pricing.floating_rate else {
             return Ok(specified.unwrap_or(Rate::annual(Percent::ZERO)));
         };
         let rate = specified.or_else(|| floating.rate()).ok_or(LoanStatus::TermMissing)?;

@@ -100,7 +100,7 @@ impl FieldWriter {
         let Product { rate_per, watch, pricing, .. } = product;
         let present = if rate_per.is_some() { HAS_RATE_BAND_BASIS } else { 0 };
         let present = present | if watch.is_some() { HAS_OBSERVATION_PERIOD } else { 0 };
-        let present = present | if pricing.floating.is_some() { HAS_FLOATING_RATE } else { 0 };
+        let present = present | if pricing.floating_rate.is_some() { HAS_FLOATING_RATE } else { 0 };
         let present = present | if pricing.repricing.is_some() { HAS_REPRICING } else { 0 };
         let present = present | if pricing.amortises_fee { AMORTISES_FEE } else { 0 };
         let collects_in_full = if product.collects_in_full { FLAG_COLLECTS_IN_FULL } else { 0 };
@@ -117,7 +117,7 @@ impl FieldWriter {
             self.class(*class);
             self.u8(*stage);
         }
-        if let Some(FloatingRate { reference, from, margin }) = pricing.floating {
+        if let Some(FloatingRate { reference, from, margin }) = pricing.floating_rate {
             self.percent(reference);
             self.day(from);
             self.optional(margin, Self::percent);
@@ -227,7 +227,7 @@ impl FieldReader<'_> {
         }
         if present & HAS_FLOATING_RATE != 0 {
             let (reference, from, margin) = (self.percent()?, self.day()?, self.optional(Self::percent)?);
-            product.pricing.floating = Some(FloatingRate { reference, from, margin });
+            product.pricing.floating_rate = Some(FloatingRate { reference, from, margin });
         }
         if present & HAS_REPRICING != 0 {
             product.pricing.repricing = Some(Repricing { rate: self.read_rate()?, from: self.day()? });

@@ -12,15 +12,15 @@ use fen_terms::{Day, Rate};
 /// The instalments as they were planned before a day's first change of rate.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct PlanBeforeRateChange {
-    on: Day,
+    rate_changed_on: Day,
     rate: Rate,
     rows: Vec<PlannedRow>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct PlannedRow {
-    key: u32,
-    level: ConstantAmount,
+    row_key: u32,
+    constant_amount: ConstantAmount,
     interest: Money,
-    from: Day,
+    period_start: Day,
 }

@@ -39,13 +39,13 @@ pub struct Loan {
     /// The loan's events in order of arrival, excluding reversed ones.
     pub events: Vec<Event>,
     /// The loan's posted position.
-    pub(crate) posted: Position,
+    pub(crate) posted_position: Position,
     /// The loan's unbilled interest, as included in its product's totals.
-    pub(crate) unbilled: UnbilledAccrual,
+    pub(crate) unbilled_interest: UnbilledAccrual,
     /// The due date of the oldest unsettled row of an open expanded loan, for work lists.
     pub(crate) oldest_unpaid_due_date: Option<Day>,
     /// The part of the borrower's subsidy cap that the loan uses, as included in its product's totals.
-    pub(crate) subsidy_held: Money,
+    pub(crate) subsidy_cap_used: Money,
     /// The behaviour version under which these values were posted.
     pub(crate) behaviour: Behaviour,
     /// The behaviour versions of the events.

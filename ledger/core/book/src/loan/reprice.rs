@@ -17,7 +17,7 @@ use num_traits::Zero;
 impl LoanLifecycle<'_> {
     /// Returns the start of the schedule that contains an instalment.
     pub(super) fn schedule_start_for(&self, ordinal: usize) -> ScheduleStart {
-        let containing = self.later_schedules.iter().rfind(|start| start.instalments <= ordinal);
+        let containing = self.later_schedules.iter().rfind(|start| start.prior_instalment_count <= ordinal);
         containing.copied().unwrap_or_default()
     }
 
@@ -28,7 +28,7 @@ impl LoanLifecycle<'_> {
 
     /// Returns the start date of the current schedule.
     pub(super) fn schedule_start_date(&self) -> Day {
-        self.draws.get(self.schedule_start().draws).map_or(self.terms.disbursed_on, |draw| draw.on)
+        self.draws.get(self.schedule_start().prior_draw_count).map_or(self.terms.disbursed_on, |draw| draw.on)
     }
 
     /// Rolls the due dates that follow from the first draw to business days.
@@ -74,7 +74,7 @@ impl LoanLifecycle<'_> {
     pub(super) fn assign_interest_periods(&mut self, first: usize) -> Result<(), LoanStatus> {
         let terms = Terms { disbursed_on: self.schedule_start_date(), ..self.terms.clone() };
         let spans = spans(&terms).map_err(LoanStatus::Terms)?;
-        let first_ordinal = self.schedule_start().instalments;
+        let first_ordinal = self.schedule_start().prior_instalment_count;
         let spans =
             self.instalment_interest_spans(spans, self.instalment_row_indices().skip(first_ordinal).count());
         let spans: Vec<Span> = spans.into_iter().map(|span| self.recorded_interest_span(span)).collect();
@@ -104,7 +104,7 @@ impl LoanLifecycle<'_> {
         if self.contract.interest_on == InterestOn::Balance
             && self.event_behaviour.freezes_billed_instalments()
         {
-            self.billed_before = self.billed_before.max(Some(day));
+            self.instalments_final_before = self.instalments_final_before.max(Some(day));
         }
     }
 
@@ -123,8 +123,9 @@ impl LoanLifecycle<'_> {
             state.rows.get(*index).map_or(Money::ZERO, Row::principal_scheduled_paid)
         };
         let mut paid_later: Money = indices.iter().skip(first).map(|index| paid(self, index)).sum();
-        let is_final =
-            |index: &&usize| self.rows.get(**index).is_some_and(|row| Some(row.due_on) < self.billed_before);
+        let is_final = |index: &&usize| {
+            self.rows.get(**index).is_some_and(|row| Some(row.due_on) < self.instalments_final_before)
+        };
         let final_count = indices.iter().take_while(is_final).count();
         // The interest that the final instalments left unbilled is final too.
         let next = indices.get(final_count).and_then(|index| self.rows.get(*index));
@@ -145,7 +146,7 @@ impl LoanLifecycle<'_> {
                 assigned += scheduled(self, index);
                 continue;
             }
-            let bills_all = self.billed_before.is_some() && indices.last() == Some(index);
+            let bills_all = self.instalments_final_before.is_some() && indices.last() == Some(index);
             let settled =
                 self.rows.get(*index).map_or(Money::ZERO, |row| self.principal_settled_before_draw(row));
             let Some(row) = self.rows.get_mut(*index) else { continue };
@@ -277,10 +278,10 @@ impl LoanLifecycle<'_> {
 
     /// Returns the days on which the balance or the rate changes, unordered.
     pub(super) fn balance_or_rate_change_dates(&self, as_of: Option<Day>) -> impl Iterator<Item = Day> {
-        (self.movements.iter().map(|(day, _)| *day))
+        (self.principal_movements.iter().map(|(day, _)| *day))
             .chain(self.rates.iter().map(|(day, _)| *day))
             .chain(self.rows.iter().map(|row| row.due_on))
-            .chain(self.settlements.iter().map(|settlement| settlement.on))
+            .chain(self.early_settlements.iter().map(|settlement| settlement.settled_on))
             .chain(as_of)
     }
 
@@ -288,7 +289,8 @@ impl LoanLifecycle<'_> {
     /// the planned balance, with overdue amounts treated as paid.
     fn principal_owed_on(&self, day: Day, as_of: Option<Day>) -> Money {
         if as_of.is_some_and(|as_of| day < as_of) {
-            let moved = self.movements.iter().filter(|(from, _)| *from <= day).map(|(_, amount)| *amount);
+            let moved =
+                self.principal_movements.iter().filter(|(from, _)| *from <= day).map(|(_, amount)| *amount);
             return -moved.sum::<Money>();
         }
         let drawn: Money = self
@@ -297,10 +299,11 @@ impl LoanLifecycle<'_> {
             .filter(|draw| draw.on <= day)
             .map(|draw| from_schedule_money(draw.amount))
             .sum();
-        let settlement = self.settlements.iter().rfind(|settlement| settlement.on <= day);
+        let settlement = self.early_settlements.iter().rfind(|settlement| settlement.settled_on <= day);
         let settled = |key: u32| {
-            settlement
-                .map_or(Money::ZERO, |settlement| owed::principal_settled_early(&settlement.principal, key))
+            settlement.map_or(Money::ZERO, |settlement| {
+                owed::principal_settled_early(&settlement.principal_by_row_key, key)
+            })
         };
         let repaid = self.rows.iter().map(|row| match (row.due_on <= day, as_of) {
             (true, _) => row.principal_scheduled(),

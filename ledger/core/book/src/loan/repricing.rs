@@ -38,7 +38,7 @@ pub(crate) struct AnnouncedLoanRates<'a> {
     product: &'a Product,
     terms: &'a Terms,
     /// The new references or fixed rates, in date order.
-    changes: Vec<(Day, Percent)>,
+    rate_changes: Vec<(Day, Percent)>,
 }
 
 impl<'a> AnnouncedLoanRates<'a> {
@@ -46,29 +46,29 @@ impl<'a> AnnouncedLoanRates<'a> {
     /// announced changes with the same or a later date.
     fn new(product: &'a Product, later: &[Product], terms: &'a Terms) -> Self {
         let announced = |version: &Product| {
-            let floating = version.pricing.floating;
+            let floating = version.pricing.floating_rate;
             let reference =
                 floating.map(|new| Repricing { rate: Rate::annual(new.reference), from: new.from });
-            if product.pricing.floating.is_some() { reference } else { version.pricing.repricing }
+            if product.pricing.floating_rate.is_some() { reference } else { version.pricing.repricing }
         };
-        let mut changes: Vec<(Day, Percent)> = Vec::new();
+        let mut rate_changes: Vec<(Day, Percent)> = Vec::new();
         let mut previous = announced(product);
         for change in later.iter().filter_map(announced) {
             if previous.replace(change) != Some(change) && change.rate.basis == terms.rate.basis {
-                changes.retain(|(from, _)| *from < change.from);
-                changes.push((change.from, change.rate.percent));
+                rate_changes.retain(|(from, _)| *from < change.from);
+                rate_changes.push((change.from, change.rate.percent));
             }
         }
-        Self { product, terms, changes }
+        Self { product, terms, rate_changes }
     }
 
     fn announced_rate_on(&self, day: Day) -> Option<Percent> {
-        self.changes.iter().rfind(|(from, _)| *from <= day).map(|(_, rate)| *rate)
+        self.rate_changes.iter().rfind(|(from, _)| *from <= day).map(|(_, rate)| *rate)
     }
 
     /// Returns the reference rate on a day, if the loan's rate floats.
     pub(crate) fn reference_rate_on(&self, day: Day) -> Option<Percent> {
-        self.product.pricing.floating.map(|own| self.announced_rate_on(day).unwrap_or(own.reference))
+        self.product.pricing.floating_rate.map(|own| self.announced_rate_on(day).unwrap_or(own.reference))
     }
 
     /// Returns the margin of a floating rate: the rate that was last agreed, less the reference at that time.
@@ -76,7 +76,7 @@ impl<'a> AnnouncedLoanRates<'a> {
         let agreed = latest_rate_change(events.iter().filter(|event| !is_bank_generated_id(event.id)));
         let (rate, reference) = match agreed {
             Some((event, rate)) => (rate, self.reference_rate_on(event.effective_on)?),
-            None => (self.terms.rate.percent, self.product.pricing.floating?.reference),
+            None => (self.terms.rate.percent, self.product.pricing.floating_rate?.reference),
         };
         Some(Points::from_percent(rate).minus(Points::from_percent(reference)))
     }
@@ -119,7 +119,7 @@ impl<'a> AnnouncedLoanRates<'a> {
         };
         // A change starts no earlier than the first draw, or than a repricing that it corrects.
         let earliest = events.iter().map(Event::takes_effect_on).min().max(repriced_on).unwrap_or(Day::MIN);
-        let open = self.changes.iter().filter(|(from, _)| agreed_on < Some(*from));
+        let open = self.rate_changes.iter().filter(|(from, _)| agreed_on < Some(*from));
         let mut dates = open.map(|(from, _)| earliest.max(*from));
         dates.find(|from| self.prescribed_rate_on(*from, events).is_some_and(|rate| rate != current))
     }
@@ -141,7 +141,7 @@ impl Loans {
     /// Returns whether any version of a loan's product announces a rate.
     pub(crate) fn may_reprice(&self, slot: LoanSlot) -> bool {
         let product_id = self.register.agreement(slot).product_id;
-        self.products.get(&product_id).is_some_and(|entry| entry.announces_rates)
+        self.products.get(&product_id).is_some_and(|entry| entry.has_rate_changes)
     }
 
     /// Returns the effective date of a loan's next repricing.
@@ -150,7 +150,7 @@ impl Loans {
             return None;
         }
         let agreement = self.register.agreement(slot);
-        if self.product_version(agreement.product_id) == Some(agreement.version) {
+        if self.product_version(agreement.product_id) == Some(agreement.product_version) {
             return None;
         }
         let loan = self.loan_at(slot, accounts);
@@ -199,7 +199,7 @@ impl Loans {
         else {
             return;
         };
-        let announced = |version: &Product| (version.pricing.floating, version.pricing.repricing);
+        let announced = |version: &Product| (version.pricing.floating_rate, version.pricing.repricing);
         if announced(previous) == announced(product) {
             return;
         }

@@ -33,7 +33,7 @@ impl LoanLifecycle<'_> {
         let is_past = |(ordinal, row): &(usize, &Row)| {
             let open = row.outstanding();
             let is_billed = self.event_behaviour.keeps_closed_periods_closed()
-                && ((open.principal + open.interest).is_zero() || Some(on) < self.billed_before);
+                && ((open.principal + open.interest).is_zero() || Some(on) < self.instalments_final_before);
             let is_closed = is_billed || self.is_period_closed(*ordinal, row);
             row.due_on < on || (row.due_on == on && (row.is_settled() || row.has_waived_debt() || is_closed))
         };
@@ -54,7 +54,9 @@ impl LoanLifecycle<'_> {
         let is_next_charged =
             next.is_some_and(|next| next.from > row.due_on && next.interest_settled.is_positive());
         self.event_behaviour.keeps_closed_periods_closed()
-            && (row.span.is_none() || ordinal < self.schedule_start().instalments || is_next_charged)
+            && (row.span.is_none()
+                || ordinal < self.schedule_start().prior_instalment_count
+                || is_next_charged)
     }
 
     /// Moves the instalment due on `from` to `to`. Later instalments follow at whole periods from the new
@@ -168,7 +170,7 @@ impl LoanLifecycle<'_> {
             .filter(|_| is_repaid && self.event_behaviour.keeps_settlement_final());
         let Some(index) = current else { return };
         // Today accrues only if it is the day of the last repayment, and the product charges that day.
-        let until = self.movements.iter().map(|(day, _)| *day).fold(on, Day::max);
+        let until = self.principal_movements.iter().map(|(day, _)| *day).fold(on, Day::max);
         if self.rows.get(index).is_some_and(|row| row.from < until) {
             let accrued = (self.instalment_interest_to(index, on)
                 - self.interest_from_earlier_periods(index))
@@ -278,7 +280,8 @@ impl LoanLifecycle<'_> {
         for (row, due_on) in self.rows.iter_mut().filter(is_instalment).zip(&due_dates).skip(first) {
             row.due_on = *due_on;
         }
-        let due_dates = due_dates.split_off(self.schedule_start().instalments.min(due_dates.len()));
+        let due_dates =
+            due_dates.split_off(self.schedule_start().prior_instalment_count.min(due_dates.len()));
         self.terms.timing = Timing::Dates { due_dates, period: self.instalment_period() };
         self.sort_rows();
         self.assign_interest_periods(first)
@@ -318,12 +321,16 @@ impl LoanLifecycle<'_> {
     /// Returns the principal that bears flat interest on a day: the amount lent or, once an event has fixed the
     /// interest again, the principal that remained then and the later draws.
     fn flat_principal_on(&self, day: Day) -> Money {
-        let settled = if self.event_behaviour.keeps_settlement_final() { self.settled_draws } else { 0 };
-        let first_draw = self.schedule_start().draws.max(settled);
+        let settled = if self.event_behaviour.keeps_settlement_final() { self.settled_draw_count } else { 0 };
+        let first_draw = self.schedule_start().prior_draw_count.max(settled);
         let changed = &self.changed_periods;
-        let is_fixed_again = changed.draws > first_draw && self.event_behaviour.keeps_flat_interest_base();
-        let (remaining, first_draw) =
-            if is_fixed_again { (changed.principal, changed.draws) } else { (Money::ZERO, first_draw) };
+        let is_fixed_again =
+            changed.included_draw_count > first_draw && self.event_behaviour.keeps_flat_interest_base();
+        let (remaining, first_draw) = if is_fixed_again {
+            (changed.rescheduled_principal, changed.included_draw_count)
+        } else {
+            (Money::ZERO, first_draw)
+        };
         let draws = self.draws.iter().skip(first_draw).filter(|draw| draw.on <= day);
         remaining + draws.map(|draw| from_schedule_money(self.flat_interest_base(draw.amount))).sum::<Money>()
     }
@@ -333,7 +340,7 @@ impl LoanLifecycle<'_> {
     fn recalculate_flat_interest(&mut self, first: usize) {
         let schedule_start = self.schedule_start();
         let first_accruing =
-            schedule_start.instalments.saturating_add(usize::from(self.terms.grace.interest_free));
+            schedule_start.prior_instalment_count.saturating_add(usize::from(self.terms.grace.interest_free));
         let indices: Vec<usize> = self.instalment_row_indices().skip(first.max(first_accruing)).collect();
         for index in indices {
             let Some(row) = self.rows.get(index) else { continue };
@@ -413,7 +420,7 @@ impl LoanLifecycle<'_> {
             return self.change_bullet_term(periods, on);
         }
         let first = self.first_open_instalment_on(on);
-        let target_count = self.schedule_start().instalments.saturating_add(usize::from(periods));
+        let target_count = self.schedule_start().prior_instalment_count.saturating_add(usize::from(periods));
         if target_count <= first {
             return Err(LoanStatus::PeriodsMustExceedPast);
         }
@@ -424,7 +431,7 @@ impl LoanLifecycle<'_> {
         if first == indices.len() && self.event_behaviour.rejects_term_changes_after_maturity() {
             return Err(LoanStatus::PeriodsMustExceedPast);
         }
-        let was_settled = self.settled_draws > self.schedule_start().draws;
+        let was_settled = self.settled_draw_count > self.schedule_start().prior_draw_count;
         if (self.is_settled_early || (was_settled && self.is_interest_fixed()))
             && self.event_behaviour.rejects_term_changes_after_settlement()
         {
@@ -471,7 +478,7 @@ impl LoanLifecycle<'_> {
         let period = self.instalment_period().ok_or(LoanStatus::PeriodMustBeKnown)?;
         let start_date = self.schedule_start_date();
         // The schedule would bill the interest on the settled amount a second time.
-        if self.settlements.iter().any(|settlement| settlement.on >= start_date) {
+        if self.early_settlements.iter().any(|settlement| settlement.settled_on >= start_date) {
             return Err(LoanStatus::InstalmentsPaidInAdvance);
         }
         let first_due_on = match &self.contract.terms.timing {
@@ -484,8 +491,8 @@ impl LoanLifecycle<'_> {
         let due_on = spans(&terms).map_err(LoanStatus::Terms)?.last().map(|span| span.due);
         let due_on = due_on.ok_or(LoanStatus::PeriodsMustExceedPast)?;
         let indices: Vec<usize> =
-            self.instalment_row_indices().skip(self.schedule_start().instalments).collect();
-        let first_draw = self.schedule_start().draws;
+            self.instalment_row_indices().skip(self.schedule_start().prior_instalment_count).collect();
+        let first_draw = self.schedule_start().prior_draw_count;
         let first = self.instalment_row_indices().count().saturating_sub(1);
         let old_due_on = self.due_dates().last().copied().unwrap_or(due_on);
         if (old_due_on == on) != (due_on == on)
@@ -534,8 +541,9 @@ impl LoanLifecycle<'_> {
     /// the first due date unless some were shifted.
     fn anchor_due_date(&self, due_dates: &[Day], period: Period) -> Option<(usize, Day)> {
         let due_dates = || due_dates.iter().enumerate();
-        let mut anchors =
-            due_dates().map(|(ordinal, day)| (ordinal, *day)).skip(self.schedule_start().instalments);
+        let mut anchors = due_dates()
+            .map(|(ordinal, day)| (ordinal, *day))
+            .skip(self.schedule_start().prior_instalment_count);
         anchors.find(|(ordinal, anchor)| {
             due_dates().skip(*ordinal).zip(0..).all(|((_, due_on), count)| {
                 anchor.plus_periods(period, count).map(|day| self.rolled_to_business_day(day))

@@ -22,16 +22,16 @@ struct NewSchedule {
     due_dates: Vec<Day>,
     period: Option<Period>,
     /// The new rate, if it changes.
-    percent: Option<Percent>,
+    new_rate: Option<Percent>,
     /// The first due date that is moved, if earlier rows stay as they are.
-    moved_from: Option<Day>,
+    first_moved_due_date: Option<Day>,
     /// The number of new instalments without principal.
-    principal_grace: u16,
+    principal_grace_periods: u16,
 }
 
 impl NewSchedule {
     fn from_due_dates(due_dates: Vec<Day>, period: Option<Period>) -> Self {
-        Self { due_dates, period, percent: None, moved_from: None, principal_grace: 0 }
+        Self { due_dates, period, new_rate: None, first_moved_due_date: None, principal_grace_periods: 0 }
     }
 }
 
@@ -41,13 +41,13 @@ impl LoanLifecycle<'_> {
         &mut self,
         first_due_on: Day,
         (periods, period): (u16, Option<Period>),
-        percent: Option<Percent>,
+        new_rate: Option<Percent>,
         on: Day,
     ) -> Result<(), LoanStatus> {
         let period = period.or_else(|| self.instalment_period()).ok_or(LoanStatus::PeriodMustBeKnown)?;
         let due_dates = self.new_due_dates(first_due_on, (periods, period), on)?;
         self.reschedule_debt(
-            NewSchedule { percent, ..NewSchedule::from_due_dates(due_dates, Some(period)) },
+            NewSchedule { new_rate, ..NewSchedule::from_due_dates(due_dates, Some(period)) },
             on,
         )
     }
@@ -69,14 +69,24 @@ impl LoanLifecycle<'_> {
         due_dates: Vec<Day>,
         on: Day,
     ) -> Result<(), LoanStatus> {
-        let kept = u16::try_from(first.saturating_sub(self.schedule_start().instalments)).unwrap_or(u16::MAX);
-        let principal_grace = self.grace_in_instalments().principal.saturating_sub(kept);
+        let kept = u16::try_from(first.saturating_sub(self.schedule_start().prior_instalment_count))
+            .unwrap_or(u16::MAX);
+        let principal_grace_periods = self.grace_in_instalments().principal.saturating_sub(kept);
         let schedule = NewSchedule::from_due_dates(due_dates, self.instalment_period());
-        self.reschedule_debt(NewSchedule { moved_from: Some(from), principal_grace, ..schedule }, on)
+        self.reschedule_debt(
+            NewSchedule { first_moved_due_date: Some(from), principal_grace_periods, ..schedule },
+            on,
+        )
     }
 
     fn reschedule_debt(&mut self, schedule: NewSchedule, on: Day) -> Result<(), LoanStatus> {
-        let NewSchedule { mut due_dates, period, percent, moved_from, principal_grace } = schedule;
+        let NewSchedule {
+            mut due_dates,
+            period,
+            new_rate: percent,
+            first_moved_due_date,
+            principal_grace_periods,
+        } = schedule;
         if !self.outstanding().principal.is_positive() {
             return Err(LoanStatus::NothingOwed);
         }
@@ -89,11 +99,11 @@ impl LoanLifecycle<'_> {
         self.end_interest_deferral(on);
         let mark = self.peak_days_past_due().max(self.days_past_due_for_non_accrual(on));
         let accrued_subsidy = self.finalise_subsidies(on);
-        let (arrears, credited) = self.take_unpaid_amounts(on, moved_from.unwrap_or(Day::MIN));
+        let (arrears, credited) = self.take_unpaid_amounts(on, first_moved_due_date.unwrap_or(Day::MIN));
         self.finalise_instalments_before(on.plus_days(1).unwrap_or(on));
         self.mark_arrears_rows_past_due(mark, on);
-        self.fixed_subsidies.extend(accrued_subsidy.map(|subsidy| (self.arrears_key, subsidy)));
-        if let Some(from) = moved_from {
+        self.fixed_subsidies.extend(accrued_subsidy.map(|subsidy| (self.arrears_row_key, subsidy)));
+        if let Some(from) = first_moved_due_date {
             // A moved instalment on which nothing was paid leaves no row on its old date.
             let start = self.schedule_start_date();
             let is_moved =
@@ -103,12 +113,12 @@ impl LoanLifecycle<'_> {
         let past_due_dates: Vec<Day> =
             self.rows.iter().filter(|row| row.kind == RowKind::Instalment).map(|row| row.due_on).collect();
         let first = past_due_dates.len();
-        let past_due_dates = past_due_dates.into_iter().skip(self.schedule_start().instalments);
+        let past_due_dates = past_due_dates.into_iter().skip(self.schedule_start().prior_instalment_count);
         let past = |grace: u16| grace.min(u16::try_from(past_due_dates.len()).unwrap_or(u16::MAX));
         let Grace { principal, interest, interest_free } = self.terms.grace;
         self.terms.grace = Grace {
-            principal: if principal_grace > 0 {
-                past(u16::MAX).saturating_add(principal_grace)
+            principal: if principal_grace_periods > 0 {
+                past(u16::MAX).saturating_add(principal_grace_periods)
             } else {
                 past(principal)
             },
@@ -260,7 +270,7 @@ impl LoanLifecycle<'_> {
                 charge.row_key = key;
             }
         }
-        self.arrears_key = key;
+        self.arrears_row_key = key;
         (arrears, credited)
     }
 
@@ -314,7 +324,7 @@ impl LoanLifecycle<'_> {
             return;
         };
         if !arrears.total().is_zero() {
-            let mut row = Row::new(self.arrears_key, RowKind::Arrears, on, due_on);
+            let mut row = Row::new(self.arrears_row_key, RowKind::Arrears, on, due_on);
             row.due = arrears;
             self.rows.push(row);
             self.sort_rows();

@@ -35,5 +35,5 @@ pub(super) struct SalePriceAndGain {
     /// The price less the carrying amount before provisions. A loss is negative.
     pub(super) gain: Money,
     /// The total that the borrower had paid by the sale.
-    paid: Money,
+    repaid_before_sale: Money,
 }

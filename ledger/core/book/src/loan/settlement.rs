@@ -52,7 +52,8 @@ impl LoanLifecycle<'_> {
     pub(super) fn unearned_interest_by_row(&self, on: Day) -> Vec<(u32, Money)> {
         // An early settlement has already refunded it.
         let is_settled = self.is_settled_early && self.event_behaviour.keeps_settlement_final();
-        let is_final = is_settled || self.written_off_on.is_some() || self.concessions.is_negotiated;
+        let is_final =
+            is_settled || self.written_off_on.is_some() || self.forgiven_debt.is_negotiated_settlement;
         if !self.contract.behaviour.refunds_unearned_interest() || is_final {
             return Vec::new();
         }
@@ -108,7 +109,7 @@ impl LoanLifecycle<'_> {
     /// Returns the amount that settles the loan by component, ignoring any overpayment. Only accrued interest
     /// is included.
     pub fn owed_on_settlement(&self, on: Day) -> Parts {
-        if self.written_off_on.is_some() || self.concessions.is_negotiated {
+        if self.written_off_on.is_some() || self.forgiven_debt.is_negotiated_settlement {
             return self.outstanding();
         }
         if !self.paying_dues_reduces_interest(on) {
@@ -149,7 +150,7 @@ impl LoanLifecycle<'_> {
 
     /// Returns the unpaid interest of the current period up to a date.
     pub fn accrued(&self, on: Day) -> Money {
-        if self.concessions.is_negotiated { Money::ZERO } else { self.interest_to_date(on).1 }
+        if self.forgiven_debt.is_negotiated_settlement { Money::ZERO } else { self.interest_to_date(on).1 }
     }
 
     /// Returns the instalment whose period contains a date, and its unpaid interest up to that date.
@@ -310,7 +311,7 @@ impl LoanLifecycle<'_> {
         }
         let rest = self.settle_early(rest, on, effect);
         let interest_unpaid = self.outstanding().interest;
-        if let Some(settlement) = self.settlements.last_mut() {
+        if let Some(settlement) = self.early_settlements.last_mut() {
             settlement.interest_unpaid = interest_unpaid;
         }
         rest
@@ -334,14 +335,15 @@ impl LoanLifecycle<'_> {
     }
 
     /// Stops interest on the early-settled principal from a date, so that only later draws accrue.
-    fn stop_interest_after_settlement(&mut self, on: Day, interest_unpaid: Money) {
+    fn stop_interest_after_settlement(&mut self, settled_on: Day, interest_unpaid: Money) {
         self.switch_bullet_to_daily();
         let is_fixed = self.is_interest_fixed();
-        let current = self.current_instalment_index(on);
-        let current_accrued =
-            current.filter(|_| !is_fixed).map_or(Money::ZERO, |index| self.instalment_interest_to(index, on));
+        let current = self.current_instalment_index(settled_on);
+        let current_accrued = current
+            .filter(|_| !is_fixed)
+            .map_or(Money::ZERO, |index| self.instalment_interest_to(index, settled_on));
         for (row_index, row) in self.rows.iter_mut().enumerate() {
-            if row.kind == RowKind::Instalment && row.age(on) == Age::InAdvance {
+            if row.kind == RowKind::Instalment && row.age(settled_on) == Age::InAdvance {
                 let row_accrued =
                     if Some(row_index) == current { current_accrued } else { row.interest_settled };
                 row.interest_settled += row.due.interest - row_accrued;
@@ -357,11 +359,11 @@ impl LoanLifecycle<'_> {
                 }
             }
         }
-        let mut principal: Vec<(u32, Money)> =
+        let mut principal_by_row_key: Vec<(u32, Money)> =
             self.rows.iter().map(|row| (row.key, row.principal_scheduled())).collect();
-        principal.sort_unstable_by_key(|(key, _)| *key);
-        self.settlements.push(EarlySettlement { on, principal, interest_unpaid });
-        self.settled_draws = self.draws.len();
+        principal_by_row_key.sort_unstable_by_key(|(key, _)| *key);
+        self.early_settlements.push(EarlySettlement { settled_on, principal_by_row_key, interest_unpaid });
+        self.settled_draw_count = self.draws.len();
         self.is_settled_early = true;
     }
 }

@@ -39,15 +39,15 @@ pub(super) fn bank_share(total: Money, funders: &[Funder]) -> Money {
 /// The lifetime totals of a loan that funders share in.
 struct FunderSharedTotals {
     /// Interest collected from the borrower or the subsidy provider.
-    collected: Money,
+    interest_collected: Money,
     /// Interest that was waived.
-    waived: Money,
+    interest_waived: Money,
     /// Interest that was billed and written off.
-    written_off: Money,
+    interest_written_off: Money,
     /// Interest that was billed and is unpaid.
-    unpaid: Money,
+    interest_unpaid: Money,
     /// Principal that was written off.
-    lost: Money,
+    principal_written_off: Money,
     /// Principal and interest recovered after the write-off.
     recovered: Money,
 }
@@ -65,27 +65,28 @@ impl FunderSharedTotals {
             let paid: super::money::Parts = state.rows.iter().map(|row| row.paid).sum();
             let since = paid - before.paid;
             return Self {
-                collected: before.paid.interest + subsidy_billed_until(state, before.on),
-                waived: Money::ZERO,
-                written_off: Money::ZERO,
-                unpaid: Money::ZERO,
-                lost: before.outstanding.principal + credited - before.credited,
+                interest_collected: before.paid.interest + subsidy_billed_until(state, before.on),
+                interest_waived: Money::ZERO,
+                interest_written_off: Money::ZERO,
+                interest_unpaid: Money::ZERO,
+                principal_written_off: before.outstanding.principal + credited - before.credited,
                 recovered: since.principal + since.interest + recovered,
             };
         }
         let mut totals = Self {
-            collected: Money::ZERO,
-            waived: Money::ZERO,
-            written_off: Money::ZERO,
-            unpaid: Money::ZERO,
-            lost: principal_written_off,
+            interest_collected: Money::ZERO,
+            interest_waived: Money::ZERO,
+            interest_written_off: Money::ZERO,
+            interest_unpaid: Money::ZERO,
+            principal_written_off,
             recovered,
         };
         for interest in state.recognised_interest_by_row(classes, as_of.min(written_off_on)) {
-            totals.collected += interest.earned - interest.waived - interest.written_off - interest.unpaid;
-            totals.waived += interest.waived;
-            totals.written_off += interest.written_off;
-            totals.unpaid += interest.unpaid;
+            totals.interest_collected +=
+                interest.earned - interest.waived - interest.written_off - interest.unpaid;
+            totals.interest_waived += interest.waived;
+            totals.interest_written_off += interest.written_off;
+            totals.interest_unpaid += interest.unpaid;
         }
         totals
     }
@@ -100,17 +101,24 @@ pub(super) fn share_with_funders(
     as_of: Day,
 ) {
     let funders = &product.funders;
-    let FunderSharedTotals { collected, waived, written_off, unpaid, lost, recovered } =
-        FunderSharedTotals::from_lifecycle(state, &product.classes, as_of);
+    let FunderSharedTotals {
+        interest_collected,
+        interest_waived,
+        interest_written_off,
+        interest_unpaid,
+        principal_written_off,
+        recovered,
+    } = FunderSharedTotals::from_lifecycle(state, &product.classes, as_of);
     // Each interest component's share is the share of the cumulative total, less the shares of the preceding
     // components.
-    let collected_share = funders_share(collected, funders);
-    let with_waived = funders_share(collected + waived, funders);
-    let with_written_off = funders_share(collected + waived + written_off, funders);
-    let billed = collected + waived + written_off + unpaid;
+    let collected_share = funders_share(interest_collected, funders);
+    let with_waived = funders_share(interest_collected + interest_waived, funders);
+    let with_written_off =
+        funders_share(interest_collected + interest_waived + interest_written_off, funders);
+    let billed = interest_collected + interest_waived + interest_written_off + interest_unpaid;
     let unpaid_share = funders_share(billed, funders) - with_written_off;
     // A charged-off loan has no unpaid interest in the books.
-    let suspended = state.suspended_interest_and_penalties(&product.classes, as_of).0.min(unpaid);
+    let suspended = state.suspended_interest_and_penalties(&product.classes, as_of).0.min(interest_unpaid);
     let suspended_share = funders_share(billed, funders) - funders_share(billed - suspended, funders);
     position[Role::Suspense] += suspended_share;
     position[Role::InterestIncome] += unpaid_share - suspended_share;
@@ -121,12 +129,12 @@ pub(super) fn share_with_funders(
 
     let compensated = product.compensation.as_ref().map_or(Money::ZERO, |compensation| {
         // Compensation for fees and penalties belongs to the bank.
-        compensation.amount_for_loss(lost + written_off - recovered)
+        compensation.amount_for_loss(principal_written_off + interest_written_off - recovered)
     });
     let stake = position[Role::Principal];
-    let forgiven = state.concessions.principal_expensed;
+    let forgiven = state.forgiven_debt.principal_expensed;
     let [stakes, losses, waivers, interest, recoveries, compensations] =
-        [stake, lost, forgiven, collected, recovered, compensated]
+        [stake, principal_written_off, forgiven, interest_collected, recovered, compensated]
             .map(|total| split(total.or_zero(), funders));
     let part = |parts: &[Money], index: usize| parts.get(index).copied().unwrap_or_default();
     for index in 0..funders.len() {

@@ -58,8 +58,8 @@ impl LoanLifecycle<'_> {
             for row in self.rows.iter().filter(|row| row.kind == RowKind::Arrears && row.due_on > on) {
                 raise_peak_days_past_due(&mut self.interest_days_past_due_max, row.key, days);
             }
-            raise_peak_days_past_due(&mut self.interest_days_past_due_max, self.arrears_key, days);
-            raise_peak_days_past_due(&mut self.penalty_days_past_due_max, self.arrears_key, days);
+            raise_peak_days_past_due(&mut self.interest_days_past_due_max, self.arrears_row_key, days);
+            raise_peak_days_past_due(&mut self.penalty_days_past_due_max, self.arrears_row_key, days);
         }
     }
 
@@ -116,7 +116,7 @@ impl LoanLifecycle<'_> {
     ) -> impl Iterator<Item = RecognisedInterest> {
         self.rows.iter().map(move |row| {
             let mut interest = recognised_interest(row, until);
-            let cancelled = self.concessions.cancelled_interest(row.key, classes);
+            let cancelled = self.forgiven_debt.cancelled_interest(row.key, classes);
             interest.earned -= cancelled;
             interest.waived -= cancelled;
             if self.is_interest_held_in_suspense(row, classes) {

@@ -41,16 +41,16 @@ use std::collections::BTreeMap;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct AccruingBalance {
     pub(crate) rate: TickRate,
-    pub(crate) sum: Money,
-    pub(crate) from: Day,
+    pub(crate) amount: Money,
+    pub(crate) accrues_from: Day,
 }
 
 /// A loan's unbilled accrual, valid until the loan next changes.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(crate) struct UnbilledAccrual {
     /// The first accruing balance. Few loans have more than one.
-    balance: Option<AccruingBalance>,
-    additional: Vec<AccruingBalance>,
+    first_balance: Option<AccruingBalance>,
+    additional_balances: Vec<AccruingBalance>,
     /// Interest recognised before it accrued.
     recognised_early: Money,
 }
@@ -58,42 +58,45 @@ pub(crate) struct UnbilledAccrual {
 impl UnbilledAccrual {
     /// Creates an accrual with a single balance.
     pub(crate) fn from_balance(balance: AccruingBalance, recognised_early: Money) -> Self {
-        Self { balance: Some(balance), additional: Vec::new(), recognised_early }
+        Self { first_balance: Some(balance), additional_balances: Vec::new(), recognised_early }
     }
 
     fn push(&mut self, balance: AccruingBalance) {
-        if self.balance.is_none() {
-            self.balance = Some(balance);
+        if self.first_balance.is_none() {
+            self.first_balance = Some(balance);
         } else {
-            self.additional.push(balance);
+            self.additional_balances.push(balance);
         }
     }
 
     /// Reduces the accrual of a funded loan to the bank's share. `recognised` is the interest recognised so
     /// far.
     fn retain_bank_share(&mut self, recognised: Money, funders: &[Funder]) {
-        for balance in self.balance.iter_mut().chain(&mut self.additional) {
-            balance.sum = bank_share(balance.sum, funders);
+        for balance in self.first_balance.iter_mut().chain(&mut self.additional_balances) {
+            balance.amount = bank_share(balance.amount, funders);
         }
         self.recognised_early =
             bank_share(recognised, funders) - bank_share(recognised - self.recognised_early, funders);
     }
 
     fn accruing_balances(&self) -> impl Iterator<Item = &AccruingBalance> {
-        self.balance.iter().chain(&self.additional)
+        self.first_balance.iter().chain(&self.additional_balances)
     }
 
     /// Returns the accrual without the balances that start after `day`, if their sum is positive, because they would
     /// count as negative interest on `day`. Such balances result from an event whose own day bears interest. If they
     /// reduce the principal, they are kept, and represent that day's interest on the repaid amount.
     pub(crate) fn without_balances_starting_after(&self, day: Day, behaviour: Behaviour) -> Cow<'_, Self> {
-        let starts_later: Money =
-            self.accruing_balances().filter(|balance| balance.from > day).map(|balance| balance.sum).sum();
+        let starts_later: Money = self
+            .accruing_balances()
+            .filter(|balance| balance.accrues_from > day)
+            .map(|balance| balance.amount)
+            .sum();
         if !starts_later.is_positive() || !behaviour.accrues_nothing_before_period_starts() {
             return Cow::Borrowed(self);
         }
         let mut started = Self { recognised_early: self.recognised_early, ..Self::default() };
-        for balance in self.accruing_balances().filter(|balance| balance.from <= day) {
+        for balance in self.accruing_balances().filter(|balance| balance.accrues_from <= day) {
             started.push(*balance);
         }
         Cow::Owned(started)
@@ -101,7 +104,7 @@ impl UnbilledAccrual {
 
     /// Returns whether nothing had accrued or been recognised in advance at the start of a day.
     fn is_zero_on(&self, day: Day) -> bool {
-        self.recognised_early.is_zero() && self.accruing_balances().all(|balance| balance.from == day)
+        self.recognised_early.is_zero() && self.accruing_balances().all(|balance| balance.accrues_from == day)
     }
 }
 
@@ -109,15 +112,15 @@ impl UnbilledAccrual {
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct SameRateAccrualGroup {
     /// The sum of the accruing balances.
-    pub(crate) sum: i128,
+    pub(crate) balance_sum: i128,
     /// The sum of each balance times its starting tick.
-    pub(crate) ticks: i128,
+    pub(crate) balance_start_tick_sum: i128,
 }
 
 /// The unbilled interest of a product's loans.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(crate) struct ProductUnbilledInterest {
-    pub(crate) lines: BTreeMap<TickRate, SameRateAccrualGroup>,
+    pub(crate) groups_by_rate: BTreeMap<TickRate, SameRateAccrualGroup>,
     /// Interest recognised before it accrued.
     pub(crate) recognised_early: Money,
     /// The amount posted to the general ledger.
@@ -129,7 +132,7 @@ pub(crate) struct ProductUnbilledInterest {
 impl ProductUnbilledInterest {
     /// Returns whether nothing is accruing and nothing is posted.
     pub(crate) fn is_idle(&self) -> bool {
-        self.lines.is_empty() && self.recognised_early.is_zero() && self.posted.is_zero()
+        self.groups_by_rate.is_empty() && self.recognised_early.is_zero() && self.posted.is_zero()
     }
 
     /// Replaces a loan's accrual `before` with `after`.
@@ -148,7 +151,7 @@ impl ProductUnbilledInterest {
 
     /// Merges the accruals of other loans.
     pub(crate) fn merge(&mut self, other: &Self) {
-        for (rate, line) in &other.lines {
+        for (rate, line) in &other.groups_by_rate {
             self.add_to_rate_group(*rate, *line);
         }
         self.recognised_early += other.recognised_early;
@@ -172,24 +175,31 @@ impl ProductUnbilledInterest {
     }
 
     fn add_balance(&mut self, balance: &AccruingBalance, sign: i128) {
-        if balance.sum.is_zero() || balance.rate.numerator == 0 {
+        if balance.amount.is_zero() || balance.rate.numerator == 0 {
             return;
         }
-        let start_tick = i128::from(balance.rate.clock.at(balance.from));
-        let signed_sum = balance.sum.get().checked_mul(sign);
-        let ticks = signed_sum.and_then(|signed_sum| signed_sum.checked_mul(start_tick));
-        let (Some(signed_sum), Some(ticks)) = (signed_sum, ticks) else {
+        let start_tick = i128::from(balance.rate.clock.at(balance.accrues_from));
+        let signed_sum = balance.amount.get().checked_mul(sign);
+        let balance_start_tick_sum = signed_sum.and_then(|signed_sum| signed_sum.checked_mul(start_tick));
+        let (Some(signed_sum), Some(balance_start_tick_sum)) = (signed_sum, balance_start_tick_sum) else {
             panic!("sums of money times ticks are bounded")
         };
-        self.add_to_rate_group(balance.rate, SameRateAccrualGroup { sum: signed_sum, ticks });
+        self.add_to_rate_group(
+            balance.rate,
+            SameRateAccrualGroup { balance_sum: signed_sum, balance_start_tick_sum },
+        );
     }
 
     fn add_to_rate_group(&mut self, rate: TickRate, other: SameRateAccrualGroup) {
-        let line = self.lines.entry(rate).or_default();
-        line.sum = line.sum.checked_add(other.sum).expect("sums of money are bounded");
-        line.ticks = line.ticks.checked_add(other.ticks).expect("sums of money times ticks are bounded");
+        let line = self.groups_by_rate.entry(rate).or_default();
+        line.balance_sum =
+            line.balance_sum.checked_add(other.balance_sum).expect("sums of money are bounded");
+        line.balance_start_tick_sum = line
+            .balance_start_tick_sum
+            .checked_add(other.balance_start_tick_sum)
+            .expect("sums of money times ticks are bounded");
         if *line == SameRateAccrualGroup::default() {
-            self.lines.remove(&rate);
+            self.groups_by_rate.remove(&rate);
         }
     }
 
@@ -207,8 +217,11 @@ impl ProductUnbilledInterest {
     /// Calculates [`Self::accrued_as_of`] over a common denominator, fifty times as fast. Returns `None` on overflow.
     fn accrued_in_machine_integers(&self, day: Day) -> Option<Money> {
         let (mut numerator, mut denominator) = (self.recognised_early.get().checked_neg()?, 1_i128);
-        for (rate, line) in &self.lines {
-            let sum_ticks = line.sum.checked_mul(i128::from(rate.clock.at(day)))?.checked_sub(line.ticks)?;
+        for (rate, line) in &self.groups_by_rate {
+            let sum_ticks = line
+                .balance_sum
+                .checked_mul(i128::from(rate.clock.at(day)))?
+                .checked_sub(line.balance_start_tick_sum)?;
             let own_numerator = sum_ticks.checked_mul(i128::try_from(rate.numerator).ok()?)?;
             let own_denominator = i128::try_from(rate.denominator).ok()?;
             let common = denominator.gcd(&own_denominator);
@@ -236,9 +249,10 @@ impl ProductUnbilledInterest {
     /// Returns the unbilled interest accrued by the start of a day, less interest recognised in advance, unrounded.
     pub(crate) fn exact_accrued_as_of(&self, day: Day) -> BigRational {
         let mut exact = -super::rational::money_to_rational(self.recognised_early);
-        for (rate, line) in &self.lines {
+        for (rate, line) in &self.groups_by_rate {
             let per_tick = BigRational::new(BigInt::from(rate.numerator), BigInt::from(rate.denominator));
-            exact += (to_rational(line.sum) * to_rational(rate.clock.at(day)) - to_rational(line.ticks))
+            exact += (to_rational(line.balance_sum) * to_rational(rate.clock.at(day))
+                - to_rational(line.balance_start_tick_sum))
                 * per_tick;
         }
         exact
@@ -265,7 +279,8 @@ impl LoanLifecycle<'_> {
             self.gross_unbilled_accrual(as_of, is_shared)
         };
         // A payment that ended fixed interest can have left part of the current period's interest unpaid.
-        let is_underpaid = self.settlements.last().is_some_and(|last| last.interest_unpaid.is_positive());
+        let is_underpaid =
+            self.early_settlements.last().is_some_and(|last| last.interest_unpaid.is_positive());
         if self.is_settled_early && is_underpaid && !classify(self, product, as_of).is_non_accrual {
             let future = self.rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on > as_of);
             unbilled.recognised_early -= future.map(|row| row.outstanding().interest).sum::<Money>();
@@ -325,7 +340,7 @@ impl LoanLifecycle<'_> {
         let grace = self.grace_in_instalments();
         if let Some(current) = instalments().position(|row| row.due_on > as_of) {
             // Interest deferred by a grace period is billed with the first instalment after it.
-            let schedule_start = self.schedule_start_for(current).instalments;
+            let schedule_start = self.schedule_start_for(current).prior_instalment_count;
             let is_withheld = current.saturating_sub(schedule_start) <= usize::from(grace.interest);
             let first = if is_withheld { schedule_start } else { current };
             let first_accruing = schedule_start.saturating_add(usize::from(grace.interest_free));
@@ -365,26 +380,29 @@ impl LoanLifecycle<'_> {
         let mut accruing: Vec<(AccruingBalance, Day)> = Vec::new();
         if self.is_interest_fixed() {
             let rate = TickRate::of_days(row.planned_days());
-            accruing.push((AccruingBalance { rate, sum: row.interest_planned, from: row.from }, row.due_on));
+            accruing.push((
+                AccruingBalance { rate, amount: row.interest_planned, accrues_from: row.from },
+                row.due_on,
+            ));
         } else {
             let actual_until = match self.contract.interest_on {
                 InterestOn::Schedule => None,
                 InterestOn::Balance => Some(row.due_on),
             };
             let (day_count, accrual) = (self.contract.terms.day_count, self.contract.terms.accrual);
-            for (from, to) in self.constant_balance_intervals(row.from, row.due_on, actual_until) {
-                let sum = self.accruing_balance_on(from, actual_until).or_zero();
-                let rate = Accruing { rate: self.rate_on(from), day_count, accrual }.tick_rate(span);
+            for (accrues_from, to) in self.constant_balance_intervals(row.from, row.due_on, actual_until) {
+                let amount = self.accruing_balance_on(accrues_from, actual_until).or_zero();
+                let rate = Accruing { rate: self.rate_on(accrues_from), day_count, accrual }.tick_rate(span);
                 match accruing.last_mut() {
-                    Some((before, end)) if before.sum == sum && before.rate == rate => *end = to,
-                    _ => accruing.push((AccruingBalance { rate, sum, from }, to)),
+                    Some((before, end)) if before.amount == amount && before.rate == rate => *end = to,
+                    _ => accruing.push((AccruingBalance { rate, amount, accrues_from }, to)),
                 }
             }
         }
         for (balance, end) in accruing {
             unbilled.push(balance);
             if end < row.due_on || row.due_on <= as_of {
-                unbilled.push(AccruingBalance { sum: -balance.sum, from: end, ..balance });
+                unbilled.push(AccruingBalance { amount: -balance.amount, accrues_from: end, ..balance });
             }
         }
     }

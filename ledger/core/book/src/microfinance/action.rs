@@ -31,7 +31,7 @@ named! {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ProvisionCoverPolicy {
     /// The weight of the savings held from guarantors.
-    pub guarantee: Percent,
+    pub guarantee_weight: Percent,
     /// The weight of pledged collateral.
     pub collateral: Percent,
     /// The weight of the principal for which a group is liable.

@@ -21,10 +21,10 @@ pub(crate) struct ExpectedAmortisation {
     amount: u128,
     fee: u128,
     /// The daily payment. The last one is the remainder.
-    pub(crate) payment: u128,
+    pub(crate) daily_payment: u128,
     pub(crate) payment_count: u32,
     /// The discount factor for one day, in fixed point.
-    pub(crate) discount: u64,
+    pub(crate) daily_discount_factor: u64,
 }
 
 /// Multiplies in fixed point. The product always fits, and checking that would slow down every sale.
@@ -65,16 +65,21 @@ impl ExpectedAmortisation {
     }
 
     /// Restores an amortisation whose discount factor is known.
-    pub(crate) fn with_discount_factor(terms: &TakingsTerms, disbursed_on: Day, discount: u64) -> Self {
+    pub(crate) fn with_discount_factor(
+        terms: &TakingsTerms,
+        disbursed_on: Day,
+        daily_discount_factor: u64,
+    ) -> Self {
         let (amount, fee) = (terms.amount.get(), terms.fee.get());
-        let payment = terms.expected_daily_payment(disbursed_on).max(1);
-        let payment_count = u32::try_from(amount.saturating_add(fee).div_ceil(payment)).unwrap_or(u32::MAX);
-        Self { amount, fee, payment, payment_count, discount }
+        let daily_payment = terms.expected_daily_payment(disbursed_on).max(1);
+        let payment_count =
+            u32::try_from(amount.saturating_add(fee).div_ceil(daily_payment)).unwrap_or(u32::MAX);
+        Self { amount, fee, daily_payment, payment_count, daily_discount_factor }
     }
 
     /// Returns the sum of the first `count` payments.
     fn sum_of_first_payments(&self, count: u32) -> u128 {
-        self.payment.saturating_mul(u128::from(count)).min(self.amount.saturating_add(self.fee))
+        self.daily_payment.saturating_mul(u128::from(count)).min(self.amount.saturating_add(self.fee))
     }
 
     /// Returns the present value of the payments after the first `count`, in fixed point.
@@ -84,9 +89,11 @@ impl ExpectedAmortisation {
         let last = self
             .sum_of_first_payments(self.payment_count)
             .saturating_sub(self.sum_of_first_payments(before_last));
-        let discount = u128::from(self.discount);
+        let discount = u128::from(self.daily_discount_factor);
         let (power, sum) = discount_and_annuity_factors(discount, level);
-        self.payment.saturating_mul(sum).saturating_add(last.saturating_mul(fixed_point_mul(power, discount)))
+        self.daily_payment
+            .saturating_mul(sum)
+            .saturating_add(last.saturating_mul(fixed_point_mul(power, discount)))
     }
 
     fn fee_earned_after_payments(&self, count: u32) -> u128 {
@@ -100,7 +107,7 @@ impl ExpectedAmortisation {
     /// Returns the part of the fee that a total repayment has earned.
     pub(crate) fn fee_earned(&self, repaid: Money) -> Money {
         let repaid = repaid.to_amount().get();
-        let count = u32::try_from(repaid.checked_div(self.payment).unwrap_or(0)).unwrap_or(u32::MAX);
+        let count = u32::try_from(repaid.checked_div(self.daily_payment).unwrap_or(0)).unwrap_or(u32::MAX);
         let next = count.saturating_add(1);
         let (before, paid_before) =
             (self.fee_earned_after_payments(count), self.sum_of_first_payments(count));
@@ -116,7 +123,7 @@ impl ExpectedAmortisation {
 
     /// Returns the daily rate in units of 10^-8.
     pub(crate) fn daily_rate(&self) -> u64 {
-        let discount = u128::from(self.discount);
+        let discount = u128::from(self.daily_discount_factor);
         let rate =
             divide_rounded(FIXED_POINT_ONE.saturating_sub(discount).saturating_mul(100_000_000), discount);
         u64::try_from(rate).unwrap_or(u64::MAX)

@@ -41,8 +41,8 @@ fn write_terms(writer: &mut FieldWriter, terms: &TakingsTerms) {
         writer.amount(amount);
     }
     writer.percent(terms.share);
-    writer.day(terms.final_on);
-    for number in [terms.period_days, terms.year_days, terms.sale_code] {
+    writer.day(terms.final_due_date);
+    for number in [terms.period_days, terms.year_days, terms.sale_transfer_code] {
         writer.u16(number);
     }
 }
@@ -54,22 +54,22 @@ fn read_terms(reader: &mut FieldReader<'_>) -> Option<TakingsTerms> {
         minimum: reader.amount()?,
         yearly_takings: reader.amount()?,
         share: reader.percent()?,
-        final_on: reader.day()?,
+        final_due_date: reader.day()?,
         period_days: reader.u16()?,
         year_days: reader.u16()?,
-        sale_code: reader.u16()?,
+        sale_transfer_code: reader.u16()?,
     })
 }
 
 fn write_cover_policy(writer: &mut FieldWriter, policy: &ProvisionCoverPolicy) {
-    for weight in [policy.guarantee, policy.collateral, policy.group] {
+    for weight in [policy.guarantee_weight, policy.collateral, policy.group] {
         writer.percent(weight);
     }
 }
 
 fn read_cover_policy(reader: &mut FieldReader<'_>) -> Option<ProvisionCoverPolicy> {
     Some(ProvisionCoverPolicy {
-        guarantee: reader.percent()?,
+        guarantee_weight: reader.percent()?,
         collateral: reader.percent()?,
         group: reader.percent()?,
     })
@@ -181,11 +181,11 @@ fn write_takings_loan(writer: &mut FieldWriter, loan: &TakingsLoan) {
     writer.u128(loan.id);
     writer.u128(loan.product_id);
     writer.u32(loan.product_version);
-    writer.u64(loan.amortisation.discount);
-    writer.list(&loan.periods, |writer, paid| {
+    writer.u64(loan.amortisation.daily_discount_factor);
+    writer.list(&loan.repayments_by_period, |writer, paid| {
         write_money(writer, &[paid.amount, paid.amount_days, paid.amount_days_squared]);
     });
-    write_money(writer, &[loan.repaid, loan.repaid_unidentified, loan.fee_earned, loan.provision]);
+    write_money(writer, &[loan.repaid, loan.repaid_via_other_shards, loan.fee_earned, loan.provision]);
     writer.optional(loan.repaid_at_write_off, |writer, repaid| write_money(writer, &[repaid]));
     writer.day(loan.as_of);
     writer.optional(loan.next_processing_day, FieldWriter::day);
@@ -201,7 +201,7 @@ fn read_takings_loan(reader: &mut FieldReader<'_>) -> Option<TakingsLoan> {
         product_id: reader.u128()?,
         product_version: reader.u32()?,
         amortisation: ExpectedAmortisation::with_discount_factor(&terms, disbursed_on, reader.u64()?),
-        periods: reader.list(usize::MAX, |reader| {
+        repayments_by_period: reader.list(usize::MAX, |reader| {
             Some(PeriodRepayments {
                 amount: read_money(reader)?,
                 amount_days: read_money(reader)?,
@@ -209,7 +209,7 @@ fn read_takings_loan(reader: &mut FieldReader<'_>) -> Option<TakingsLoan> {
             })
         })?,
         repaid: read_money(reader)?,
-        repaid_unidentified: read_money(reader)?,
+        repaid_via_other_shards: read_money(reader)?,
         fee_earned: read_money(reader)?,
         provision: read_money(reader)?,
         repaid_at_write_off: reader.optional(read_money)?,
@@ -221,28 +221,32 @@ fn read_takings_loan(reader: &mut FieldReader<'_>) -> Option<TakingsLoan> {
 fn write_security(writer: &mut FieldWriter, security: &LoanSecurity) {
     writer.u128(security.borrower.get());
     writer.u128(security.product_id);
-    writer.flag(security.is_owed);
+    writer.flag(security.has_outstanding_debt);
     writer.map(&security.guarantees, |writer, (guarantor, guarantee)| {
         writer.u128(guarantor.get());
-        let Guarantee { amount, liability, debt, held, called } = *guarantee;
-        write_money(writer, &[amount, liability, debt, held, called]);
+        let Guarantee { amount, baseline_liability, baseline_loan_debt, amount_on_hold, paid_by_guarantor } =
+            *guarantee;
+        write_money(
+            writer,
+            &[amount, baseline_liability, baseline_loan_debt, amount_on_hold, paid_by_guarantor],
+        );
     });
     writer.map(&security.pledges, |writer, ((owner, id), amount)| {
         writer.u128(owner.get());
         writer.u128(*id);
         write_money(writer, &[*amount]);
     });
-    writer.optional(security.group, |writer, leader| writer.u128(leader.get()));
-    write_money(writer, &[security.group_called, security.relief]);
+    writer.optional(security.liable_group_leader, |writer, leader| writer.u128(leader.get()));
+    write_money(writer, &[security.paid_by_group, security.provision_relief]);
 }
 
 fn read_guarantee(reader: &mut FieldReader<'_>) -> Option<Guarantee> {
     Some(Guarantee {
         amount: read_money(reader)?,
-        liability: read_money(reader)?,
-        debt: read_money(reader)?,
-        held: read_money(reader)?,
-        called: read_money(reader)?,
+        baseline_liability: read_money(reader)?,
+        baseline_loan_debt: read_money(reader)?,
+        amount_on_hold: read_money(reader)?,
+        paid_by_guarantor: read_money(reader)?,
     })
 }
 
@@ -250,12 +254,12 @@ fn read_security(reader: &mut FieldReader<'_>) -> Option<LoanSecurity> {
     Some(LoanSecurity {
         borrower: reader.account()?,
         product_id: reader.u128()?,
-        is_owed: reader.flag()?,
+        has_outstanding_debt: reader.flag()?,
         guarantees: reader.map(|reader| Some((reader.account()?, read_guarantee(reader)?)))?,
         pledges: reader.map(|reader| Some(((reader.account()?, reader.u128()?), read_money(reader)?)))?,
-        group: reader.optional(FieldReader::account)?,
-        group_called: read_money(reader)?,
-        relief: read_money(reader)?,
+        liable_group_leader: reader.optional(FieldReader::account)?,
+        paid_by_group: read_money(reader)?,
+        provision_relief: read_money(reader)?,
     })
 }
 
@@ -284,21 +288,21 @@ impl MicrofinanceRegister {
                 && state.read_takings_state(&mut reader).is_some()
                 && state.read_security_state(&mut reader).is_some()
                 && reader.has_only_zeros();
-        is_valid.then_some(state).ok_or(RestoreError::Microfinance)
+        is_valid.then_some(state).ok_or(RestoreError::CorruptMicrofinance)
     }
 
     fn write_takings_state(&self, writer: &mut FieldWriter) {
-        write_count(writer, self.accounts.values().count());
-        for (slot, account) in self.accounts.iter_with_slots() {
+        write_count(writer, self.takings_accounts.values().count());
+        for (slot, account) in self.takings_accounts.iter_with_slots() {
             writer.u32(slot);
             write_count(writer, account.loans.len());
             for loan in &account.loans {
                 write_takings_loan(writer, loan);
             }
-            write_count(writer, account.intervals.len());
-            for interval in &account.intervals {
-                write_count(writer, interval.loan);
-                writer.u64(interval.after.get());
+            write_count(writer, account.repayment_intervals.len());
+            for interval in &account.repayment_intervals {
+                write_count(writer, interval.loan_index);
+                writer.u64(interval.starts_after.get());
                 writer.optional(interval.end, |writer, (end, repaid)| {
                     writer.u64(end.get());
                     write_money(writer, &[repaid]);
@@ -306,9 +310,9 @@ impl MicrofinanceRegister {
             }
             writer.map(&account.refunds_in_flight, |writer, (id, refund)| {
                 writer.u128(id.get());
-                write_count(writer, refund.loan);
+                write_count(writer, refund.loan_index);
                 write_money(writer, &[refund.amount]);
-                writer.optional(refund.paid_on, FieldWriter::day);
+                writer.optional(refund.sale_date, FieldWriter::day);
             });
         }
     }
@@ -319,25 +323,25 @@ impl MicrofinanceRegister {
             for _ in 0..reader.u32()? {
                 self.add_loan(slot, read_takings_loan(reader)?);
             }
-            let account = self.accounts.get_mut(slot)?;
+            let account = self.takings_accounts.get_mut(slot)?;
             let loans = account.loans.len();
             for _ in 0..reader.u32()? {
-                account.intervals.push(RepaymentInterval {
-                    loan: read_count(reader).filter(|index| *index < loans)?,
-                    after: Timestamp::new(reader.u64()?),
+                account.repayment_intervals.push(RepaymentInterval {
+                    loan_index: read_count(reader).filter(|index| *index < loans)?,
+                    starts_after: Timestamp::new(reader.u64()?),
                     end: reader
                         .optional(|reader| Some((Timestamp::new(reader.u64()?), read_money(reader)?)))?,
                 });
             }
             account.refunds_in_flight = reader.map(|reader| {
                 let id = TransferId::new(reader.u128()?);
-                let loan = read_count(reader).filter(|index| *index < loans)?;
+                let loan_index = read_count(reader).filter(|index| *index < loans)?;
                 Some((
                     id,
                     SaleReversalRefund {
-                        loan,
+                        loan_index,
                         amount: read_money(reader)?,
-                        paid_on: reader.optional(FieldReader::day)?,
+                        sale_date: reader.optional(FieldReader::day)?,
                     },
                 ))
             })?;
@@ -355,18 +359,18 @@ impl MicrofinanceRegister {
                 write_money(writer, &[*value]);
             });
         });
-        writer.map(&self.groups, |writer, (_, group)| {
+        writer.map(&self.joint_liability_groups, |writer, (_, group)| {
             writer.list(&group.members, |writer, member| writer.u128(member.get()));
         });
-        writer.map(&self.secured, |writer, (id, security)| {
+        writer.map(&self.security_by_loan, |writer, (id, security)| {
             writer.u128(*id);
             write_security(writer, security);
         });
-        writer.map(&self.policies, |writer, (id, policy)| {
+        writer.map(&self.provision_cover_policies, |writer, (id, policy)| {
             writer.u128(*id);
             write_cover_policy(writer, policy);
         });
-        writer.map(&self.payments, |writer, (_, (action, is_applied))| {
+        writer.map(&self.requested_payments, |writer, (_, (action, is_applied))| {
             writer.write_microfinance_action(action);
             writer.flag(*is_applied);
         });
@@ -375,12 +379,12 @@ impl MicrofinanceRegister {
             writer.day(*day);
             writer.u128(*id);
         }
-        writer.map(&self.called_repayments, |writer, (event, (link, amount))| {
+        writer.map(&self.security_call_repayments, |writer, (event, (link, amount))| {
             writer.u128(*event);
             write_link(writer, link);
             write_money(writer, &[*amount]);
         });
-        self.remote.write(writer);
+        self.cross_shard_security.write(writer);
     }
 
     fn read_security_state(&mut self, reader: &mut FieldReader<'_>) -> Option<()> {
@@ -391,35 +395,36 @@ impl MicrofinanceRegister {
                 reader.list(RETAINED_VALUATIONS_MAX, |reader| Some((reader.day()?, read_money(reader)?)))?;
             Some((key, Collateral { kind, valuations, loans: BTreeSet::new() }))
         })?;
-        self.groups = reader.map(|reader| {
+        self.joint_liability_groups = reader.map(|reader| {
             let members = reader.list(GROUP_MEMBERS_MAX, FieldReader::account)?;
             let leader = *members.first()?;
             Some((leader, JointLiabilityGroup { members, loans: BTreeSet::new() }))
         })?;
-        self.secured = reader.map(|reader| Some((reader.u128()?, read_security(reader)?)))?;
-        self.policies = reader.map(|reader| Some((reader.u128()?, read_cover_policy(reader)?)))?;
-        self.payments = reader.map(|reader| {
+        self.security_by_loan = reader.map(|reader| Some((reader.u128()?, read_security(reader)?)))?;
+        self.provision_cover_policies =
+            reader.map(|reader| Some((reader.u128()?, read_cover_policy(reader)?)))?;
+        self.requested_payments = reader.map(|reader| {
             let action = reader.read_microfinance_action()?;
             Some(((action.loan_id()?, action.payment_id()?), (action, reader.flag()?)))
         })?;
         self.relief_recalculations =
             (0..reader.u32()?).map(|_| Some((reader.day()?, reader.u128()?))).collect::<Option<_>>()?;
-        self.called_repayments =
+        self.security_call_repayments =
             reader.map(|reader| Some((reader.u128()?, (read_link(reader)?, read_money(reader)?))))?;
-        self.remote = CrossShardLoanSecurity::read(reader)?;
-        for (leader, group) in &self.groups {
-            self.leaders.extend(group.members.iter().map(|member| (*member, *leader)));
+        self.cross_shard_security = CrossShardLoanSecurity::read(reader)?;
+        for (leader, group) in &self.joint_liability_groups {
+            self.group_leaders_by_member.extend(group.members.iter().map(|member| (*member, *leader)));
         }
-        for (id, security) in &self.secured {
-            self.guaranteed.extend(security.guarantees.keys().map(|guarantor| (*guarantor, *id)));
+        for (id, security) in &self.security_by_loan {
+            self.loans_by_guarantor.extend(security.guarantees.keys().map(|guarantor| (*guarantor, *id)));
             for key in security.pledges.keys() {
                 // An item on another shard is not in this register.
                 if let Some(item) = self.collateral.get_mut(key) {
                     item.loans.insert(*id);
                 }
             }
-            if let Some(leader) = &security.group {
-                self.groups.get_mut(leader)?.loans.insert(*id);
+            if let Some(leader) = &security.liable_group_leader {
+                self.joint_liability_groups.get_mut(leader)?.loans.insert(*id);
             }
         }
         Some(())

@@ -64,13 +64,13 @@ impl CashFlows {
 
 impl TakingsLoan {
     fn term_days(&self) -> i32 {
-        self.disbursed_on.days_until(self.terms.final_on)
+        self.disbursed_on.days_until(self.terms.final_due_date)
     }
 
     /// Returns the cost if the takings are as expected.
     pub(crate) fn expected_annual_cost(&self) -> Option<AnnualCost> {
         let mut flows = CashFlows::from_disbursement(self);
-        let pace = Money::from_minor(self.amortisation.payment);
+        let pace = Money::from_minor(self.amortisation.daily_payment);
         flows.add_projected_payments(self.terms.total_repayable(), pace, (0, self.term_days()));
         flows.annual_cost(self.disbursed_on)
     }
@@ -84,7 +84,7 @@ impl TakingsLoan {
             return None;
         }
         let mut flows = CashFlows::from_disbursement(self);
-        for paid in &self.periods {
+        for paid in &self.repayments_by_period {
             flows.add_repayments(*paid);
         }
         flows.add_projected_payments(self.amount_owed(), pace, (elapsed, self.term_days()));

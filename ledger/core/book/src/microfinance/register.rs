@@ -45,30 +45,30 @@ impl TakingsAccounts {
 /// The takings loans and the security of a book.
 #[derive(Default, PartialEq, Eq, Debug)]
 pub struct MicrofinanceRegister {
-    pub(crate) accounts: TakingsAccounts,
-    pub(crate) secured: BTreeMap<LoanId, LoanSecurity>,
+    pub(crate) takings_accounts: TakingsAccounts,
+    pub(crate) security_by_loan: BTreeMap<LoanId, LoanSecurity>,
     pub(crate) collateral: BTreeMap<CollateralKey, Collateral>,
     /// The groups, by their leader's account.
-    pub(crate) groups: BTreeMap<AccountId, JointLiabilityGroup>,
-    pub(crate) policies: BTreeMap<ProductId, ProvisionCoverPolicy>,
+    pub(crate) joint_liability_groups: BTreeMap<AccountId, JointLiabilityGroup>,
+    pub(crate) provision_cover_policies: BTreeMap<ProductId, ProvisionCoverPolicy>,
     /// The payments that were requested on each loan, by id, and whether they were applied.
-    pub(crate) payments: BTreeMap<(LoanId, u128), (MicrofinanceAction, bool)>,
+    pub(crate) requested_payments: BTreeMap<(LoanId, u128), (MicrofinanceAction, bool)>,
     /// The secured loans whose provision relief day-end must recalculate at the start of a day.
     pub(crate) relief_recalculations: BTreeSet<(Day, LoanId)>,
     /// The paying party and the amount of each ordinary loan event that a guarantee or group call caused, by event
     /// id. Used if the event is reversed.
-    pub(crate) called_repayments: BTreeMap<u128, (SecurityLink, Money)>,
-    pub(crate) remote: CrossShardLoanSecurity,
+    pub(crate) security_call_repayments: BTreeMap<u128, (SecurityLink, Money)>,
+    pub(crate) cross_shard_security: CrossShardLoanSecurity,
 
     /// One bit for each account slot with a takings loan, so that other transfers need no search.
     takings_account_bitmap: Vec<u64>,
-    pub(crate) by_id: BTreeMap<LoanId, TakingsLoanKey>,
+    pub(crate) takings_loans_by_id: BTreeMap<LoanId, TakingsLoanKey>,
     /// The takings loans by the day at whose start day-end processes them.
-    pub(crate) calendar: BTreeSet<(Day, TakingsLoanKey)>,
+    pub(crate) day_end_schedule: BTreeSet<(Day, TakingsLoanKey)>,
     /// Each member of a group, with its leader. Concurrent changes on two shards can put a member in two groups.
-    pub(crate) leaders: BTreeSet<(AccountId, AccountId)>,
+    pub(crate) group_leaders_by_member: BTreeSet<(AccountId, AccountId)>,
     /// The loans that each account guarantees.
-    pub(crate) guaranteed: BTreeSet<(AccountId, LoanId)>,
+    pub(crate) loans_by_guarantor: BTreeSet<(AccountId, LoanId)>,
 }
 
 impl MicrofinanceRegister {
@@ -84,15 +84,16 @@ impl MicrofinanceRegister {
     pub(crate) fn find_takings_account(&self, slot: AccountSlot) -> Option<&TakingsAccount> {
         let index = slot_to_index(slot);
         let is_flagged = (self.takings_account_bitmap.get(index / 64)? >> (index % 64)) & 1 == 1;
-        if is_flagged { self.accounts.get(slot) } else { None }
+        if is_flagged { self.takings_accounts.get(slot) } else { None }
     }
 
     pub(crate) fn account_mut(&mut self, slot: AccountSlot) -> &mut TakingsAccount {
-        self.accounts.get_mut(slot).expect("the account of a takings loan is in the register")
+        self.takings_accounts.get_mut(slot).expect("the account of a takings loan is in the register")
     }
 
     pub(crate) fn loan(&self, (slot, index): TakingsLoanKey) -> &TakingsLoan {
-        &self.accounts.get(slot).expect("the account of a takings loan is in the register").loans[index]
+        &self.takings_accounts.get(slot).expect("the account of a takings loan is in the register").loans
+            [index]
     }
 
     /// Returns whether the borrower owes anything on a takings loan of this account.
@@ -107,13 +108,13 @@ impl MicrofinanceRegister {
             self.takings_account_bitmap.resize((index / 64).saturating_add(1), 0);
         }
         self.takings_account_bitmap[index / 64] |= 1 << (index % 64);
-        if self.accounts.0.len() <= index {
-            self.accounts.0.resize_with(index.saturating_add(1), || None);
+        if self.takings_accounts.0.len() <= index {
+            self.takings_accounts.0.resize_with(index.saturating_add(1), || None);
         }
-        let loans = &mut self.accounts.0[index].get_or_insert_default().loans;
+        let loans = &mut self.takings_accounts.0[index].get_or_insert_default().loans;
         let key = (slot, loans.len());
-        self.by_id.insert(loan.id, key);
-        self.calendar.extend(loan.next_processing_day.map(|day| (day, key)));
+        self.takings_loans_by_id.insert(loan.id, key);
+        self.day_end_schedule.extend(loan.next_processing_day.map(|day| (day, key)));
         // Most accounts only ever have one loan, and a loan is large.
         loans.reserve_exact(1);
         loans.push(loan);
@@ -123,13 +124,13 @@ impl MicrofinanceRegister {
     /// Removes a takings loan from the day-end calendar until its next change.
     pub(crate) fn unschedule_day_end(&mut self, key: TakingsLoanKey) {
         if let Some(day) = self.account_mut(key.0).loans[key.1].next_processing_day.take() {
-            self.calendar.remove(&(day, key));
+            self.day_end_schedule.remove(&(day, key));
         }
     }
 
     /// Returns the first day at whose start day-end has work here.
     pub(crate) fn first_day_end_work_date(&self) -> Option<Day> {
-        let loans = self.calendar.first().map(|(day, _)| *day);
+        let loans = self.day_end_schedule.first().map(|(day, _)| *day);
         loans.into_iter().chain(self.relief_recalculations.first().map(|(day, _)| *day)).min()
     }
 
@@ -141,7 +142,7 @@ impl MicrofinanceRegister {
         change: &mut Position,
         provision: &dyn Fn() -> Money,
     ) -> Money {
-        let relief = self.secured.get(&id).map_or(Money::ZERO, |security| security.relief);
+        let relief = self.security_by_loan.get(&id).map_or(Money::ZERO, |security| security.provision_relief);
         if relief.is_zero() || !change[Role::Provision].is_positive() {
             return Money::ZERO;
         }
@@ -152,28 +153,32 @@ impl MicrofinanceRegister {
     }
 
     pub(crate) fn reduce_provision_relief(&mut self, id: LoanId, reduction: Money) {
-        if let Some(security) = self.secured.get_mut(&id) {
-            security.relief -= reduction;
+        if let Some(security) = self.security_by_loan.get_mut(&id) {
+            security.provision_relief -= reduction;
         }
     }
 
     /// Returns the leader of an account's group.
     pub(crate) fn group_leader_of(&self, account: AccountId) -> Option<AccountId> {
-        let first = self.leaders.range((account, AccountId::ZERO)..).next();
+        let first = self.group_leaders_by_member.range((account, AccountId::ZERO)..).next();
         first.filter(|(member, _)| *member == account).map(|(_, leader)| *leader)
     }
 
     /// Returns the members of the group that an account leads, the leader first.
     pub(crate) fn group_members_of(&self, leader: AccountId) -> &[AccountId] {
-        self.groups.get(&leader).map_or(&[], |group| group.members.as_slice())
+        self.joint_liability_groups.get(&leader).map_or(&[], |group| group.members.as_slice())
     }
 
     /// Returns the amount pledged from an item for loans that are still owed.
     pub(crate) fn pledged_amount(&self, key: CollateralKey) -> Money {
         let loans = self.collateral.get(&key).into_iter().flat_map(|item| &item.loans);
-        let owed = loans.filter_map(|id| self.secured.get(id)).filter(|security| security.is_owed);
-        let remote =
-            self.remote.commitments_of(key.0, SecurityProviderRole::Owner(key.1)).map(|one| one.applied.held);
+        let owed = loans
+            .filter_map(|id| self.security_by_loan.get(id))
+            .filter(|security| security.has_outstanding_debt);
+        let remote = self
+            .cross_shard_security
+            .commitments_of(key.0, SecurityProviderRole::CollateralOwner(key.1))
+            .map(|one| one.fulfilled_request.amount_on_hold);
         owed.filter_map(|security| security.pledges.get(&key).copied()).chain(remote).sum()
     }
 

@@ -34,16 +34,16 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) enum SecurityProviderRole {
     Guarantor,
     /// A member of the borrower's group.
-    Member,
+    GroupMember,
     /// The owner of this item of collateral.
-    Owner(u128),
+    CollateralOwner(u128),
 }
 
 /// Identifies one party's security for one loan.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct SecurityLink {
     pub(crate) loan_id: LoanId,
-    pub(crate) party: AccountId,
+    pub(crate) provider_account: AccountId,
     pub(crate) role: SecurityProviderRole,
     pub(crate) borrower: AccountId,
     pub(crate) product_id: ProductId,
@@ -55,12 +55,12 @@ pub(crate) type SecurityCommitmentKey = (AccountId, SecurityProviderRole, LoanId
 impl SecurityLink {
     /// Returns the lowest possible link of a loan.
     pub(crate) const fn first_key_for_loan(loan_id: LoanId) -> Self {
-        let (party, role) = (AccountId::ZERO, SecurityProviderRole::Guarantor);
-        Self { loan_id, party, role, borrower: AccountId::ZERO, product_id: 0 }
+        let (provider_account, role) = (AccountId::ZERO, SecurityProviderRole::Guarantor);
+        Self { loan_id, provider_account, role, borrower: AccountId::ZERO, product_id: 0 }
     }
 
     pub(crate) const fn commitment_key(&self) -> SecurityCommitmentKey {
-        (self.party, self.role, self.loan_id)
+        (self.provider_account, self.role, self.loan_id)
     }
 }
 
@@ -72,9 +72,9 @@ pub(crate) struct SecurityLinkRequest {
     /// The amount guaranteed or pledged, or zero after a release.
     pub(crate) amount: Money,
     /// The part of it that is on hold, or that counts against the item's value.
-    pub(crate) held: Money,
+    pub(crate) amount_on_hold: Money,
     /// The total that the party should have paid for this loan once the request is applied.
-    pub(crate) paid: Money,
+    pub(crate) total_to_pay: Money,
 }
 
 /// The state of a party, as its own book reports it.
@@ -83,9 +83,9 @@ pub(crate) struct SecurityLinkReport {
     /// The number of the last request that was applied.
     pub(crate) sequence: u64,
     /// The total that the party has paid for this loan.
-    pub(crate) paid: Money,
+    pub(crate) total_paid: Money,
     /// The amount that can be called, or the cover from a pledge.
-    pub(crate) available: Money,
+    pub(crate) available_cover: Money,
     /// Whether the cover has changed since that request. The report is repeated until the next request arrives.
     pub(crate) is_revalued: bool,
 }
@@ -96,11 +96,11 @@ pub(crate) struct RemoteSecurityBorrowerState {
     /// The latest request.
     pub(crate) request: SecurityLinkRequest,
     /// The total of the party's payments that has been applied to the loan.
-    pub(crate) applied: Money,
+    pub(crate) payments_applied: Money,
     /// The amount that is called and not collected yet.
-    pub(crate) called: Money,
-    /// The last reported [`SecurityLinkReport::available`].
-    pub(crate) available: Option<Money>,
+    pub(crate) called_uncollected: Money,
+    /// The last reported [`SecurityLinkReport::available_cover`].
+    pub(crate) available_cover: Option<Money>,
 }
 
 /// The party's side of a link.
@@ -108,16 +108,16 @@ pub(crate) struct RemoteSecurityBorrowerState {
 pub(crate) struct SecurityProviderCommitment {
     pub(crate) link: SecurityLink,
     /// The last request, as far as it could be fulfilled.
-    pub(crate) applied: SecurityLinkRequest,
+    pub(crate) fulfilled_request: SecurityLinkRequest,
 }
 
-/// The content of a message. The inquiries and [`Self::Outbox`] are only sent as queries.
+/// The content of a message. The inquiries and [`Self::ListUndelivered`] are only sent as queries.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum SecurityMessagePayload {
     /// Lists the undelivered messages of a loan and of the recipient's account.
-    Outbox(LoanId),
+    ListUndelivered(LoanId),
     /// Checks whether the recipient can guarantee or pledge an amount.
-    Inquiry(SecurityLink, Money),
+    CoverInquiry(SecurityLink, Money),
     /// Checks that no loan of this leader's group is overdue.
     ArrearsInquiry(AccountId),
     /// Checks a change to the sender's group.
@@ -127,12 +127,12 @@ pub(crate) enum SecurityMessagePayload {
         has_leavers: bool,
     },
     /// The sender's account has passed an inquiry.
-    Confirmed,
+    InquiryPassed,
     Rejected(MicrofinanceStatus),
-    Request(SecurityLink, SecurityLinkRequest),
-    Report(SecurityLink, SecurityLinkReport),
+    LinkRequest(SecurityLink, SecurityLinkRequest),
+    LinkReport(SecurityLink, SecurityLinkReport),
     /// A version of the sender's group.
-    Group(u64, Vec<AccountId>),
+    GroupUpdate(u64, Vec<AccountId>),
     /// The sender's shard has this version of the recipient's group.
     GroupStored(u64),
 }
@@ -147,7 +147,7 @@ pub struct SecurityMessage {
 impl SecurityMessage {
     /// Returns the query for the undelivered messages of the recipient's account and of one of its loans.
     pub const fn outbox_query(loan_id: LoanId) -> Self {
-        Self { from: AccountId::ZERO, payload: SecurityMessagePayload::Outbox(loan_id) }
+        Self { from: AccountId::ZERO, payload: SecurityMessagePayload::ListUndelivered(loan_id) }
     }
 
     /// Returns the reason, if the message rejects an inquiry.
@@ -160,13 +160,13 @@ impl SecurityMessage {
 #[derive(Default, PartialEq, Eq, Debug)]
 pub(crate) struct CrossShardLoanSecurity {
     /// The accounts of other shards that have passed an inquiry.
-    pub(crate) confirmed: BTreeSet<AccountId>,
-    pub(crate) links: BTreeMap<SecurityLink, RemoteSecurityBorrowerState>,
+    pub(crate) verified_remote_accounts: BTreeSet<AccountId>,
+    pub(crate) borrower_side_links: BTreeMap<SecurityLink, RemoteSecurityBorrowerState>,
     /// The links whose latest request has no report yet.
-    pub(crate) unacknowledged: BTreeSet<SecurityLink>,
-    pub(crate) commitments: BTreeMap<SecurityCommitmentKey, SecurityProviderCommitment>,
+    pub(crate) unacknowledged_links: BTreeSet<SecurityLink>,
+    pub(crate) provider_commitments: BTreeMap<SecurityCommitmentKey, SecurityProviderCommitment>,
     /// The pledges whose cover may have changed since their last request.
-    pub(crate) revalued: BTreeSet<SecurityCommitmentKey>,
+    pub(crate) revalued_pledges: BTreeSet<SecurityCommitmentKey>,
     /// The version of each group that has had members on several shards, by leader.
     pub(crate) group_versions: BTreeMap<AccountId, u64>,
     /// The leaders and the members whose shards lack the latest version.
@@ -176,13 +176,13 @@ pub(crate) struct CrossShardLoanSecurity {
 impl CrossShardLoanSecurity {
     /// Returns a link's state, which is empty if nothing has been exchanged yet.
     pub(crate) fn security_link_state(&self, link: &SecurityLink) -> RemoteSecurityBorrowerState {
-        self.links.get(link).copied().unwrap_or_default()
+        self.borrower_side_links.get(link).copied().unwrap_or_default()
     }
 
     /// Returns the total of a loan's calls that are not collected yet.
     pub(crate) fn uncollected_calls_total(&self, loan_id: LoanId) -> Money {
-        let links = self.links.range(SecurityLink::first_key_for_loan(loan_id)..);
-        links.take_while(|(link, _)| link.loan_id == loan_id).map(|(_, state)| state.called).sum()
+        let links = self.borrower_side_links.range(SecurityLink::first_key_for_loan(loan_id)..);
+        links.take_while(|(link, _)| link.loan_id == loan_id).map(|(_, state)| state.called_uncollected).sum()
     }
 
     /// Iterates over a party's commitments in one role that have not been released.
@@ -191,16 +191,16 @@ impl CrossShardLoanSecurity {
         party: AccountId,
         role: SecurityProviderRole,
     ) -> impl Iterator<Item = &SecurityProviderCommitment> {
-        let commitments = self.commitments.range((party, role, 0)..=(party, role, LoanId::MAX));
-        commitments.map(|(_, commitment)| commitment).filter(|one| one.applied.amount.is_positive())
+        let commitments = self.provider_commitments.range((party, role, 0)..=(party, role, LoanId::MAX));
+        commitments.map(|(_, commitment)| commitment).filter(|one| one.fulfilled_request.amount.is_positive())
     }
 
     /// Queues reports of a collateral item's cover for the borrowers on other shards whose loans it secures.
     pub(crate) fn queue_collateral_cover_reports(&mut self, (owner, id): (AccountId, u128)) {
         let owed = self
-            .commitments_of(owner, SecurityProviderRole::Owner(id))
-            .filter(|one| one.applied.held.is_positive());
+            .commitments_of(owner, SecurityProviderRole::CollateralOwner(id))
+            .filter(|one| one.fulfilled_request.amount_on_hold.is_positive());
         let keys: Vec<SecurityCommitmentKey> = owed.map(|one| one.link.commitment_key()).collect();
-        self.revalued.extend(keys);
+        self.revalued_pledges.extend(keys);
     }
 }

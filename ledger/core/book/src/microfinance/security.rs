@@ -30,12 +30,12 @@ pub(crate) struct Guarantee {
     /// The amount originally guaranteed.
     pub(crate) amount: Money,
     /// The liability when the guarantee was given or last called, and the loan's debt at that time.
-    pub(crate) liability: Money,
-    pub(crate) debt: Money,
+    pub(crate) baseline_liability: Money,
+    pub(crate) baseline_loan_debt: Money,
     /// The liability for which the hold was last adjusted.
-    pub(crate) held: Money,
+    pub(crate) amount_on_hold: Money,
     /// The total that the guarantor has paid.
-    pub(crate) called: Money,
+    pub(crate) paid_by_guarantor: Money,
 }
 
 impl Guarantee {
@@ -44,7 +44,12 @@ impl Guarantee {
         if debt.is_zero() {
             return Money::ZERO;
         }
-        self.liability - pro_rata(self.liability, (self.debt - debt).or_zero(), self.debt)
+        self.baseline_liability
+            - pro_rata(
+                self.baseline_liability,
+                (self.baseline_loan_debt - debt).or_zero(),
+                self.baseline_loan_debt,
+            )
     }
 }
 
@@ -54,15 +59,15 @@ pub(crate) struct LoanSecurity {
     pub(crate) borrower: AccountId,
     pub(crate) product_id: ProductId,
     /// Whether the borrower owed anything after the loan's last change. Only then do its pledges count.
-    pub(crate) is_owed: bool,
+    pub(crate) has_outstanding_debt: bool,
     pub(crate) guarantees: BTreeMap<AccountId, Guarantee>,
     pub(crate) pledges: BTreeMap<CollateralKey, Money>,
     /// The leader of the group that is liable.
-    pub(crate) group: Option<AccountId>,
+    pub(crate) liable_group_leader: Option<AccountId>,
     /// The total that the group's members have paid.
-    pub(crate) group_called: Money,
+    pub(crate) paid_by_group: Money,
     /// The posted reduction of the loan's provision.
-    pub(crate) relief: Money,
+    pub(crate) provision_relief: Money,
 }
 
 impl LoanSecurity {
@@ -71,9 +76,18 @@ impl LoanSecurity {
         let (borrower, product_id) = (self.borrower, self.product_id);
         let guarantors =
             self.guarantees.keys().map(|guarantor| (*guarantor, SecurityProviderRole::Guarantor));
-        let parties = guarantors
-            .chain(self.pledges.keys().map(|(owner, id)| (*owner, SecurityProviderRole::Owner(*id))));
-        parties.map(|(party, role)| SecurityLink { loan_id, party, role, borrower, product_id }).collect()
+        let parties = guarantors.chain(
+            self.pledges.keys().map(|(owner, id)| (*owner, SecurityProviderRole::CollateralOwner(*id))),
+        );
+        parties
+            .map(|(provider_account, role)| SecurityLink {
+                loan_id,
+                provider_account,
+                role,
+                borrower,
+                product_id,
+            })
+            .collect()
     }
 }
 

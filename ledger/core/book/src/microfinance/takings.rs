@@ -47,11 +47,11 @@ pub(crate) struct TakingsLoan {
     pub(crate) disbursed_on: Day,
     pub(crate) amortisation: ExpectedAmortisation,
     /// The repayments by period, up to the last period that has any.
-    pub(crate) periods: Vec<PeriodRepayments>,
+    pub(crate) repayments_by_period: Vec<PeriodRepayments>,
     /// The total repaid, including recoveries.
     pub(crate) repaid: Money,
     /// The part of `repaid` from reservations of other shards, whose sales this shard cannot identify.
-    pub(crate) repaid_unidentified: Money,
+    pub(crate) repaid_via_other_shards: Money,
     /// The total that was repaid before the write-off, if there was one.
     pub(crate) repaid_at_write_off: Option<Money>,
     pub(crate) fee_earned: Money,
@@ -84,9 +84,9 @@ impl TakingsLoan {
             terms,
             disbursed_on: today,
             amortisation: ExpectedAmortisation::solve_effective_rate(&terms, today),
-            periods: Vec::new(),
+            repayments_by_period: Vec::new(),
             repaid: Money::ZERO,
-            repaid_unidentified: Money::ZERO,
+            repaid_via_other_shards: Money::ZERO,
             repaid_at_write_off: None,
             fee_earned: Money::ZERO,
             provision: Money::ZERO,
@@ -133,7 +133,7 @@ impl TakingsLoan {
 
     /// Returns the number of periods that have a minimum.
     fn period_count(&self) -> usize {
-        self.whole_periods_in(self.disbursed_on.days_until(self.terms.final_on))
+        self.whole_periods_in(self.disbursed_on.days_until(self.terms.final_due_date))
     }
 
     /// Returns the period of a day, which is also the number of minimums that fell due before it.
@@ -145,7 +145,7 @@ impl TakingsLoan {
     fn period_due_date(&self, period: usize) -> Day {
         let count = i64::try_from(period).unwrap_or(i64::MAX).saturating_add(1);
         let due_on = self.disbursed_on.plus_days(count.saturating_mul(i64::from(self.terms.period_days)));
-        due_on.map_or(self.terms.final_on, |day| day.min(self.terms.final_on))
+        due_on.map_or(self.terms.final_due_date, |day| day.min(self.terms.final_due_date))
     }
 
     fn minimum_payment(&self) -> Money {
@@ -156,7 +156,8 @@ impl TakingsLoan {
     /// that day's period. The result is not capped at the amount owed.
     fn minimum_payment_shortfall(&self, day: Day) -> Money {
         let ended = self.period_index_of(day);
-        let paid = |period: usize| self.periods.get(period).map_or(Money::ZERO, |paid| paid.amount);
+        let paid =
+            |period: usize| self.repayments_by_period.get(period).map_or(Money::ZERO, |paid| paid.amount);
         let unpaid = |unpaid: Money, period| (unpaid + self.minimum_payment() - paid(period)).or_zero();
         (0..ended).fold(Money::ZERO, unpaid) - paid(ended)
     }
@@ -164,12 +165,12 @@ impl TakingsLoan {
     /// Returns the amount that is overdue on a day, and the number of days since its oldest part fell due.
     pub(crate) fn arrears(&self, day: Day) -> (Money, u32) {
         let (owed, shortfall) = (self.amount_owed(), self.minimum_payment_shortfall(day).or_zero());
-        let overdue = if day > self.terms.final_on { owed } else { shortfall.min(owed) };
+        let overdue = if day > self.terms.final_due_date { owed } else { shortfall.min(owed) };
         if overdue.is_zero() {
             return (Money::ZERO, 0);
         }
         let since = if shortfall.is_zero() {
-            self.terms.final_on
+            self.terms.final_due_date
         } else {
             let unpaid = shortfall.to_amount().get().div_ceil(self.terms.minimum.get().max(1));
             self.period_due_date(
@@ -187,8 +188,8 @@ impl TakingsLoan {
             return None;
         }
         let due_on = self.period_due_date(self.period_index_of(day));
-        if self.minimum_payment().is_zero() || due_on == self.terms.final_on {
-            return Some((self.terms.final_on, not_overdue));
+        if self.minimum_payment().is_zero() || due_on == self.terms.final_due_date {
+            return Some((self.terms.final_due_date, not_overdue));
         }
         let counted = (-self.minimum_payment_shortfall(day)).or_zero();
         Some((due_on, (self.minimum_payment() - counted).or_zero().min(not_overdue)))
@@ -198,10 +199,10 @@ impl TakingsLoan {
     pub(crate) fn repay(&mut self, amount: Money, on: Day) {
         assert!(amount <= self.amount_owed(), "a repayment never exceeds the amount owed");
         let period = self.period_index_of(on);
-        if self.periods.len() <= period {
-            self.periods.resize(period.saturating_add(1), PeriodRepayments::default());
+        if self.repayments_by_period.len() <= period {
+            self.repayments_by_period.resize(period.saturating_add(1), PeriodRepayments::default());
         }
-        self.periods[period].add(amount, self.disbursed_on.days_until(on));
+        self.repayments_by_period[period].add(amount, self.disbursed_on.days_until(on));
         self.repaid += amount;
     }
 
@@ -211,14 +212,14 @@ impl TakingsLoan {
         assert!(amount <= self.repaid, "a refund never exceeds the amount repaid");
         let (first, days) = (self.period_index_of(paid_on), self.disbursed_on.days_until(paid_on));
         let mut rest = amount;
-        for period in [first].into_iter().chain((0..self.periods.len()).rev()) {
-            let Some(paid) = self.periods.get_mut(period) else { continue };
+        for period in [first].into_iter().chain((0..self.repayments_by_period.len()).rev()) {
+            let Some(paid) = self.repayments_by_period.get_mut(period) else { continue };
             let part = rest.min(paid.amount);
             paid.add(-part, days);
             rest -= part;
         }
         self.repaid -= amount;
-        self.repaid_unidentified = self.repaid_unidentified.min(self.repaid);
+        self.repaid_via_other_shards = self.repaid_via_other_shards.min(self.repaid);
         self.repaid_at_write_off = self.repaid_at_write_off.map(|before| before.min(self.repaid));
     }
 

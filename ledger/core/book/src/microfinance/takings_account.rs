@@ -18,9 +18,9 @@ use std::collections::BTreeMap;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct RepaymentInterval {
     /// The loan's index in the account.
-    pub(crate) loan: usize,
+    pub(crate) loan_index: usize,
     /// The last timestamp before the interval.
-    pub(crate) after: Timestamp,
+    pub(crate) starts_after: Timestamp,
     /// The last timestamp of the interval and the amount repaid at that time, once it has ended.
     pub(crate) end: Option<(Timestamp, Money)>,
 }
@@ -29,10 +29,10 @@ pub(crate) struct RepaymentInterval {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct SaleReversalRefund {
     /// The loan's index in the account.
-    pub(crate) loan: usize,
+    pub(crate) loan_index: usize,
     pub(crate) amount: Money,
     /// The day of the sale, or `None` if only another shard can identify it.
-    pub(crate) paid_on: Option<Day>,
+    pub(crate) sale_date: Option<Day>,
 }
 
 /// See the module documentation.
@@ -40,7 +40,7 @@ pub(crate) struct SaleReversalRefund {
 pub(crate) struct TakingsAccount {
     /// The loans, oldest first.
     pub(crate) loans: Vec<TakingsLoan>,
-    pub(crate) intervals: Vec<RepaymentInterval>,
+    pub(crate) repayment_intervals: Vec<RepaymentInterval>,
     /// The refunds for reversals that another shard has not yet accepted or rejected.
     pub(crate) refunds_in_flight: BTreeMap<TransferId, SaleReversalRefund>,
 }
@@ -48,7 +48,7 @@ pub(crate) struct TakingsAccount {
 /// Returns whether a posted credit is a sale for a loan. Cross-shard credits come from a clearing account.
 pub(crate) fn is_sale(record: &Transfer, loan: &TakingsLoan) -> bool {
     let code = record.code.get();
-    [0, code].contains(&loan.terms.sale_code)
+    [0, code].contains(&loan.terms.sale_transfer_code)
         && !LEDGER_POSTING_CODES.contains(&code)
         && !record.flags.contains(TransferFlags::IMPORTED)
         && customer_id_of(record.debit_account_id) != customer_id_of(record.credit_account_id)
@@ -80,20 +80,25 @@ impl TakingsAccount {
     /// amount that the change repaid.
     pub(crate) fn update_repayment_intervals(&mut self, at: Timestamp, repaid: Money) {
         let active = self.active_loan_index();
-        let open = self.intervals.last_mut().filter(|interval| interval.end.is_none());
-        if open.as_ref().map(|interval| interval.loan) == active {
+        let open = self.repayment_intervals.last_mut().filter(|interval| interval.end.is_none());
+        if open.as_ref().map(|interval| interval.loan_index) == active {
             return;
         }
         if let Some(interval) = open {
             interval.end = Some((at, repaid));
         }
-        self.intervals.extend(active.map(|loan| RepaymentInterval { loan, after: at, end: None }));
+        self.repayment_intervals.extend(active.map(|loan_index| RepaymentInterval {
+            loan_index,
+            starts_after: at,
+            end: None,
+        }));
     }
 
     /// Returns the refund for a credit that was posted on a day.
     pub(crate) fn refund_for_sale(&self, sale: &Transfer, paid_on: Day) -> Option<SaleReversalRefund> {
-        let interval = self.intervals.iter().rfind(|interval| interval.after < sale.timestamp)?;
-        let loan = self.loans.get(interval.loan)?;
+        let interval =
+            self.repayment_intervals.iter().rfind(|interval| interval.starts_after < sale.timestamp)?;
+        let loan = self.loans.get(interval.loan_index)?;
         let amount = match interval.end {
             Some((end, _)) if end < sale.timestamp => return None,
             Some((end, repaid)) if end == sale.timestamp => {
@@ -102,17 +107,21 @@ impl TakingsAccount {
             Some(_) | None => loan.loan_share_of_incoming_transfer(sale),
         };
         Some(SaleReversalRefund {
-            loan: interval.loan,
+            loan_index: interval.loan_index,
             amount: amount.min(loan.repaid),
-            paid_on: Some(paid_on),
+            sale_date: Some(paid_on),
         })
     }
 
     /// Returns the refund for the reversal of a sale that was reserved on another shard and posted later.
     pub(crate) fn refund_for_unidentified_sale(&self, reversal: &Transfer) -> Option<SaleReversalRefund> {
-        let index = self.loans.iter().rposition(|loan| loan.repaid_unidentified.is_positive())?;
+        let index = self.loans.iter().rposition(|loan| loan.repaid_via_other_shards.is_positive())?;
         let loan = self.loans.get(index)?;
         let share = share_of_sale(reversal.amount, loan.terms.share_millionths());
-        Some(SaleReversalRefund { loan: index, amount: share.min(loan.repaid_unidentified), paid_on: None })
+        Some(SaleReversalRefund {
+            loan_index: index,
+            amount: share.min(loan.repaid_via_other_shards),
+            sale_date: None,
+        })
     }
 }

@@ -27,7 +27,7 @@ pub struct TakingsTerms {
     /// The share of each sale that repays the loan.
     pub share: Percent,
     /// The day on which the rest falls due.
-    pub final_on: Day,
+    pub final_due_date: Day,
     /// The minimum repayment per period; zero for none.
     pub minimum: Amount,
     /// The length of a period in days.
@@ -38,7 +38,7 @@ pub struct TakingsTerms {
     /// The number of days over which the yearly takings are spread: 360 or 365.
     pub year_days: u16,
     /// The transfer code of sales; zero counts every credit from another customer.
-    pub sale_code: u16,
+    pub sale_transfer_code: u16,
 }
 
 /// Divides and rounds half up. Returns zero for a zero divisor.
@@ -69,14 +69,14 @@ impl TakingsTerms {
             (!(7..=366).contains(&self.period_days), Status::PeriodDaysOutOfRange),
             (![360, 365].contains(&self.year_days), Status::YearDaysOutOfRange),
             (takings > MONEY_MAX || takings > 0 && is_too_slow, Status::YearlyTakingsOutOfRange),
-            (LEDGER_POSTING_CODES.contains(&self.sale_code), Status::SaleCodeIsReserved),
+            (LEDGER_POSTING_CODES.contains(&self.sale_transfer_code), Status::SaleCodeIsReserved),
         ];
         rules.into_iter().find_map(|(is_violated, status)| is_violated.then_some(status))
     }
 
     /// Returns whether the final date suits a loan that is disbursed on a day.
     pub(crate) fn can_start_on(&self, day: Day) -> bool {
-        (1..=TERM_DAYS_MAX).contains(&day.days_until(self.final_on))
+        (1..=TERM_DAYS_MAX).contains(&day.days_until(self.final_due_date))
     }
 
     fn total_repayable_minor_units(&self) -> u128 {
@@ -104,7 +104,7 @@ impl TakingsTerms {
     /// Returns the expected daily payment of a loan that is disbursed on a day. The terms must be valid.
     pub(crate) fn expected_daily_payment(&self, disbursed_on: Day) -> u128 {
         if self.yearly_takings.is_zero() {
-            let days = disbursed_on.days_until(self.final_on).unsigned_abs().max(1);
+            let days = disbursed_on.days_until(self.final_due_date).unsigned_abs().max(1);
             return self.total_repayable_minor_units().div_ceil(u128::from(days));
         }
         self.expected_daily_share().min(self.total_repayable_minor_units())

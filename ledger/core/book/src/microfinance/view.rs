@@ -64,9 +64,9 @@ pub struct TakingsLoanView {
     /// The amount that was owed at the write-off, or zero.
     pub written_off: Money,
     /// The expected daily payment.
-    pub expected_payment: Money,
+    pub expected_daily_payment: Money,
     /// The number of expected payments. The last one is the remainder.
-    pub expected_payments: u32,
+    pub expected_payment_count: u32,
     /// The effective daily interest rate, in units of 10^-8.
     pub daily_rate: u64,
     /// The effective annual cost if the takings are as expected.
@@ -88,7 +88,7 @@ pub struct GuaranteeView {
     /// The amount currently on hold.
     pub held: Money,
     /// The amount that the guarantor has paid.
-    pub called: Money,
+    pub paid_by_guarantor: Money,
 }
 
 /// A pledge of collateral.
@@ -104,7 +104,7 @@ pub struct PledgeView {
     /// The amount pledged.
     pub amount: Money,
     /// The part that the item's value covers; zero once the loan is repaid.
-    pub cover: Money,
+    pub covered_amount: Money,
 }
 
 /// The security of a loan.
@@ -124,9 +124,9 @@ pub struct LoanSecurityView {
     /// The amount for which security can be called.
     pub overdue: Money,
     /// The guarantors' held savings plus the cover from collateral.
-    pub secured: Money,
+    pub secured_amount: Money,
     /// The part of the principal that the product's cover policy exempts from provisioning.
-    pub recognised: Money,
+    pub provision_exempt_principal: Money,
     /// The posted reduction of the provision.
     pub provision_relief: Money,
     /// The guarantees.
@@ -136,7 +136,7 @@ pub struct LoanSecurityView {
     /// The leader of the group that is liable.
     pub group_leader_account_id: Option<AccountId>,
     /// The amount that the group has paid.
-    pub group_called: Money,
+    pub paid_by_group: Money,
 }
 
 /// An item of collateral.

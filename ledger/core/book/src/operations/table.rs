@@ -411,7 +411,7 @@ AgreementAction {
         required: &["account_id", "loan_id"],
     }
     /// Closes a month or quarter to further value dates.
-    ClosePeriod "close_period" RunNodes Never {
+    ClosePeriod "close_period" OperateCluster Never {
         action: AgreementAction::ClosePeriod { .. } => 0,
         area: Periods, routing: AllShards,
         fields: &["through"],
@@ -420,7 +420,7 @@ AgreementAction {
         field_types: &["through date The last day of the period"],
     }
     /// Reopens a closed period.
-    ReopenPeriod "reopen_period" RunNodes Always {
+    ReopenPeriod "reopen_period" OperateCluster Always {
         action: AgreementAction::ReopenPeriod { .. } => 0,
         area: Periods, routing: AllShards,
         fields: &["from"],
@@ -561,7 +561,7 @@ AgreementAction {
         required: &["account_id", "loan_id"],
     }
     /// Sets how cover lowers the provisions of a loan product.
-    SetCoverPolicy "set_cover_policy" OwnProducts Always {
+    SetCoverPolicy "set_cover_policy" ManageProducts Always {
         action: microfinance!(SetCoverPolicy { .. }) => 0,
         area: Microfinance, routing: AllShards,
         fields: &["product_id", "guarantee_weight", "collateral_weight", "group_weight"],

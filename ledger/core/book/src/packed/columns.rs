@@ -23,9 +23,9 @@ const READ_WINDOW_BYTES: usize = 8;
 struct VaryingColumn {
     min: u32,
     /// The column's position in a row.
-    number: u16,
+    column_index: u16,
     /// The number of bits per row, from 1 to 32.
-    width: u8,
+    width_bits: u8,
 }
 
 impl VaryingColumn {
@@ -33,7 +33,7 @@ impl VaryingColumn {
     #[inline]
     fn value_at(self, bits: &[u8], position: usize) -> [u8; COLUMN_BYTES] {
         let window = bits[position / 8..].first_chunk().expect("the rows are followed by padding");
-        let difference = (u64::from_le_bytes(*window) >> (position % 8)) & ((1_u64 << self.width) - 1);
+        let difference = (u64::from_le_bytes(*window) >> (position % 8)) & ((1_u64 << self.width_bits) - 1);
         let [low @ .., _, _, _, _] = (u64::from(self.min) + difference).to_le_bytes();
         low
     }
@@ -42,11 +42,11 @@ impl VaryingColumn {
 /// Packed rows. See the module documentation.
 pub(crate) struct PackedRows {
     /// A row with the minimum of every column.
-    minimums: Box<[u8]>,
-    varying: Box<[VaryingColumn]>,
+    column_minimums: Box<[u8]>,
+    varying_columns: Box<[VaryingColumn]>,
     row_bits: usize,
     /// The rows, followed by [`READ_WINDOW_BYTES`] of padding.
-    bits: Box<[u8]>,
+    packed_data: Box<[u8]>,
 }
 
 fn column_values(row: &[u8]) -> impl Iterator<Item = u32> {
@@ -70,12 +70,16 @@ fn minimums_and_widths(rows: &[u8], row_bytes: usize) -> (Vec<u8>, Vec<u8>) {
 impl PackedRows {
     fn with_layout_only(minimums: &[u8], widths: &[u8]) -> Self {
         let columns = (0..=u16::MAX).zip(column_values(minimums)).zip(widths);
-        let columns = columns.map(|((number, min), width)| VaryingColumn { min, number, width: *width });
+        let columns = columns.map(|((column_index, min), width)| VaryingColumn {
+            min,
+            column_index,
+            width_bits: *width,
+        });
         Self {
-            minimums: minimums.into(),
-            varying: columns.filter(|column| column.width > 0).collect(),
+            column_minimums: minimums.into(),
+            varying_columns: columns.filter(|column| column.width_bits > 0).collect(),
             row_bits: widths.iter().copied().map(usize::from).sum(),
-            bits: Box::default(),
+            packed_data: Box::default(),
         }
     }
 
@@ -93,26 +97,26 @@ impl PackedRows {
         let (mut buffer, mut buffered_bits, mut written) = (0_u64, 0_usize, 0_usize);
         for row in rows.chunks_exact(row_bytes) {
             let values = row.as_chunks::<COLUMN_BYTES>().0;
-            for column in &packed.varying {
-                let value = u32::from_le_bytes(values[usize::from(column.number)]);
+            for column in &packed.varying_columns {
+                let value = u32::from_le_bytes(values[usize::from(column.column_index)]);
                 buffer |= u64::from(value - column.min) << buffered_bits;
-                buffered_bits += usize::from(column.width);
+                buffered_bits += usize::from(column.width_bits);
                 bits[written..written + READ_WINDOW_BYTES].copy_from_slice(&buffer.to_le_bytes());
                 let full_bytes = buffered_bits / 8;
                 (buffer, buffered_bits) = (buffer >> (full_bytes * 8), buffered_bits % 8);
                 written += full_bytes;
             }
         }
-        Self { bits: bits.into_boxed_slice(), ..packed }
+        Self { packed_data: bits.into_boxed_slice(), ..packed }
     }
 
     /// Appends the stored form: the row of minimums, a byte with the width of each column, and the padded rows.
     pub(crate) fn encode(&self, bytes: &mut Vec<u8>) {
         let mut widths = vec![0; self.row_bytes() / COLUMN_BYTES];
-        for column in &self.varying {
-            widths[usize::from(column.number)] = column.width;
+        for column in &self.varying_columns {
+            widths[usize::from(column.column_index)] = column.width_bits;
         }
-        for part in [&self.minimums, &widths[..], &self.bits] {
+        for part in [&self.column_minimums, &widths[..], &self.packed_data] {
             bytes.extend_from_slice(part);
         }
     }
@@ -125,22 +129,22 @@ impl PackedRows {
         let is_valid = row_bytes.is_multiple_of(COLUMN_BYTES)
             && widths.iter().all(|width| u32::from(*width) <= u32::BITS)
             && bits.len() == packed.packed_bytes(count);
-        is_valid.then(|| Self { bits: bits.into(), ..packed })
+        is_valid.then(|| Self { packed_data: bits.into(), ..packed })
     }
 
     /// Returns the size of an unpacked row.
     pub(crate) fn row_bytes(&self) -> usize {
-        self.minimums.len()
+        self.column_minimums.len()
     }
 
     /// Unpacks the row with this number into `row`.
     #[inline]
     pub(crate) fn read(&self, number: usize, row: &mut [u8]) {
-        row.copy_from_slice(&self.minimums);
+        row.copy_from_slice(&self.column_minimums);
         let (values, mut position) = (row.as_chunks_mut::<COLUMN_BYTES>().0, number * self.row_bits);
-        for column in &self.varying {
-            values[usize::from(column.number)] = column.value_at(&self.bits, position);
-            position += usize::from(column.width);
+        for column in &self.varying_columns {
+            values[usize::from(column.column_index)] = column.value_at(&self.packed_data, position);
+            position += usize::from(column.width_bits);
         }
     }
 
@@ -153,29 +157,31 @@ impl PackedRows {
     #[inline]
     pub(crate) fn read_prefixes(&self, rows: &mut [u8], prefix_bytes: usize) {
         for row in rows.chunks_exact_mut(prefix_bytes) {
-            row.copy_from_slice(&self.minimums[..prefix_bytes]);
+            row.copy_from_slice(&self.column_minimums[..prefix_bytes]);
         }
         let (values, columns, mut first) =
             (rows.as_chunks_mut::<COLUMN_BYTES>().0, prefix_bytes / COLUMN_BYTES, 0);
-        for column in self.varying.iter().take_while(|column| usize::from(column.number) < columns) {
+        for column in
+            self.varying_columns.iter().take_while(|column| usize::from(column.column_index) < columns)
+        {
             let mut position = first;
             for row in values.chunks_exact_mut(columns) {
-                row[usize::from(column.number)] = column.value_at(&self.bits, position);
+                row[usize::from(column.column_index)] = column.value_at(&self.packed_data, position);
                 position += self.row_bits;
             }
-            first += usize::from(column.width);
+            first += usize::from(column.width_bits);
         }
     }
 
     /// Starts loading a row into the CPU cache.
     #[inline]
     pub(crate) fn prefetch(&self, number: usize) {
-        crate::cpu_cache::prefetch(&self.bits[number * self.row_bits / 8]);
+        crate::cpu_cache::prefetch(&self.packed_data[number * self.row_bits / 8]);
     }
 
     /// Returns the number of bytes allocated.
     pub(crate) fn allocated_bytes(&self) -> usize {
-        self.minimums.len() + size_of_val(&*self.varying) + self.bits.len()
+        self.column_minimums.len() + size_of_val(&*self.varying_columns) + self.packed_data.len()
     }
 }
 

@@ -11,7 +11,7 @@ pub(crate) struct PackedIndex {
     /// Hashes with their slots, sorted.
     entries: Box<[(u32, u32)]>,
     /// The position of each bucket's first entry. Buckets divide the range of hashes evenly.
-    starts: Box<[u32]>,
+    bucket_starts: Box<[u32]>,
 }
 
 fn to_usize(number: u32) -> usize {
@@ -37,20 +37,21 @@ impl PackedIndex {
         for (position, (hash, _)) in (0..).zip(&entries) {
             starts.resize(bucket_of(*hash, buckets).saturating_add(1), position);
         }
-        *self = Self { entries: entries.into_boxed_slice(), starts: starts.into_boxed_slice() };
+        *self = Self { entries: entries.into_boxed_slice(), bucket_starts: starts.into_boxed_slice() };
     }
 
     /// Returns the lowest slot whose hash is `hash` and that satisfies the predicate.
     #[inline]
     pub(crate) fn find(&self, hash: u32, is_match: impl Fn(u32) -> bool) -> Option<u32> {
-        let start = self.starts.get(bucket_of(hash, self.entries.len().div_ceil(ENTRIES_PER_BUCKET)))?;
+        let start =
+            self.bucket_starts.get(bucket_of(hash, self.entries.len().div_ceil(ENTRIES_PER_BUCKET)))?;
         let candidates = self.entries[to_usize(*start)..].iter().take_while(|(other, _)| *other <= hash);
         candidates.filter(|(other, _)| *other == hash).map(|(_, slot)| *slot).find(|slot| is_match(*slot))
     }
 
     /// Returns the number of bytes allocated.
     pub(crate) fn allocated_bytes(&self) -> usize {
-        size_of_val(&*self.entries).saturating_add(size_of_val(&*self.starts))
+        size_of_val(&*self.entries).saturating_add(size_of_val(&*self.bucket_starts))
     }
 }
 

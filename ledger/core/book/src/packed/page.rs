@@ -15,9 +15,9 @@ const RECORDS_PER_GROUP: usize = 32;
 #[derive(Clone, Copy)]
 struct RecordGroupLayout {
     /// A bit for each record, set if it is cold.
-    cold: u32,
+    cold_record_bitmap: u32,
     /// The number of cold records in earlier groups.
-    cold_before: u32,
+    preceding_cold_count: u32,
 }
 
 /// A record's position among the hot or the cold records of its page.
@@ -28,12 +28,12 @@ enum HotOrColdPosition {
 
 /// See the module documentation.
 pub(crate) struct PackedPage<T> {
-    groups: Box<[RecordGroupLayout]>,
-    hot: Box<[T]>,
-    cold: PackedRows,
+    group_layouts: Box<[RecordGroupLayout]>,
+    hot_records: Box<[T]>,
+    packed_cold_records: PackedRows,
     cold_len: usize,
-    unpacked: OnceLock<Box<[T]>>,
-    /// Whether `unpacked` may differ from `cold`.
+    unpacked_cold_records: OnceLock<Box<[T]>>,
+    /// Whether `unpacked_cold_records` may differ from `packed_cold_records`.
     is_modified: bool,
 }
 
@@ -42,30 +42,39 @@ impl<T: Copy + FromBytes + IntoBytes + Immutable> PackedPage<T> {
     pub(crate) fn new(records: &[T], is_cold: &[bool]) -> Self {
         assert!(records.len() == is_cold.len(), "every record is either hot or cold");
         assert!(size_of::<T>().is_multiple_of(COLUMN_BYTES), "a record consists of whole columns");
-        let mut cold_before = 0;
+        let mut preceding_cold_count = 0;
         let group = |flags: &[bool]| {
             let cold = flags.iter().rev().fold(0_u32, |bits, is_cold| (bits << 1) | u32::from(*is_cold));
-            let group = RecordGroupLayout { cold, cold_before };
-            cold_before += cold.count_ones();
+            let group = RecordGroupLayout { cold_record_bitmap: cold, preceding_cold_count };
+            preceding_cold_count += cold.count_ones();
             group
         };
-        let groups = is_cold.chunks(RECORDS_PER_GROUP).map(group).collect();
+        let group_layouts = is_cold.chunks(RECORDS_PER_GROUP).map(group).collect();
         let cold_len = is_cold.iter().filter(|is_cold| **is_cold).count();
-        let (mut hot, mut cold) =
+        let (mut hot_records, mut cold) =
             (Vec::with_capacity(records.len() - cold_len), Vec::with_capacity(cold_len));
         for (record, is_cold) in records.iter().zip(is_cold) {
-            if *is_cold { cold.push(*record) } else { hot.push(*record) }
+            if *is_cold { cold.push(*record) } else { hot_records.push(*record) }
         }
-        let (hot, cold) = (hot.into_boxed_slice(), PackedRows::pack(cold.as_bytes(), size_of::<T>()));
-        Self { groups, hot, cold, cold_len, unpacked: OnceLock::new(), is_modified: false }
+        let (hot_records, cold) =
+            (hot_records.into_boxed_slice(), PackedRows::pack(cold.as_bytes(), size_of::<T>()));
+        Self {
+            group_layouts,
+            hot_records,
+            packed_cold_records: cold,
+            cold_len,
+            unpacked_cold_records: OnceLock::new(),
+            is_modified: false,
+        }
     }
 
     #[inline]
     fn locate(&self, index: usize) -> HotOrColdPosition {
-        let (group, bit) = (self.groups[index / RECORDS_PER_GROUP], 1_u32 << (index % RECORDS_PER_GROUP));
-        let cold_before = group.cold_before + (group.cold & (bit - 1)).count_ones();
+        let (group, bit) =
+            (self.group_layouts[index / RECORDS_PER_GROUP], 1_u32 << (index % RECORDS_PER_GROUP));
+        let cold_before = group.preceding_cold_count + (group.cold_record_bitmap & (bit - 1)).count_ones();
         let cold_before = usize::try_from(cold_before).unwrap_or(usize::MAX);
-        if group.cold & bit == 0 {
+        if group.cold_record_bitmap & bit == 0 {
             HotOrColdPosition::Hot(index - cold_before)
         } else {
             HotOrColdPosition::Cold(cold_before)
@@ -74,20 +83,20 @@ impl<T: Copy + FromBytes + IntoBytes + Immutable> PackedPage<T> {
 
     fn unpack_record(&self, position: usize) -> T {
         let mut record = T::new_zeroed();
-        self.cold.read(position, record.as_mut_bytes());
+        self.packed_cold_records.read(position, record.as_mut_bytes());
         record
     }
 
     #[cold]
     fn unpacked_cold_records(&self) -> &[T] {
-        self.unpacked
+        self.unpacked_cold_records
             .get_or_init(|| (0..self.cold_len).map(|position| self.unpack_record(position)).collect())
     }
 
     /// Returns a record. If it is cold, calls `on_unpack`.
     pub(crate) fn get(&self, index: usize, on_unpack: impl FnOnce()) -> &T {
         match self.locate(index) {
-            HotOrColdPosition::Hot(position) => &self.hot[position],
+            HotOrColdPosition::Hot(position) => &self.hot_records[position],
             HotOrColdPosition::Cold(position) => {
                 on_unpack();
                 &self.unpacked_cold_records()[position]
@@ -98,12 +107,12 @@ impl<T: Copy + FromBytes + IntoBytes + Immutable> PackedPage<T> {
     /// Mutable version of [`PackedPage::get`].
     pub(crate) fn get_mut(&mut self, index: usize, on_unpack: impl FnOnce()) -> &mut T {
         match self.locate(index) {
-            HotOrColdPosition::Hot(position) => &mut self.hot[position],
+            HotOrColdPosition::Hot(position) => &mut self.hot_records[position],
             HotOrColdPosition::Cold(position) => {
                 on_unpack();
                 self.unpacked_cold_records();
                 self.is_modified = true;
-                &mut self.unpacked.get_mut().expect("the page was just unpacked")[position]
+                &mut self.unpacked_cold_records.get_mut().expect("the page was just unpacked")[position]
             }
         }
     }
@@ -111,9 +120,9 @@ impl<T: Copy + FromBytes + IntoBytes + Immutable> PackedPage<T> {
     /// Returns a copy of a record, without unpacking the others.
     pub(crate) fn read(&self, index: usize) -> T {
         match self.locate(index) {
-            HotOrColdPosition::Hot(position) => self.hot[position],
+            HotOrColdPosition::Hot(position) => self.hot_records[position],
             HotOrColdPosition::Cold(position) => self
-                .unpacked
+                .unpacked_cold_records
                 .get()
                 .map_or_else(|| self.unpack_record(position), |unpacked| unpacked[position]),
         }
@@ -122,15 +131,15 @@ impl<T: Copy + FromBytes + IntoBytes + Immutable> PackedPage<T> {
     /// Frees the temporary copy of the cold records, after packing any changes to it.
     pub(crate) fn free_unpacked_records(&mut self) {
         let is_modified = core::mem::take(&mut self.is_modified);
-        if let Some(unpacked) = self.unpacked.take().filter(|_| is_modified) {
-            self.cold = PackedRows::pack(unpacked.as_bytes(), size_of::<T>());
+        if let Some(unpacked) = self.unpacked_cold_records.take().filter(|_| is_modified) {
+            self.packed_cold_records = PackedRows::pack(unpacked.as_bytes(), size_of::<T>());
         }
     }
 
     /// Returns the number of bytes allocated, including this value.
     pub(crate) fn allocated_bytes(&self) -> usize {
-        let unpacked = self.unpacked.get().map_or(0, |unpacked| size_of_val(&**unpacked));
-        let records = size_of_val(&*self.hot) + self.cold.allocated_bytes() + unpacked;
-        size_of::<Self>() + size_of_val(&*self.groups) + records
+        let unpacked = self.unpacked_cold_records.get().map_or(0, |unpacked| size_of_val(&**unpacked));
+        let records = size_of_val(&*self.hot_records) + self.packed_cold_records.allocated_bytes() + unpacked;
+        size_of::<Self>() + size_of_val(&*self.group_layouts) + records
     }
 }

@@ -45,7 +45,7 @@ const INDEX_TAG_BITS: u32 = 8;
 
 #[derive(Clone, Copy)]
 struct Leaf {
-    last: IdSlotEntry,
+    last_entry: IdSlotEntry,
     page: u32,
     len: u16,
 }
@@ -55,7 +55,7 @@ struct LeafLevel {
     /// The leaves by their first entry.
     leaves: BTreeMap<IdSlotEntry, Leaf>,
     /// The first entry of the leaf that was compacted last. Leaves are compacted in round-robin order.
-    cursor: IdSlotEntry,
+    compaction_cursor: IdSlotEntry,
 }
 
 /// The Bloom filter of one leaf.
@@ -68,18 +68,18 @@ struct BloomFilter {
 #[derive(Default)]
 pub(crate) struct IdIndex {
     levels: Vec<LeafLevel>,
-    highest: u128,
+    highest_id: u128,
     /// The number of pages ever used, and those among them that may be overwritten.
-    pages: u32,
-    free: Vec<u32>,
+    allocated_page_count: u32,
+    free_pages: Vec<u32>,
     /// The pages that no durable checkpoint has yet.
-    unstored: BTreeMap<u32, SharedPage>,
-    /// The pages in `unstored` that the running checkpoint has yet to take.
-    frozen: Vec<u32>,
+    uncheckpointed_pages: BTreeMap<u32, SharedPage>,
+    /// The pages in `uncheckpointed_pages` that the running checkpoint has yet to take.
+    pages_to_checkpoint: Vec<u32>,
     /// A direct-mapped cache of filters.
-    filters: Mutex<BTreeMap<u32, BloomFilter>>,
-    storage: Option<Arc<CachedPageSource>>,
-    tag: u32,
+    bloom_filter_cache: Mutex<BTreeMap<u32, BloomFilter>>,
+    checkpoint_pages: Option<Arc<CachedPageSource>>,
+    page_number_tag: u32,
 }
 
 fn entry_at(bytes: &[u8], position: usize) -> IdSlotEntry {
@@ -98,14 +98,14 @@ impl IdIndex {
     /// Returns the slots of an id, in ascending order.
     #[inline]
     pub(crate) fn find_slots(&self, id: u128) -> Vec<u64> {
-        if id > self.highest { Vec::new() } else { self.search_levels(id) }
+        if id > self.highest_id { Vec::new() } else { self.search_levels(id) }
     }
 
     fn search_levels(&self, id: u128) -> Vec<u64> {
         let mut slots = Vec::new();
         for level in &self.levels {
             let leaves = level.leaves.range(..=(id, u64::MAX)).rev().map(|(_, leaf)| leaf);
-            for leaf in leaves.take_while(|leaf| leaf.last.0 >= id) {
+            for leaf in leaves.take_while(|leaf| leaf.last_entry.0 >= id) {
                 self.search_leaf(leaf, id, &mut slots);
             }
         }
@@ -115,7 +115,7 @@ impl IdIndex {
     }
 
     fn search_leaf(&self, leaf: &Leaf, id: u128, slots: &mut Vec<u64>) {
-        let filters = || self.filters.lock().unwrap_or_else(PoisonError::into_inner);
+        let filters = || self.bloom_filter_cache.lock().unwrap_or_else(PoisonError::into_inner);
         let passes = |filter: &BloomFilter| {
             bloom_filter_bits(id).iter().all(|(word, bit)| filter.words[*word] & bit != 0)
         };
@@ -126,7 +126,7 @@ impl IdIndex {
         if passed == Some(false) {
             return;
         }
-        let bytes = self.unstored.get(&leaf.page).cloned();
+        let bytes = self.uncheckpointed_pages.get(&leaf.page).cloned();
         let bytes = bytes.unwrap_or_else(|| {
             self.page_source().read_cached(Table::RetiredIds.number(), self.shared_page_number(leaf.page))
         });
@@ -148,18 +148,18 @@ impl IdIndex {
     }
 
     fn page_source(&self) -> &CachedPageSource {
-        self.storage.as_ref().expect("an index with leaves has a checkpoint")
+        self.checkpoint_pages.as_ref().expect("an index with leaves has a checkpoint")
     }
 
     /// Returns the number that one of this index's pages has in the shared table.
     fn shared_page_number(&self, page: u32) -> u32 {
-        (page << INDEX_TAG_BITS) | self.tag
+        (page << INDEX_TAG_BITS) | self.page_number_tag
     }
 
     /// Adds entries. Call [`IdIndex::compact_step`] until it returns `false` before adding more.
     pub(crate) fn insert(&mut self, mut entries: Vec<IdSlotEntry>) {
         let Some(highest) = entries.iter().map(|entry| entry.0).max() else { return };
-        self.highest = self.highest.max(highest);
+        self.highest_id = self.highest_id.max(highest);
         let existing: Vec<IdSlotEntry> = self.ensure_level(0).leaves.keys().copied().collect();
         for first in existing {
             entries.extend(self.take_leaf(0, first));
@@ -180,12 +180,12 @@ impl IdIndex {
         let is_full = |(level, capacity): (&LeafLevel, usize)| level.leaves.len() > capacity;
         let Some(depth) = self.levels.iter().zip(capacities).position(is_full) else { return false };
         let level = &self.levels[depth];
-        let next = level.leaves.range((Bound::Excluded(level.cursor), Bound::Unbounded)).next();
+        let next = level.leaves.range((Bound::Excluded(level.compaction_cursor), Bound::Unbounded)).next();
         let Some((&first, &leaf)) = next.or_else(|| level.leaves.first_key_value()) else { return false };
-        self.levels[depth].cursor = first;
+        self.levels[depth].compaction_cursor = first;
         let below = &self.ensure_level(depth + 1).leaves;
-        let straddling = below.range(..first).next_back().filter(|(_, other)| other.last >= first);
-        let overlapping = straddling.into_iter().chain(below.range(first..=leaf.last));
+        let straddling = below.range(..first).next_back().filter(|(_, other)| other.last_entry >= first);
+        let overlapping = straddling.into_iter().chain(below.range(first..=leaf.last_entry));
         let mut overlapping: Vec<IdSlotEntry> =
             overlapping.map(|(start, _)| *start).take(COMPACTION_LEAVES_MAX + 1).collect();
         if overlapping.is_empty() {
@@ -210,8 +210,8 @@ impl IdIndex {
     /// Removes a leaf and returns its entries.
     fn take_leaf(&mut self, depth: usize, first: IdSlotEntry) -> Vec<IdSlotEntry> {
         let leaf = self.levels[depth].leaves.remove(&first).expect("the leaf is in its level");
-        let bytes = if let Some(bytes) = self.unstored.remove(&leaf.page) {
-            self.free.push(leaf.page);
+        let bytes = if let Some(bytes) = self.uncheckpointed_pages.remove(&leaf.page) {
+            self.free_pages.push(leaf.page);
             bytes
         } else {
             Arc::new(self.page_source().read(Table::RetiredIds.number(), self.shared_page_number(leaf.page)))
@@ -227,9 +227,9 @@ impl IdIndex {
         entries.dedup();
         let count = entries.len().div_ceil(LEAF_ENTRIES_MAX).max(1);
         for part in entries.chunks(entries.len().div_ceil(count).max(1)) {
-            let page = self.free.pop().unwrap_or_else(|| {
-                self.pages += 1;
-                self.pages - 1
+            let page = self.free_pages.pop().unwrap_or_else(|| {
+                self.allocated_page_count += 1;
+                self.allocated_page_count - 1
             });
             assert!(page < 1 << (u32::BITS - INDEX_TAG_BITS), "an index has fewer than 2^24 leaves");
             let mut writer = FieldWriter { bytes: Vec::with_capacity(PAGE_BYTES) };
@@ -237,55 +237,57 @@ impl IdIndex {
                 writer.write_index_entry(*entry);
             }
             writer.bytes.resize(PAGE_BYTES, 0);
-            self.unstored.insert(page, Arc::new(writer.bytes));
-            self.filters
+            self.uncheckpointed_pages.insert(page, Arc::new(writer.bytes));
+            self.bloom_filter_cache
                 .get_mut()
                 .unwrap_or_else(PoisonError::into_inner)
                 .remove(&(page % CACHED_BLOOM_FILTERS_MAX));
             let len = u16::try_from(part.len()).expect("a leaf has fewer than 2^16 entries");
-            self.ensure_level(depth).leaves.insert(part[0], Leaf { last: part[part.len() - 1], page, len });
+            self.ensure_level(depth)
+                .leaves
+                .insert(part[0], Leaf { last_entry: part[part.len() - 1], page, len });
         }
     }
 
     /// Returns the number of pages that stay in memory until the next checkpoint is durable.
     pub(crate) fn unstored_page_count(&self) -> usize {
-        self.unstored.len()
+        self.uncheckpointed_pages.len()
     }
 
     pub(super) fn freeze(&mut self) {
-        self.frozen = self.unstored.keys().rev().copied().collect();
+        self.pages_to_checkpoint = self.uncheckpointed_pages.keys().rev().copied().collect();
     }
 
     pub(super) fn has_frozen_pages(&self) -> bool {
-        !self.frozen.is_empty()
+        !self.pages_to_checkpoint.is_empty()
     }
 
     /// Appends pages of the last freeze until there are `pages_max`.
     pub(super) fn take_frozen_pages(&mut self, pages_max: usize, pages: &mut Vec<TablePage>) {
         while pages.len() < pages_max
-            && let Some(page) = self.frozen.pop()
+            && let Some(page) = self.pages_to_checkpoint.pop()
         {
-            let bytes = Vec::clone(&self.unstored[&page]);
+            let bytes = Vec::clone(&self.uncheckpointed_pages[&page]);
             pages.push(TablePage { table: Table::RetiredIds, page: self.shared_page_number(page), bytes });
         }
     }
 
     /// Switches to the checkpoint of the last freeze, which has every leaf.
     pub(super) fn switch_to_checkpoint(&mut self, storage: &Arc<CachedPageSource>, tag: u32) {
-        (self.storage, self.tag) = (Some(Arc::clone(storage)), tag);
-        self.unstored.clear();
+        (self.checkpoint_pages, self.page_number_tag) = (Some(Arc::clone(storage)), tag);
+        self.uncheckpointed_pages.clear();
         let leaves = self.levels.iter().flat_map(|level| level.leaves.values());
         let used: BTreeSet<u32> = leaves.map(|leaf| leaf.page).collect();
-        self.free = (0..self.pages).rev().filter(|page| !used.contains(page)).collect();
+        self.free_pages = (0..self.allocated_page_count).rev().filter(|page| !used.contains(page)).collect();
     }
 
     pub(super) fn encode(&self, writer: &mut FieldWriter) {
-        writer.u32(self.pages);
+        writer.u32(self.allocated_page_count);
         writer.list(&self.levels, |writer, level| {
-            writer.write_index_entry(level.cursor);
+            writer.write_index_entry(level.compaction_cursor);
             writer.map(&level.leaves, |writer, (first, leaf)| {
                 writer.write_index_entry(*first);
-                writer.write_index_entry(leaf.last);
+                writer.write_index_entry(leaf.last_entry);
                 writer.u32(leaf.page);
                 writer.u16(leaf.len);
             });
@@ -293,19 +295,24 @@ impl IdIndex {
     }
 
     pub(super) fn decode(reader: &mut FieldReader<'_>) -> Option<Self> {
-        let mut index = Self { pages: reader.u32()?, ..Self::default() };
-        if index.pages > 1 << (u32::BITS - INDEX_TAG_BITS) {
+        let mut index = Self { allocated_page_count: reader.u32()?, ..Self::default() };
+        if index.allocated_page_count > 1 << (u32::BITS - INDEX_TAG_BITS) {
             return None;
         }
         for _ in 0..reader.u16()? {
-            let mut level = LeafLevel { cursor: reader.read_index_entry()?, ..LeafLevel::default() };
+            let mut level =
+                LeafLevel { compaction_cursor: reader.read_index_entry()?, ..LeafLevel::default() };
             for _ in 0..reader.u32()? {
                 let first = reader.read_index_entry()?;
-                let leaf = Leaf { last: reader.read_index_entry()?, page: reader.u32()?, len: reader.u16()? };
-                if first > leaf.last || leaf.page >= index.pages || usize::from(leaf.len) > LEAF_ENTRIES_MAX {
+                let leaf =
+                    Leaf { last_entry: reader.read_index_entry()?, page: reader.u32()?, len: reader.u16()? };
+                if first > leaf.last_entry
+                    || leaf.page >= index.allocated_page_count
+                    || usize::from(leaf.len) > LEAF_ENTRIES_MAX
+                {
                     return None;
                 }
-                index.highest = index.highest.max(leaf.last.0);
+                index.highest_id = index.highest_id.max(leaf.last_entry.0);
                 level.leaves.insert(first, leaf);
             }
             index.levels.push(level);

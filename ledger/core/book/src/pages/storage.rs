@@ -33,7 +33,7 @@ pub(crate) type SharedPage = Arc<Vec<u8>>;
 struct PageCache {
     pages: BTreeMap<(u16, u32), SharedPage>,
     /// The keys of `pages`, oldest first.
-    order: VecDeque<(u16, u32)>,
+    eviction_order: VecDeque<(u16, u32)>,
 }
 
 /// A [`PageSource`] with its cache.
@@ -73,10 +73,10 @@ impl CachedPageSource {
             let bytes = Arc::new(self.read(table, page));
             let mut cache = lock();
             if cache.pages.insert((table, page), Arc::clone(&bytes)).is_none() {
-                cache.order.push_back((table, page));
+                cache.eviction_order.push_back((table, page));
             }
-            if cache.order.len() > CACHED_PAGES_MAX
-                && let Some(oldest) = cache.order.pop_front()
+            if cache.eviction_order.len() > CACHED_PAGES_MAX
+                && let Some(oldest) = cache.eviction_order.pop_front()
             {
                 cache.pages.remove(&oldest);
             }

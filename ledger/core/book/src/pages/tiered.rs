@@ -32,11 +32,11 @@ enum PageResidency {
 pub(crate) struct TieredTable<T, const PER_PAGE: usize> {
     table: PagedTable<T, PER_PAGE>,
     /// Two stored indexes, whose keys the table's owner chooses.
-    pub(crate) ids: [IdIndex; 2],
+    pub(crate) stored_id_indexes: [IdIndex; 2],
     /// The stored indexes cover the slots below this one.
-    pub(crate) indexed: usize,
+    pub(crate) indexed_slot_count: usize,
     /// The layout of each page, while the table is being restored.
-    layouts: Vec<PageResidency>,
+    page_residencies: Vec<PageResidency>,
 }
 
 /// The operations of a [`TieredTable`] that do not depend on its record type.
@@ -62,7 +62,8 @@ fn page_number(page: usize) -> u32 {
 
 impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     fn page_source_and_table(&self) -> (&CachedPageSource, u16) {
-        let (storage, table) = self.storage.as_ref().expect("a table with evicted records has a checkpoint");
+        let (storage, table) =
+            self.evicted_page_source.as_ref().expect("a table with evicted records has a checkpoint");
         (storage, *table)
     }
 
@@ -94,7 +95,12 @@ impl<T: Record, const PER_PAGE: usize> Default for TieredTable<T, PER_PAGE> {
 
 impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
     pub(crate) fn new() -> Self {
-        Self { table: PagedTable::new(), ids: Default::default(), indexed: 0, layouts: Vec::new() }
+        Self {
+            table: PagedTable::new(),
+            stored_id_indexes: Default::default(),
+            indexed_slot_count: 0,
+            page_residencies: Vec::new(),
+        }
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -110,10 +116,10 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
     pub(crate) fn is_resident(&self, slot: usize) -> bool {
         match &self.table.pages[slot / PER_PAGE] {
             PageRepresentation::Plain(_)
-            | PageRepresentation::Restored(_)
+            | PageRepresentation::RestoredPacked(_)
             | PageRepresentation::Packed(_) => true,
-            PageRepresentation::Sparse(page) => page.residency.contains(slot % PER_PAGE),
-            PageRepresentation::Absent => false,
+            PageRepresentation::PartlyEvicted(page) => page.residency.contains(slot % PER_PAGE),
+            PageRepresentation::Evicted => false,
         }
     }
 
@@ -152,11 +158,13 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
     fn load_evicted_record(&mut self, page: usize, index_in_page: usize) {
         let record = self.table.read_evicted(page, index_in_page);
         let stored = &mut self.table.pages[page];
-        if matches!(stored, PageRepresentation::Absent) {
-            *stored =
-                PageRepresentation::Sparse(Box::new(SparsePage::new(ResidencyBitmap::empty(PER_PAGE), &[])));
+        if matches!(stored, PageRepresentation::Evicted) {
+            *stored = PageRepresentation::PartlyEvicted(Box::new(SparsePage::new(
+                ResidencyBitmap::empty(PER_PAGE),
+                &[],
+            )));
         }
-        if let PageRepresentation::Sparse(sparse) = stored {
+        if let PageRepresentation::PartlyEvicted(sparse) = stored {
             sparse.insert(index_in_page, record);
         }
     }
@@ -175,9 +183,11 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
         // Reports scan all records, so the usual page is iterated as a slice.
         let (plain, other_count): (Cow<'_, [T]>, usize) = match &self.table.pages[page] {
             PageRepresentation::Plain(plain) => (Cow::Borrowed(&plain.0), 0),
-            PageRepresentation::Restored(_) => (Cow::Owned(self.table.page_records(page)), 0),
-            PageRepresentation::Packed(_) | PageRepresentation::Sparse(_) => (Cow::default(), PER_PAGE),
-            PageRepresentation::Absent => (Cow::default(), 0),
+            PageRepresentation::RestoredPacked(_) => (Cow::Owned(self.table.page_records(page)), 0),
+            PageRepresentation::Packed(_) | PageRepresentation::PartlyEvicted(_) => {
+                (Cow::default(), PER_PAGE)
+            }
+            PageRepresentation::Evicted => (Cow::default(), 0),
         };
         let first = page * PER_PAGE;
         let others = (first..first + other_count).filter(|slot| self.is_resident(*slot));
@@ -196,10 +206,10 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
     pub(crate) fn evicted_count(&self) -> usize {
         let evicted = |page: &PageRepresentation<T, PER_PAGE>| match page {
             PageRepresentation::Plain(_)
-            | PageRepresentation::Restored(_)
+            | PageRepresentation::RestoredPacked(_)
             | PageRepresentation::Packed(_) => 0,
-            PageRepresentation::Sparse(page) => PER_PAGE - page.residency.resident_count(),
-            PageRepresentation::Absent => PER_PAGE,
+            PageRepresentation::PartlyEvicted(page) => PER_PAGE - page.residency.resident_count(),
+            PageRepresentation::Evicted => PER_PAGE,
         };
         self.table.pages.iter().map(evicted).sum()
     }
@@ -207,7 +217,7 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
     /// Returns the first slot from `slot` on that is in memory or past the table's end, or `end` if that is lower.
     pub(crate) fn next_resident_slot(&self, mut slot: usize, end: usize) -> usize {
         while slot < end.min(self.len()) && !self.is_resident(slot) {
-            let is_absent = matches!(self.table.pages[slot / PER_PAGE], PageRepresentation::Absent);
+            let is_absent = matches!(self.table.pages[slot / PER_PAGE], PageRepresentation::Evicted);
             slot = if is_absent { (slot / PER_PAGE + 1) * PER_PAGE } else { slot + 1 };
         }
         slot.min(end)
@@ -216,7 +226,7 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
     /// Returns the first page at or after `page` that has resident records and lies entirely below slot `end`.
     pub(crate) fn next_resident_page(&self, page: usize, end: usize) -> Option<usize> {
         let mut pages = page..end.min(self.len()) / PER_PAGE;
-        pages.find(|page| !matches!(self.table.pages[*page], PageRepresentation::Absent))
+        pages.find(|page| !matches!(self.table.pages[*page], PageRepresentation::Evicted))
     }
 
     /// Returns the resident records of a page that `is_cold` selects, if they are at least a quarter of all
@@ -255,11 +265,11 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
                 }
             }
             match residency.resident_count() {
-                0 => self.table.pages[page] = PageRepresentation::Absent,
+                0 => self.table.pages[page] = PageRepresentation::Evicted,
                 count if count == PER_PAGE => {}
                 _ => {
                     self.table.pages[page] =
-                        PageRepresentation::Sparse(Box::new(SparsePage::new(residency, &records)));
+                        PageRepresentation::PartlyEvicted(Box::new(SparsePage::new(residency, &records)));
                 }
             }
         }
@@ -276,7 +286,7 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
                 continue;
             }
             let known =
-                matches!(stored, PageRepresentation::Absent).then(|| self.table.page_source_and_table());
+                matches!(stored, PageRepresentation::Evicted).then(|| self.table.page_source_and_table());
             match known.and_then(|(storage, table)| storage.source.hash(table, page_number(page))) {
                 Some(hash) => sink(&hash),
                 None => sink(&Sha256::digest(page_bytes(&self.table.page_records(page)))[..16]),
@@ -299,18 +309,18 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
 
     pub(crate) fn freeze(&mut self) {
         self.table.freeze();
-        self.ids.iter_mut().for_each(IdIndex::freeze);
+        self.stored_id_indexes.iter_mut().for_each(IdIndex::freeze);
     }
 
     pub(crate) fn has_frozen_pages(&self) -> bool {
-        self.ids.iter().any(IdIndex::has_frozen_pages) || self.table.has_frozen()
+        self.stored_id_indexes.iter().any(IdIndex::has_frozen_pages) || self.table.has_frozen()
     }
 
     /// Appends pages of the last freeze until there are about `pages_max`.
     pub(crate) fn take_frozen_pages(&mut self, table: Table, pages_max: usize, pages: &mut Vec<TablePage>) {
         let copies = self.table.take_frozen(pages_max.saturating_sub(pages.len()));
         pages.extend(copies.into_iter().map(|copy| TablePage { table, page: copy.page, bytes: copy.bytes }));
-        for index in &mut self.ids {
+        for index in &mut self.stored_id_indexes {
             index.take_frozen_pages(pages_max, pages);
         }
     }
@@ -322,12 +332,12 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
             PageResidency::Sparse(residency) => PER_PAGE.saturating_sub(residency.resident_count()),
             PageResidency::Absent => PER_PAGE,
         };
-        self.layouts.iter().map(evicted).sum()
+        self.page_residencies.iter().map(evicted).sum()
     }
 
     fn restore_absent_pages(&mut self) {
-        while self.layouts.get(self.table.pages.len()) == Some(&PageResidency::Absent) {
-            self.table.push_clean_page(PageRepresentation::Absent);
+        while self.page_residencies.get(self.table.pages.len()) == Some(&PageResidency::Absent) {
+            self.table.push_clean_page(PageRepresentation::Evicted);
         }
     }
 
@@ -341,9 +351,9 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
         self.restore_absent_pages();
         let page = self.table.pages.len();
         self.table.restore_loaded_page(loaded);
-        if let Some(PageResidency::Sparse(residency)) = self.layouts.get(page) {
+        if let Some(PageResidency::Sparse(residency)) = self.page_residencies.get(page) {
             let sparse = SparsePage::new(residency.clone(), &self.table.page_records(page));
-            self.table.pages[page] = PageRepresentation::Sparse(Box::new(sparse));
+            self.table.pages[page] = PageRepresentation::PartlyEvicted(Box::new(sparse));
         }
     }
 
@@ -353,13 +363,13 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
         let page = self.table.pages.len() - 1;
         let (records, is_sparse) = match &self.table.pages[page] {
             PageRepresentation::Plain(plain) => (Cow::Borrowed(&plain.0[..]), false),
-            PageRepresentation::Sparse(sparse) => {
+            PageRepresentation::PartlyEvicted(sparse) => {
                 let records = (0..PER_PAGE).map(|index| sparse.get(index).copied().unwrap_or_default());
                 (records.collect(), true)
             }
-            PageRepresentation::Restored(_) | PageRepresentation::Packed(_) | PageRepresentation::Absent => {
-                (Cow::Owned(self.table.page_records(page)), false)
-            }
+            PageRepresentation::RestoredPacked(_)
+            | PageRepresentation::Packed(_)
+            | PageRepresentation::Evicted => (Cow::Owned(self.table.page_records(page)), false),
         };
         for (slot, record) in (page * PER_PAGE..).zip(records.iter()) {
             if !is_sparse || self.is_resident(slot) {
@@ -372,17 +382,17 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
     #[must_use]
     pub(crate) fn restore_len(&mut self, len: usize) -> bool {
         self.restore_absent_pages();
-        let layouts = core::mem::take(&mut self.layouts);
+        let layouts = core::mem::take(&mut self.page_residencies);
         let evicts_only_full_pages =
             layouts.iter().skip(len / PER_PAGE).all(|layout| *layout == PageResidency::Resident);
-        self.table.restore_len(len) && evicts_only_full_pages && self.indexed <= len
+        self.table.restore_len(len) && evicts_only_full_pages && self.indexed_slot_count <= len
     }
 }
 
 impl<T: Record, const PER_PAGE: usize> AnyTieredTable for TieredTable<T, PER_PAGE> {
     fn attach(&mut self, storage: &Arc<CachedPageSource>, table: Table) {
-        self.table.storage = Some((Arc::clone(storage), table.number()));
-        for (index, which) in self.ids.iter_mut().zip([0, 1]) {
+        self.table.evicted_page_source = Some((Arc::clone(storage), table.number()));
+        for (index, which) in self.stored_id_indexes.iter_mut().zip([0, 1]) {
             index.switch_to_checkpoint(storage, u32::from(table.number()) * 2 + which);
         }
     }
@@ -390,22 +400,22 @@ impl<T: Record, const PER_PAGE: usize> AnyTieredTable for TieredTable<T, PER_PAG
     /// Pages are listed in runs: a kind (0 for the end, 1 resident, 2 absent, 3 sparse) and a length. A run of
     /// sparse pages is followed by their bitmaps.
     fn encode_layout(&self, writer: &mut FieldWriter) {
-        writer.u64(u64::try_from(self.indexed).unwrap_or(u64::MAX));
-        for index in &self.ids {
+        writer.u64(u64::try_from(self.indexed_slot_count).unwrap_or(u64::MAX));
+        for index in &self.stored_id_indexes {
             index.encode(writer);
         }
         let kind = |page: &PageRepresentation<T, PER_PAGE>| match page {
             PageRepresentation::Plain(_)
-            | PageRepresentation::Restored(_)
+            | PageRepresentation::RestoredPacked(_)
             | PageRepresentation::Packed(_) => 1_u8,
-            PageRepresentation::Absent => 2,
-            PageRepresentation::Sparse(_) => 3,
+            PageRepresentation::Evicted => 2,
+            PageRepresentation::PartlyEvicted(_) => 3,
         };
         let runs = self.table.pages.chunk_by(|one, other| kind(one) == kind(other));
         for run in runs.flat_map(|run| run.chunks(LAYOUT_RUN_PAGES_MAX)) {
             writer.u8(kind(&run[0]));
             writer.list(run, |writer, page| {
-                if let PageRepresentation::Sparse(page) = page {
+                if let PageRepresentation::PartlyEvicted(page) = page {
                     page.residency.0.iter().for_each(|word| writer.u64(*word));
                 }
             });
@@ -414,15 +424,17 @@ impl<T: Record, const PER_PAGE: usize> AnyTieredTable for TieredTable<T, PER_PAG
     }
 
     fn decode_layout(&mut self, reader: &mut FieldReader<'_>) -> Option<Vec<bool>> {
-        self.indexed = usize::try_from(reader.u64()?).ok()?;
-        self.ids = [IdIndex::decode(reader)?, IdIndex::decode(reader)?];
+        self.indexed_slot_count = usize::try_from(reader.u64()?).ok()?;
+        self.stored_id_indexes = [IdIndex::decode(reader)?, IdIndex::decode(reader)?];
         loop {
             let kind = reader.u8()?;
             if kind == 0 {
-                return Some(self.layouts.iter().map(|layout| *layout == PageResidency::Absent).collect());
+                return Some(
+                    self.page_residencies.iter().map(|layout| *layout == PageResidency::Absent).collect(),
+                );
             }
             for _ in 0..reader.u16()? {
-                self.layouts.push(match kind {
+                self.page_residencies.push(match kind {
                     1 => PageResidency::Resident,
                     2 => PageResidency::Absent,
                     3 => {
@@ -439,10 +451,10 @@ impl<T: Record, const PER_PAGE: usize> AnyTieredTable for TieredTable<T, PER_PAG
     }
 
     fn indexed(&self) -> usize {
-        self.indexed
+        self.indexed_slot_count
     }
 
     fn stored_indexes(&mut self) -> &mut [IdIndex; 2] {
-        &mut self.ids
+        &mut self.stored_id_indexes
     }
 }

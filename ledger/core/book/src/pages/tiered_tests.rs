@@ -126,22 +126,23 @@ fn stored_index_finds_every_slot_of_every_id() {
             batch.push((id, slot));
             slot += 1;
         }
-        table.ids[1].insert(batch);
-        while table.ids[1].compact_step() {}
+        table.stored_id_indexes[1].insert(batch);
+        while table.stored_id_indexes[1].compact_step() {}
         if round % 10 == 9 {
             let (older_layout, older) = (layout, checkpoint.clone());
             layout = checkpoint.take_checkpoint(&mut table, |_| {});
             // The pages of the older checkpoint's leaves are intact in the newer one.
             let (old, mixed) = (older.restore(&older_layout, 0), checkpoint.restore(&older_layout, 0));
             assert!(
-                model.keys().step_by(29).all(|id| old.ids[1].find_slots(*id) == mixed.ids[1].find_slots(*id))
+                model.keys().step_by(29).all(|id| old.stored_id_indexes[1].find_slots(*id)
+                    == mixed.stored_id_indexes[1].find_slots(*id))
             );
             table = checkpoint.restore(&layout, 0);
         }
     }
     assert!(slot > 1_200, "the index has three levels");
     for (id, slots) in &model {
-        assert_eq!(table.ids[1].find_slots(*id), *slots, "id {id}");
-        assert_eq!(table.ids[1].find_slots(id + 1).is_empty(), !model.contains_key(&(id + 1)));
+        assert_eq!(table.stored_id_indexes[1].find_slots(*id), *slots, "id {id}");
+        assert_eq!(table.stored_id_indexes[1].find_slots(id + 1).is_empty(), !model.contains_key(&(id + 1)));
     }
 }

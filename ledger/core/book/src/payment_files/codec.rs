@@ -249,7 +249,7 @@ impl BatchOrder {
         let mut reader = FieldReader::new(bytes);
         let command = Self::read(&mut reader);
         let command = command.filter(|_| reader.is_at_end());
-        command.ok_or(DecodeError::RegistryCommand { bytes: bytes.len() })
+        command.ok_or(DecodeError::InvalidPaymentFileCommand { bytes: bytes.len() })
     }
 
     fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
@@ -321,8 +321,8 @@ impl Batches {
             );
             writer.write_payment_file_entry(entry);
         }
-        if self.standing != StandingInstructions::default() {
-            writer.write_standing_instructions(&self.standing);
+        if self.standing_instructions != StandingInstructions::default() {
+            writer.write_standing_instructions(&self.standing_instructions);
         }
         writer.bytes
     }
@@ -339,9 +339,9 @@ impl Batches {
             writer.write_payment_file_progress(&entry.progress);
             sink(&writer.bytes);
         }
-        if self.standing != StandingInstructions::default() {
+        if self.standing_instructions != StandingInstructions::default() {
             let mut writer = FieldWriter::default();
-            writer.write_standing_instructions(&self.standing);
+            writer.write_standing_instructions(&self.standing_instructions);
             sink(&writer.bytes);
         }
     }
@@ -361,7 +361,7 @@ impl Batches {
         }
         let mut reader = FieldReader::new(bytes);
         let batches = Self::read(&mut reader).filter(|_| reader.has_only_zeros());
-        batches.ok_or(RestoreError::PaymentFiles)
+        batches.ok_or(RestoreError::CorruptPaymentFiles)
     }
 
     fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
@@ -372,7 +372,7 @@ impl Batches {
         }
         // If only page padding remains, there are no standing instructions.
         if !reader.has_only_zeros() {
-            batches.standing = reader.read_standing_instructions()?;
+            batches.standing_instructions = reader.read_standing_instructions()?;
         }
         Some(batches)
     }

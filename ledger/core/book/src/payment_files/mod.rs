@@ -206,7 +206,7 @@ pub struct BatchReply {
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Batches {
     by_key: BTreeMap<u128, BatchEntry>,
-    standing: StandingInstructions,
+    standing_instructions: StandingInstructions,
 }
 
 impl BatchFile {
@@ -250,13 +250,13 @@ impl Batches {
 
     /// Returns the standing instructions.
     pub fn standing_instructions(&self) -> &StandingInstructions {
-        &self.standing
+        &self.standing_instructions
     }
 
     /// Returns a message for each invariant violation. Empty if all entries are valid.
     pub fn audit(&self) -> Vec<String> {
         let files = self.by_key.iter().filter_map(|(key, entry)| entry.violated_invariant(*key));
-        files.chain(self.standing.invariant_violations()).collect()
+        files.chain(self.standing_instructions.invariant_violations()).collect()
     }
 
     /// Applies a command. A rejected command changes nothing.
@@ -346,7 +346,7 @@ impl Batches {
                 exceeds_items.then_some(BatchStatus::MoreThanItsItems)
             }
             BatchOrder::Instruct(_) | BatchOrder::Withdraw { .. } | BatchOrder::Begin { .. } => {
-                self.standing.validate(command)
+                self.standing_instructions.validate(command)
             }
         }
         .or_else(|| command.has_overlong_text().then_some(BatchStatus::TextTooLong))
@@ -380,7 +380,7 @@ impl Batches {
 
     /// Commits a command that passed validation.
     fn commit(&mut self, command: &BatchOrder, now: Timestamp) {
-        if self.standing.commit(command) {
+        if self.standing_instructions.commit(command) {
             return;
         }
         if let BatchOrder::Enter(file) = command {

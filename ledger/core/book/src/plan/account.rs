@@ -90,8 +90,10 @@ impl PlanningView<'_> {
             return None;
         }
         let transfer = opening.opening_balance_transfer(request.account);
-        let (timestamp, chain, initiator) = (request.timestamp, Timestamp::ZERO, Originator::Client);
-        let transfer_request = TransferRequest { transfer: &transfer, timestamp, chain, initiator };
+        let (timestamp, chain_start_timestamp, initiator) =
+            (request.timestamp, Timestamp::ZERO, Originator::Client);
+        let transfer_request =
+            TransferRequest { transfer: &transfer, timestamp, chain_start_timestamp, initiator };
         let existing = self
             .find_record(transfer.id)
             .map(|existing| self.duplicate_transfer_outcome(transfer_request, existing).status);

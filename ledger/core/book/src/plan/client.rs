@@ -38,7 +38,7 @@ impl PlanningView<'_> {
         if request.initiator == Originator::Bank || !self.book.behaviour().validates_client_transfers() {
             return Ok(plan);
         }
-        if self.book.purposes.customers.has_restricted_customers()
+        if self.book.account_restrictions.customers.has_restricted_customers()
             && let Some(status) = self.customer_state_rejection(request, &plan)
         {
             return request.reject_with(status);
@@ -67,7 +67,11 @@ impl PlanningView<'_> {
         let state = |slot: AccountSlot| {
             let account = self.account(slot);
             let is_checked = account.flags.contains(AccountFlags::RESTRICTED);
-            if is_checked { None } else { self.book.purposes.customers.restricted_state(account.id) }
+            if is_checked {
+                None
+            } else {
+                self.book.account_restrictions.customers.restricted_state(account.id)
+            }
         };
         let (payer, payee) = (state(plan.debit), state(plan.credit));
         let is_closed = payee == Some(CustomerState::Closed);
@@ -77,8 +81,10 @@ impl PlanningView<'_> {
         }
         match self.classify_spending(request) {
             Err(status) => Some(status),
-            Ok(SpendingKind::Own | SpendingKind::Reversal(_)) if is_closed => Some(Status::CustomerIsClosed),
-            Ok(SpendingKind::Own) => Some(Status::CustomerMayNotPay),
+            Ok(SpendingKind::CountedPayment | SpendingKind::Reversal(_)) if is_closed => {
+                Some(Status::CustomerIsClosed)
+            }
+            Ok(SpendingKind::CountedPayment) => Some(Status::CustomerMayNotPay),
             Ok(SpendingKind::Reversal(_) | SpendingKind::Exempt(_)) => None,
         }
     }
@@ -98,7 +104,7 @@ impl PlanningView<'_> {
         let claims = &self.book.receivables;
         if let Some((_, sale)) = claims.find_assignment(payment.get())
             && sale.kind() == Some(Hand::Sold)
-            && self.book.accounts.serves(claims.claim_at(sale.claim).debtor)
+            && self.book.accounts.serves(claims.claim_at(sale.claim_index).debtor)
         {
             let id = request.transfer.id;
             let has_operation = claims.find_assignment(id.get()).is_some();

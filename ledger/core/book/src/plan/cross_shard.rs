@@ -12,7 +12,7 @@ impl PlanningView<'_> {
     /// mark it as one.
     #[cold]
     pub(super) fn is_cross_shard_step(&self, transfer: &Transfer) -> bool {
-        self.book.is_cross_shard && !transfer.flags.without(TransferFlags::CROSS_SHARD).has_unknown()
+        self.book.is_cross_shard_command && !transfer.flags.without(TransferFlags::CROSS_SHARD).has_unknown()
     }
 
     /// Posts or voids a payment that is reserved on this shard. The other shard relies on the result, so no
@@ -32,7 +32,7 @@ impl PlanningView<'_> {
             if amount > reserved {
                 return request.reject_with(Status::ExceedsPendingTransferAmount);
             }
-            (Transfer { amount, ..base_record }, BalanceEffect::Settle { reserved })
+            (Transfer { amount, ..base_record }, BalanceEffect::PostReservation { reserved })
         } else {
             let flags = TransferFlags::NONE;
             (
@@ -45,9 +45,9 @@ impl PlanningView<'_> {
             record,
             debit,
             credit,
-            chain: request.timestamp,
+            chain_start_timestamp: request.timestamp,
             effect,
-            spending: SpendingKind::Own,
+            spending_kind: SpendingKind::CountedPayment,
         })
     }
 }

@@ -44,18 +44,20 @@ pub(crate) struct TransferPlan {
     pub(crate) debit: AccountSlot,
     pub(crate) credit: AccountSlot,
     /// The timestamp of the first transfer in the chain, or the record's own if it is not in a chain.
-    pub(crate) chain: Timestamp,
+    pub(crate) chain_start_timestamp: Timestamp,
     pub(crate) effect: BalanceEffect,
-    pub(crate) spending: SpendingKind,
+    pub(crate) spending_kind: SpendingKind,
 }
 
 impl TransferPlan {
     /// Returns the account whose spending is affected. For a reversal, this is the original payer.
     #[inline]
     pub(crate) fn spending_account(&self) -> AccountSlot {
-        match (self.spending, self.effect) {
+        match (self.spending_kind, self.effect) {
             (SpendingKind::Reversal(_), BalanceEffect::Post) => self.credit,
-            (SpendingKind::Reversal(_) | SpendingKind::Own | SpendingKind::Exempt(_), _) => self.debit,
+            (SpendingKind::Reversal(_) | SpendingKind::CountedPayment | SpendingKind::Exempt(_), _) => {
+                self.debit
+            }
         }
     }
 
@@ -63,21 +65,26 @@ impl TransferPlan {
     pub(crate) fn resolved_pending_id(&self) -> TransferId {
         match self.effect {
             // This reservation has no separate record.
-            BalanceEffect::Settle { .. } | BalanceEffect::Release { .. }
+            BalanceEffect::PostReservation { .. } | BalanceEffect::Release { .. }
                 if self.record.flags.contains(TransferFlags::TO_OTHER_SHARD) =>
             {
                 self.record.id
             }
             BalanceEffect::Post
             | BalanceEffect::Reserve(_)
-            | BalanceEffect::Settle { .. }
+            | BalanceEffect::PostReservation { .. }
             | BalanceEffect::Release { .. } => self.record.ended_pending_id(),
         }
     }
 
     /// Returns the open pending transfer that this plan creates.
     pub(crate) fn build_pending(&self) -> Pending {
-        Pending { transfer: self.record, chain: self.chain, debit: self.debit, credit: self.credit }
+        Pending {
+            transfer: self.record,
+            chain: self.chain_start_timestamp,
+            debit: self.debit,
+            credit: self.credit,
+        }
     }
 }
 
@@ -89,7 +96,7 @@ pub(crate) enum BalanceEffect {
     /// Adds to the pending balances and closes the accounts that the flags specify.
     Reserve(TransferFlags),
     /// Releases a reservation and posts the record's amount instead.
-    Settle { reserved: Amount },
+    PostReservation { reserved: Amount },
     /// Releases a reservation and reopens the accounts that the pending transfer closed.
     Release { reserved: Amount, flags: TransferFlags },
 }
@@ -117,7 +124,7 @@ impl BalanceEffect {
                     account.flags = account.flags.with(AccountFlags::CLOSED);
                 }
             }
-            BalanceEffect::Settle { reserved } => {
+            BalanceEffect::PostReservation { reserved } => {
                 subtract_from_balance(&mut account.debits_pending, *reserved);
                 add_to_balance(&mut account.debits_posted, amount);
             }
@@ -140,7 +147,7 @@ impl BalanceEffect {
                     account.flags = account.flags.with(AccountFlags::CLOSED);
                 }
             }
-            BalanceEffect::Settle { reserved } => {
+            BalanceEffect::PostReservation { reserved } => {
                 subtract_from_balance(&mut account.credits_pending, *reserved);
                 add_to_balance(&mut account.credits_posted, amount);
             }

@@ -72,7 +72,8 @@ impl PlanningView<'_> {
         if rule.from.is_some_and(|from| today < from) || rule.until.is_some_and(|until| today > until) {
             return Some(Status::OutsideDatesOfRule);
         }
-        let overlay = self.overlay.filter(|_| !self.book.behaviour().counts_chain_members_sequentially());
+        let overlay =
+            self.planned_chain_changes.filter(|_| !self.book.behaviour().counts_chain_members_sequentially());
         let (planned_spending, payments) =
             overlay.map_or((0, 0), |overlay| overlay.planned_debit_totals(debit.id));
         let exceeds = |limit: Option<Amount>, before: u128| {

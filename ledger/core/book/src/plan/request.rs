@@ -11,7 +11,7 @@ use crate::transfer::{Transfer, TransferFlags};
 pub(crate) struct TransferRequest<'a> {
     pub(crate) transfer: &'a Transfer,
     pub(crate) timestamp: Timestamp,
-    pub(crate) chain: Timestamp,
+    pub(crate) chain_start_timestamp: Timestamp,
     pub(crate) initiator: Originator,
 }
 

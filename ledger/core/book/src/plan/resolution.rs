@@ -44,12 +44,12 @@ impl PlanningView<'_> {
         }
         let timestamp = self.resolution_timestamp(request)?;
         self.check_accounts_open(request, pending)?;
-        let spending = if self.replaces_earlier_reservation(request) {
+        let spending_kind = if self.replaces_earlier_reservation(request) {
             SpendingKind::Exempt(Timestamp::ZERO)
         } else {
-            SpendingKind::Own
+            SpendingKind::CountedPayment
         };
-        Ok(TransferPlan { spending, ..build_resolution_plan(request, pending, amount, timestamp) })
+        Ok(TransferPlan { spending_kind, ..build_resolution_plan(request, pending, amount, timestamp) })
     }
 
     fn resolution_timestamp(&self, request: TransferRequest<'_>) -> Result<Timestamp, TransferRejection> {
@@ -179,8 +179,15 @@ fn build_resolution_plan(
     let effect = if request.has_flags(TransferFlags::VOID_PENDING_TRANSFER) {
         BalanceEffect::Release { reserved: reserved.amount, flags: reserved.flags }
     } else {
-        BalanceEffect::Settle { reserved: reserved.amount }
+        BalanceEffect::PostReservation { reserved: reserved.amount }
     };
     let (debit, credit) = (pending.debit, pending.credit);
-    TransferPlan { record, debit, credit, chain: timestamp, effect, spending: SpendingKind::Own }
+    TransferPlan {
+        record,
+        debit,
+        credit,
+        chain_start_timestamp: timestamp,
+        effect,
+        spending_kind: SpendingKind::CountedPayment,
+    }
 }

@@ -21,7 +21,7 @@ use fen_terms::Day;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum SpendingKind {
     /// The payer's own payment, which is checked and counted.
-    Own,
+    CountedPayment,
     /// A payment that the bank initiates or that is owed, which is not checked. If it is a reservation that
     /// replaces an earlier one, the timestamp is when that one was counted as spent; zero means never.
     Exempt(Timestamp),
@@ -33,16 +33,16 @@ pub(crate) enum SpendingKind {
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct PaymentTimestamps {
     /// The time at which it was counted as spent, which is the time of reservation if there was one.
-    pub(crate) counted: Timestamp,
+    pub(crate) counted_as_spent_at: Timestamp,
     /// The time at which the funds moved.
-    pub(crate) posted: Timestamp,
+    pub(crate) posted_at: Timestamp,
 }
 
 /// A completed payment, according to its local record.
 struct CompletedPayment {
     record: Transfer,
     amount: Amount,
-    at: PaymentTimestamps,
+    timestamps: PaymentTimestamps,
 }
 
 /// Returns whether a record is one of the ledger's own postings or pays an amount owed, such as a loan repayment or
@@ -79,12 +79,12 @@ impl PlanningView<'_> {
             }
             None => reversed_payment_id(transfer),
         };
-        let Some(payment) = payment else { return Ok(SpendingKind::Own) };
+        let Some(payment) = payment else { return Ok(SpendingKind::CountedPayment) };
         let (to_clearing, from_clearing) =
             (is_clearing(transfer.credit_account_id), is_clearing(transfer.debit_account_id));
         if !from_clearing && previous_attempt_id(transfer).is_some_and(|id| !self.is_permanently_rejected(id))
         {
-            return Ok(SpendingKind::Own);
+            return Ok(SpendingKind::CountedPayment);
         }
         // A payment is stored under its own id only on the payer's shard.
         let leg = step_id(payment, Step::Leg);
@@ -98,21 +98,21 @@ impl PlanningView<'_> {
             } else if from_clearing {
                 Err(Status::PayeeNotAllowed)
             } else {
-                Ok(SpendingKind::Own)
+                Ok(SpendingKind::CountedPayment)
             };
         };
         if is_reversal(&completed_payment.record) || is_loan_code(completed_payment.record.code.get()) {
-            return Ok(SpendingKind::Own);
+            return Ok(SpendingKind::CountedPayment);
         }
         let is_same = completed_payment.amount == transfer.amount
             && (to_clearing || completed_payment.record.debit_account_id == transfer.credit_account_id)
             && (from_clearing || completed_payment.record.credit_account_id == transfer.debit_account_id);
         if is_same {
-            Ok(SpendingKind::Reversal(completed_payment.at))
+            Ok(SpendingKind::Reversal(completed_payment.timestamps))
         } else if from_clearing {
             Err(Status::PayeeNotAllowed)
         } else {
-            Ok(SpendingKind::Own)
+            Ok(SpendingKind::CountedPayment)
         }
     }
 
@@ -148,19 +148,19 @@ impl PlanningView<'_> {
             return None;
         }
         let mut amount = record.amount;
-        let mut at = PaymentTimestamps { counted: record.timestamp, posted: record.timestamp };
+        let mut at = PaymentTimestamps { counted_as_spent_at: record.timestamp, posted_at: record.timestamp };
         if record.flags.contains(TransferFlags::PENDING) {
             let resolving =
                 self.resolving_transfer(id).filter(|resolving| resolving.id == step_id(id, Step::Settle))?;
             if !resolving.flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
                 return None;
             }
-            (amount, at.posted) = (resolving.amount, resolving.timestamp);
+            (amount, at.posted_at) = (resolving.amount, resolving.timestamp);
         } else if record.flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
-            at.counted = self.find_reservation_record(record.pending_id)?.timestamp;
+            at.counted_as_spent_at = self.find_reservation_record(record.pending_id)?.timestamp;
         }
         let at = if is_bank_posting(&record) { PaymentTimestamps::default() } else { at };
-        Some(CompletedPayment { record, amount, at })
+        Some(CompletedPayment { record, amount, timestamps: at })
     }
 
     /// Returns whether an account may not receive a reversal because its customer is closed.
@@ -171,12 +171,12 @@ impl PlanningView<'_> {
 
 impl Book {
     pub(crate) fn spending_day(&self, timestamp: Timestamp) -> Day {
-        Day::from_number(self.loans.days.day_of(timestamp).get()).unwrap_or(Day::MAX)
+        Day::from_number(self.loans.business_days.day_of(timestamp).get()).unwrap_or(Day::MAX)
     }
 
     /// Returns the time at which an open reservation was counted as spent, or zero if it never was.
     pub fn counted_at(&self, pending: &Pending) -> Timestamp {
-        let recorded = self.purposes.spending_timestamps.get(&pending.transfer.id);
+        let recorded = self.account_restrictions.spending_timestamps.get(&pending.transfer.id);
         recorded.copied().unwrap_or(pending.transfer.timestamp)
     }
 
@@ -188,30 +188,32 @@ impl Book {
     ) -> Option<SpendingChange> {
         let record = &plan.record;
         let amount = record.amount.get();
-        let (mut account, mut slot, mut counterparty) =
+        let (mut account, mut account_slot, mut counterparty) =
             (record.debit_account_id, plan.debit, record.credit_account_id);
         let (mut pays, mut refunded, mut is_final) = (None, 0, false);
         let mut counted_at = reserved.map_or(Timestamp::ZERO, |reserved| self.counted_at(reserved));
-        match (plan.spending, plan.effect) {
+        match (plan.spending_kind, plan.effect) {
             (SpendingKind::Reversal(at), BalanceEffect::Post) => {
-                (account, slot, counterparty) =
+                (account, account_slot, counterparty) =
                     (record.credit_account_id, plan.credit, record.debit_account_id);
-                (refunded, is_final, counted_at) = (amount, true, at.counted);
+                (refunded, is_final, counted_at) = (amount, true, at.counted_as_spent_at);
             }
-            (SpendingKind::Own, BalanceEffect::Post | BalanceEffect::Reserve(_)) => pays = Some(amount),
-            (SpendingKind::Own, BalanceEffect::Settle { reserved }) => {
+            (SpendingKind::CountedPayment, BalanceEffect::Post | BalanceEffect::Reserve(_)) => {
+                pays = Some(amount);
+            }
+            (SpendingKind::CountedPayment, BalanceEffect::PostReservation { reserved }) => {
                 refunded = reserved.get().saturating_sub(amount);
             }
-            (SpendingKind::Own, BalanceEffect::Release { reserved, .. }) => {
+            (SpendingKind::CountedPayment, BalanceEffect::Release { reserved, .. }) => {
                 (refunded, is_final) = (reserved.get(), true);
             }
             (SpendingKind::Exempt(_) | SpendingKind::Reversal(_), _) => return None,
         }
         Some(SpendingChange {
             account,
-            slot,
+            account_slot,
             ledger: record.ledger,
-            is_to_others: customer_id_of(account) != customer_id_of(counterparty),
+            is_to_other_customer: customer_id_of(account) != customer_id_of(counterparty),
             today: self.spending_day(record.timestamp),
             paid: pays,
             returned: refunded,

@@ -65,7 +65,7 @@ impl PlanningView<'_> {
             return request.reject_with(status);
         }
         let amount = amount_after_balancing(request, sides);
-        let spending = self.check_balances(request, sides, timestamp, amount)?;
+        let spending_kind = self.check_balances(request, sides, timestamp, amount)?;
         let record = Transfer { amount, timestamp, ..*transfer };
         // Funds stay reserved until the other shard has decided.
         let reserves = TransferFlags::PENDING.with(TransferFlags::TO_OTHER_SHARD);
@@ -74,14 +74,15 @@ impl PlanningView<'_> {
         } else {
             BalanceEffect::Post
         };
-        let chain = if request.chain.is_zero() { timestamp } else { request.chain };
+        let chain_start_timestamp =
+            if request.chain_start_timestamp.is_zero() { timestamp } else { request.chain_start_timestamp };
         Ok(TransferPlan {
             record,
             debit: sides.debit_slot,
             credit: sides.credit_slot,
-            chain,
+            chain_start_timestamp,
             effect,
-            spending,
+            spending_kind,
         })
     }
 
@@ -208,7 +209,7 @@ impl PlanningView<'_> {
             .with(credit.flags)
             .intersects(AccountFlags::RESTRICTED.with(AccountFlags::INTEREST_BEARING))
         {
-            return Ok(SpendingKind::Own);
+            return Ok(SpendingKind::CountedPayment);
         }
         self.check_spending_restrictions(request, sides, timestamp, amount)
     }
@@ -228,7 +229,7 @@ impl PlanningView<'_> {
         if matches!(spending, SpendingKind::Reversal(_)) && self.is_customer_closed(credit) {
             return request.reject_with(Status::CustomerIsClosed);
         }
-        if spending != SpendingKind::Own {
+        if spending != SpendingKind::CountedPayment {
             return Ok(spending);
         }
         if credit.flags.contains(AccountFlags::RESTRICTED)
@@ -257,7 +258,7 @@ impl PlanningView<'_> {
         self.book.behaviour().rejects_late_entries_in_closed_periods()
             && reversed_payment_id(request.transfer).is_none()
             && request.initiator == Originator::Client
-            && value_on.is_some_and(|day| self.book.purposes.closed_through >= Some(day))
+            && value_on.is_some_and(|day| self.book.account_restrictions.periods_closed_through >= Some(day))
     }
 
     #[inline]

@@ -22,16 +22,16 @@ use std::collections::BTreeMap;
 #[derive(Clone, Default)]
 pub(crate) struct PlannedChainChanges {
     accounts: BTreeMap<AccountSlot, Account>,
-    opened: BTreeMap<AccountId, AccountSlot>,
+    opened_accounts: BTreeMap<AccountId, AccountSlot>,
     limits: BTreeMap<AccountSlot, Amount>,
-    records: BTreeMap<TransferId, Transfer>,
+    journal_records: BTreeMap<TransferId, Transfer>,
     pendings: BTreeMap<TransferId, Pending>,
-    resolutions: BTreeMap<TransferId, Transfer>,
+    resolving_transfers: BTreeMap<TransferId, Transfer>,
     /// Account restrictions, including the spending of the planned events.
     restrictions: BTreeMap<AccountSlot, AccountRestrictions>,
     customers: BTreeMap<u128, Customer>,
     /// The net amount that the planned events repay on each account's takings loans, and whether any is a refund.
-    takings: BTreeMap<AccountSlot, (Money, bool)>,
+    takings_loan_repayments: BTreeMap<AccountSlot, (Money, bool)>,
     last_account_timestamp: Timestamp,
     last_transfer_timestamp: Timestamp,
 }
@@ -39,13 +39,13 @@ pub(crate) struct PlannedChainChanges {
 impl PlannedChainChanges {
     /// Makes a planned account visible to later events of the chain.
     pub(crate) fn add_planned_account(&mut self, book: &Book, plan: &AccountPlan) -> AccountSlot {
-        let slot = index_to_slot(book.accounts.len().saturating_add(self.opened.len()));
-        self.opened.insert(plan.account.id, slot);
+        let slot = index_to_slot(book.accounts.len().saturating_add(self.opened_accounts.len()));
+        self.opened_accounts.insert(plan.account.id, slot);
         let mut account = plan.account;
         if !plan.limit.is_zero() {
             account.flags = account.flags.with(AccountFlags::HAS_LIMIT);
         }
-        let customers = &book.purposes.customers;
+        let customers = &book.account_restrictions.customers;
         if book.behaviour().applies_customer_record_to_new_accounts()
             && home(account.id) != Home::Everywhere
             && let Some(existing) = customers.owner_of(account.id)
@@ -65,7 +65,7 @@ impl PlannedChainChanges {
     /// such transfer counts, whatever its purpose.
     pub(crate) fn planned_debit_totals(&self, account: AccountId) -> (u128, u32) {
         let spends = |record: &&Transfer| record.debit_account_id == account && record.pending_id.is_zero();
-        self.records.values().filter(spends).fold((0, 0), |(sum, count), record| {
+        self.journal_records.values().filter(spends).fold((0, 0), |(sum, count), record| {
             (sum.saturating_add(record.amount.get()), count.saturating_add(1))
         })
     }
@@ -75,14 +75,14 @@ impl PlannedChainChanges {
         let pending_id = plan.record.pending_id;
         let reserved = self.pendings.get(&pending_id).or_else(|| book.pendings.get(pending_id));
         let Some(change) = book.spending_change(plan, reserved) else { return };
-        if let Some(account_restrictions) = book.purposes.get(change.slot) {
+        if let Some(account_restrictions) = book.account_restrictions.get(change.account_slot) {
             self.restrictions
-                .entry(change.slot)
+                .entry(change.account_slot)
                 .or_insert_with(|| account_restrictions.clone())
                 .record_spending(&change);
         }
-        if change.is_to_others
-            && let Some(existing) = book.purposes.customers.owner_of(change.account)
+        if change.is_to_other_customer
+            && let Some(existing) = book.account_restrictions.customers.owner_of(change.account)
         {
             let number = customer_id_of(change.account);
             self.customers.entry(number).or_insert_with(|| existing.clone()).record_spending_change(&change);
@@ -94,14 +94,14 @@ impl PlannedChainChanges {
         let account = self.accounts.entry(slot).or_insert_with(|| *book.accounts.get(slot));
         BalanceEffect::Post.apply_to_debit_account(account, amount.or_zero().to_amount());
         BalanceEffect::Post.apply_to_credit_account(account, (-amount).or_zero().to_amount());
-        let (repaid, has_refund) = self.takings.entry(slot).or_default();
+        let (repaid, has_refund) = self.takings_loan_repayments.entry(slot).or_default();
         *repaid += amount;
         *has_refund |= amount < Money::ZERO;
     }
 
     /// Returns the net repayment of an account's takings loans in the chain, and whether it has a refund.
     pub(crate) fn planned_takings_repayment(&self, slot: AccountSlot) -> (Money, bool) {
-        self.takings.get(&slot).copied().unwrap_or_default()
+        self.takings_loan_repayments.get(&slot).copied().unwrap_or_default()
     }
 
     /// Makes a planned transfer visible to later events of the chain.
@@ -120,14 +120,14 @@ impl PlannedChainChanges {
         plan.effect.apply_to_credit_account(&mut credit, plan.record.amount);
         self.accounts.insert(plan.debit, debit);
         self.accounts.insert(plan.credit, credit);
-        self.records.insert(plan.record.id, plan.record);
+        self.journal_records.insert(plan.record.id, plan.record);
         self.last_transfer_timestamp = plan.record.timestamp;
         if plan.record.flags.contains(TransferFlags::PENDING) {
             self.pendings.insert(plan.record.id, plan.build_pending());
         }
         if !plan.record.pending_id.is_zero() {
             self.pendings.remove(&plan.record.pending_id);
-            self.resolutions.insert(plan.record.pending_id, plan.record);
+            self.resolving_transfers.insert(plan.record.pending_id, plan.record);
         }
     }
 }
@@ -145,14 +145,14 @@ pub(crate) enum PendingState<'a> {
 pub(crate) struct PlanningView<'a> {
     pub(crate) book: &'a Book,
     pub(crate) prefetch: &'a Prefetch,
-    pub(crate) overlay: Option<&'a PlannedChainChanges>,
+    pub(crate) planned_chain_changes: Option<&'a PlannedChainChanges>,
 }
 
 impl<'a> PlanningView<'a> {
     #[inline]
     pub(crate) fn slot_of(&self, id: AccountId) -> Option<AccountSlot> {
-        if let Some(overlay) = self.overlay
-            && let Some(slot) = overlay.opened.get(&id)
+        if let Some(overlay) = self.planned_chain_changes
+            && let Some(slot) = overlay.opened_accounts.get(&id)
         {
             return Some(*slot);
         }
@@ -161,7 +161,7 @@ impl<'a> PlanningView<'a> {
 
     #[inline]
     pub(crate) fn account(&self, slot: AccountSlot) -> &'a Account {
-        if let Some(overlay) = self.overlay
+        if let Some(overlay) = self.planned_chain_changes
             && let Some(account) = overlay.accounts.get(&slot)
         {
             return account;
@@ -171,20 +171,21 @@ impl<'a> PlanningView<'a> {
 
     /// Returns an account's spending rule and holds.
     pub(crate) fn restrictions_of(&self, slot: AccountSlot) -> Option<&'a AccountRestrictions> {
-        let planned = self.overlay.and_then(|overlay| overlay.restrictions.get(&slot));
-        planned.or_else(|| self.book.purposes.get(slot))
+        let planned = self.planned_chain_changes.and_then(|overlay| overlay.restrictions.get(&slot));
+        planned.or_else(|| self.book.account_restrictions.get(slot))
     }
 
     /// Returns the account's customer, if the customer has a record.
     pub(crate) fn customer_of(&self, account: AccountId) -> Option<&'a Customer> {
-        let planned = self.overlay.and_then(|overlay| overlay.customers.get(&customer_id_of(account)));
-        planned.or_else(|| self.book.purposes.customers.owner_of(account))
+        let planned =
+            self.planned_chain_changes.and_then(|overlay| overlay.customers.get(&customer_id_of(account)));
+        planned.or_else(|| self.book.account_restrictions.customers.owner_of(account))
     }
 
     /// Returns the limit of an account that has one.
     #[cold]
     pub(crate) fn account_limit(&self, slot: AccountSlot) -> Amount {
-        match self.overlay.and_then(|overlay| overlay.limits.get(&slot)) {
+        match self.planned_chain_changes.and_then(|overlay| overlay.limits.get(&slot)) {
             Some(limit) => *limit,
             None => self.book.accounts.limit(slot),
         }
@@ -193,7 +194,7 @@ impl<'a> PlanningView<'a> {
     /// Returns whether an account is known not to have been opened with this non-zero limit.
     #[cold]
     pub(crate) fn was_not_opened_with_limit(&self, limit: Amount, slot: AccountSlot) -> bool {
-        match self.overlay.and_then(|overlay| overlay.limits.get(&slot)) {
+        match self.planned_chain_changes.and_then(|overlay| overlay.limits.get(&slot)) {
             Some(opening_limit) => *opening_limit != limit,
             None => self.book.accounts.was_not_opened_with_limit(limit, slot),
         }
@@ -203,12 +204,12 @@ impl<'a> PlanningView<'a> {
     /// in-flight cross-shard payment, which will get a record.
     #[inline]
     pub(crate) fn find_record(&self, id: TransferId) -> Option<&'a Transfer> {
-        if let Some(overlay) = self.overlay
-            && let Some(record) = overlay.records.get(&id)
+        if let Some(overlay) = self.planned_chain_changes
+            && let Some(record) = overlay.journal_records.get(&id)
         {
             return Some(record);
         }
-        match self.book.tail.find(id) {
+        match self.book.journal_tail.find(id) {
             Some(record) => Some(record),
             None => match self.book.pendings.find_in_flight_payment(id) {
                 Some(outgoing) => Some(&outgoing.transfer),
@@ -230,10 +231,10 @@ impl<'a> PlanningView<'a> {
 
     /// Returns the open pending transfer with this id.
     pub(crate) fn find_open_pending(&self, id: TransferId) -> Option<&'a Pending> {
-        let Some(overlay) = self.overlay else { return self.book.pendings.get(id) };
+        let Some(overlay) = self.planned_chain_changes else { return self.book.pendings.get(id) };
         match overlay.pendings.get(&id) {
             Some(pending) => Some(pending),
-            None if overlay.resolutions.contains_key(&id) => None,
+            None if overlay.resolving_transfers.contains_key(&id) => None,
             None => self.book.pendings.get(id),
         }
     }
@@ -243,9 +244,9 @@ impl<'a> PlanningView<'a> {
         if let Some(pending) = self.find_open_pending(id) {
             return PendingState::Open(pending);
         }
-        let in_chain = self.overlay.and_then(|overlay| overlay.resolutions.get(&id));
+        let in_chain = self.planned_chain_changes.and_then(|overlay| overlay.resolving_transfers.get(&id));
         let resolved = in_chain
-            .or_else(|| self.book.tail.resolution(id))
+            .or_else(|| self.book.journal_tail.resolution(id))
             .or_else(|| self.prefetch.resolving_transfer(id));
         PendingState::Resolved(
             resolved.expect("a pending transfer is either open or has a resolution record"),
@@ -254,24 +255,28 @@ impl<'a> PlanningView<'a> {
 
     /// Returns the post, void or expiry that resolved a pending transfer.
     pub(crate) fn resolving_transfer(&self, id: TransferId) -> Option<&'a Transfer> {
-        let in_chain = self.overlay.and_then(|overlay| overlay.resolutions.get(&id));
-        in_chain.or_else(|| self.book.tail.resolution(id)).or_else(|| self.prefetch.resolving_transfer(id))
+        let in_chain = self.planned_chain_changes.and_then(|overlay| overlay.resolving_transfers.get(&id));
+        in_chain
+            .or_else(|| self.book.journal_tail.resolution(id))
+            .or_else(|| self.prefetch.resolving_transfer(id))
     }
 
     pub(crate) fn last_account_timestamp(&self) -> Timestamp {
-        let planned = self.overlay.map_or(Timestamp::ZERO, |overlay| overlay.last_account_timestamp);
+        let planned =
+            self.planned_chain_changes.map_or(Timestamp::ZERO, |overlay| overlay.last_account_timestamp);
         self.book.accounts.last_timestamp().max(planned)
     }
 
     pub(crate) fn last_transfer_timestamp(&self) -> Timestamp {
-        let planned = self.overlay.map_or(Timestamp::ZERO, |overlay| overlay.last_transfer_timestamp);
-        self.book.tail.last_transfer_timestamp().max(planned)
+        let planned =
+            self.planned_chain_changes.map_or(Timestamp::ZERO, |overlay| overlay.last_transfer_timestamp);
+        self.book.journal_tail.last_transfer_timestamp().max(planned)
     }
 
     pub(crate) fn has_account_timestamp(&self, timestamp: Timestamp) -> bool {
-        let planned = self.overlay.is_some_and(|overlay| {
+        let planned = self.planned_chain_changes.is_some_and(|overlay| {
             overlay
-                .opened
+                .opened_accounts
                 .values()
                 .any(|slot| overlay.accounts.get(slot).is_some_and(|a| a.timestamp == timestamp))
         });
@@ -279,9 +284,9 @@ impl<'a> PlanningView<'a> {
     }
 
     pub(crate) fn has_transfer_timestamp(&self, timestamp: Timestamp) -> bool {
-        let planned = self
-            .overlay
-            .is_some_and(|overlay| overlay.records.values().any(|record| record.timestamp == timestamp));
-        planned || self.book.tail.has_timestamp(timestamp) || self.prefetch.has_timestamp(timestamp)
+        let planned = self.planned_chain_changes.is_some_and(|overlay| {
+            overlay.journal_records.values().any(|record| record.timestamp == timestamp)
+        });
+        planned || self.book.journal_tail.has_timestamp(timestamp) || self.prefetch.has_timestamp(timestamp)
     }
 }

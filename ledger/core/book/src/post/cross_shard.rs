@@ -15,13 +15,13 @@ impl Book {
     pub(super) fn reserve_outgoing_payment(&mut self, plan: &TransferPlan) {
         self.record_outgoing_spending(plan);
         let is_customer_initiated =
-            !matches!(plan.spending, SpendingKind::Reversal(_) | SpendingKind::Exempt(Timestamp::ZERO));
+            !matches!(plan.spending_kind, SpendingKind::Reversal(_) | SpendingKind::Exempt(Timestamp::ZERO));
         if !is_customer_initiated && self.behaviour().exempts_cross_shard_bank_payments() {
-            self.purposes.spending_timestamps.insert(plan.record.id, Timestamp::ZERO);
-            if let SpendingKind::Reversal(paid_at) = plan.spending
+            self.account_restrictions.spending_timestamps.insert(plan.record.id, Timestamp::ZERO);
+            if let SpendingKind::Reversal(paid_at) = plan.spending_kind
                 && self.accounts.get(plan.debit).flags.contains(AccountFlags::INTEREST_BEARING)
             {
-                self.deposits.details.begin_payment_return(plan.record.id, paid_at.posted);
+                self.deposits.sparse_details.begin_payment_return(plan.record.id, paid_at.posted_at);
             }
         }
         self.update_pending_balances(plan.effect, plan.record.amount, [plan.debit, plan.credit]);
@@ -36,18 +36,19 @@ impl Book {
             self.count_spending_on_posting_date(plan, &outgoing);
         }
         // A payment made by the bank costs the customer nothing and does not count as customer activity.
-        let is_customer_initiated = self.purposes.spending_timestamps.get(&id) != Some(&Timestamp::ZERO);
-        let spending =
-            if is_customer_initiated { plan.spending } else { SpendingKind::Exempt(Timestamp::ZERO) };
-        self.move_planned_funds(&TransferPlan { spending, ..*plan });
-        if let Some(paid_at) = self.deposits.details.end_payment_return(id) {
+        let is_customer_initiated =
+            self.account_restrictions.spending_timestamps.get(&id) != Some(&Timestamp::ZERO);
+        let spending_kind =
+            if is_customer_initiated { plan.spending_kind } else { SpendingKind::Exempt(Timestamp::ZERO) };
+        self.move_planned_funds(&TransferPlan { spending_kind, ..*plan });
+        if let Some(paid_at) = self.deposits.sparse_details.end_payment_return(id) {
             self.restore_non_compounding_interest(
                 plan,
                 [self.deposits.index_of_account(plan.debit), None],
                 paid_at,
             );
         }
-        self.tail.push(&plan.record, [plan.debit, plan.credit]);
+        self.journal_tail.push(&plan.record, [plan.debit, plan.credit]);
         self.remove_open_pending(id);
     }
 
@@ -93,7 +94,8 @@ impl Book {
     fn count_spending_on_posting_date(&mut self, plan: &TransferPlan, outgoing: &Pending) {
         let timestamps = [outgoing.transfer.timestamp, plan.record.timestamp];
         let [reserved_on, posted_on] = timestamps.map(|timestamp| self.spending_day(timestamp));
-        let has_spending_override = self.purposes.spending_timestamps.contains_key(&plan.record.id);
+        let has_spending_override =
+            self.account_restrictions.spending_timestamps.contains_key(&plan.record.id);
         if reserved_on == posted_on || has_spending_override {
             return self.record_spending(plan);
         }

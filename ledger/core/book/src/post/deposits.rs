@@ -30,7 +30,7 @@ impl Book {
     #[cold]
     pub(crate) fn record_deposit_payment(&mut self, plan: &TransferPlan) {
         let is_paid = match plan.effect {
-            BalanceEffect::Post | BalanceEffect::Settle { .. } => !plan.record.amount.is_zero(),
+            BalanceEffect::Post | BalanceEffect::PostReservation { .. } => !plan.record.amount.is_zero(),
             BalanceEffect::Reserve(_) | BalanceEffect::Release { .. } => false,
         };
         let is_by_bank = plan.record.id.get() >> 64 == LOW_64_BITS_MASK;
@@ -50,12 +50,16 @@ impl Book {
         // Between shards, the payment of a due receivable and the reversal of a payment do not carry a
         // bank-generated id.
         let is_cross_shard = plan.record.flags.intersects(TransferFlags::CROSS_SHARD);
-        if is_by_bank || is_cross_shard && plan.spending == SpendingKind::Exempt(Timestamp::ZERO) {
+        if is_by_bank || is_cross_shard && plan.spending_kind == SpendingKind::Exempt(Timestamp::ZERO) {
             return;
         }
-        if let SpendingKind::Reversal(paid_at) = plan.spending {
-            self.restore_non_compounding_interest(plan, [debited_deposit, credited_deposit], paid_at.posted);
-            return self.reverse_chargeable_payment(plan, credited_deposit, paid_at.posted);
+        if let SpendingKind::Reversal(paid_at) = plan.spending_kind {
+            self.restore_non_compounding_interest(
+                plan,
+                [debited_deposit, credited_deposit],
+                paid_at.posted_at,
+            );
+            return self.reverse_chargeable_payment(plan, credited_deposit, paid_at.posted_at);
         }
         let today = self.loans.today();
         for index in debited_deposit.into_iter().chain(credited_deposit) {
@@ -72,7 +76,7 @@ impl Book {
                 self.deposits.count_payment(index, today);
             } else {
                 let record = self.deposits.record_mut(index);
-                record.payments = record.payments.saturating_add(1);
+                record.uncharged_payment_count = record.uncharged_payment_count.saturating_add(1);
             }
         }
         for index in debited_deposit.into_iter().chain(credited_deposit) {

@@ -21,8 +21,8 @@ impl Book {
     /// Opens the planned account.
     pub(crate) fn open(&mut self, plan: &AccountPlan) {
         let slot = self.accounts.open_account(plan.account);
-        if !self.purposes.customers.is_empty()
-            && self.purposes.customers.register_account(plan.account.id, slot)
+        if !self.account_restrictions.customers.is_empty()
+            && self.account_restrictions.customers.register_account(plan.account.id, slot)
         {
             let account = self.accounts.get_mut(slot);
             account.flags = account.flags.with(AccountFlags::RESTRICTED);
@@ -42,7 +42,7 @@ impl Book {
         let record = &plan.record;
         if record.flags.contains(TransferFlags::TO_OTHER_SHARD) {
             match plan.effect {
-                BalanceEffect::Settle { .. } => self.post_outgoing_payment(plan),
+                BalanceEffect::PostReservation { .. } => self.post_outgoing_payment(plan),
                 BalanceEffect::Release { .. } => self.void_outgoing_payment(plan),
                 BalanceEffect::Reserve(_) | BalanceEffect::Post => self.reserve_outgoing_payment(plan),
             }
@@ -52,12 +52,12 @@ impl Book {
             self.record_spending(plan);
         }
         self.move_planned_funds(plan);
-        if let BalanceEffect::Settle { reserved } = plan.effect
+        if let BalanceEffect::PostReservation { reserved } = plan.effect
             && reserved != record.amount
         {
-            self.tail.record_partial_post(reserved);
+            self.journal_tail.record_partial_post(reserved);
         }
-        self.tail.push(record, [plan.debit, plan.credit]);
+        self.journal_tail.push(record, [plan.debit, plan.credit]);
         if record.flags.contains(TransferFlags::PENDING) {
             self.pendings.open(plan.build_pending());
         }
@@ -96,16 +96,23 @@ impl Book {
             ledger: reserved.ledger,
             code: reserved.code,
             flags: TransferFlags::EXPIRY,
-            timestamp: self.tail.last_transfer_timestamp(),
+            timestamp: self.journal_tail.last_transfer_timestamp(),
             ..Transfer::default()
         };
         if self.accounts.get(pending.debit).flags.contains(AccountFlags::RESTRICTED) {
             let record = Transfer { timestamp: now, ..record };
             let [debit, credit] = slots;
-            let spending = SpendingKind::Own;
-            self.record_spending(&TransferPlan { record, debit, credit, chain: now, effect, spending });
+            let spending_kind = SpendingKind::CountedPayment;
+            self.record_spending(&TransferPlan {
+                record,
+                debit,
+                credit,
+                chain_start_timestamp: now,
+                effect,
+                spending_kind,
+            });
         }
-        self.tail.push(&record, slots);
+        self.journal_tail.push(&record, slots);
         self.move_pending_to_resolved(reserved.id);
     }
 
@@ -122,10 +129,12 @@ impl Book {
 
     /// Burns an id with a numeric reason; zero means no reason.
     fn mark_id_rejected_with_reason(&mut self, id: TransferId, reason: u32) {
-        self.tail.reserve_record_space();
-        let record =
-            Transfer { user_data_32: reason, ..rejected_id_record(id, self.tail.last_transfer_timestamp()) };
-        self.tail.push(&record, [NO_SLOT, NO_SLOT]);
+        self.journal_tail.reserve_record_space();
+        let record = Transfer {
+            user_data_32: reason,
+            ..rejected_id_record(id, self.journal_tail.last_transfer_timestamp())
+        };
+        self.journal_tail.push(&record, [NO_SLOT, NO_SLOT]);
     }
 
     fn move_pending_to_resolved(&mut self, id: TransferId) {
@@ -135,10 +144,10 @@ impl Book {
 
     /// Removes a reservation from the open ones and discards how it was counted as spending.
     fn remove_open_pending(&mut self, id: TransferId) -> Pending {
-        if !self.purposes.spending_timestamps.is_empty() {
-            self.purposes.spending_timestamps.remove(&id);
+        if !self.account_restrictions.spending_timestamps.is_empty() {
+            self.account_restrictions.spending_timestamps.remove(&id);
         }
-        self.deposits.details.end_payment_return(id);
+        self.deposits.sparse_details.end_payment_return(id);
         self.pendings.close(id)
     }
 
@@ -172,18 +181,18 @@ impl Book {
                 self.record_closing_balance(slot);
             }
         }
-        let chunk_marker = self.tail.reserve_record_space();
+        let chunk_marker = self.journal_tail.reserve_record_space();
         let account = self.accounts.table.get_mut(slot_to_index(debit));
         if account.reserved != chunk_marker {
             let opening = self.pendings.to_journal_balances(debit, account.balances());
-            self.tail.record_first_account_entry(debit, opening, account.reserved);
+            self.journal_tail.record_first_account_entry(debit, opening, account.reserved);
             account.reserved = chunk_marker;
         }
         effect.apply_to_debit_account(account, amount);
         let account = self.accounts.table.get_mut(slot_to_index(credit));
         if account.reserved != chunk_marker {
             let opening = self.pendings.to_journal_balances(credit, account.balances());
-            self.tail.record_first_account_entry(credit, opening, account.reserved);
+            self.journal_tail.record_first_account_entry(credit, opening, account.reserved);
             account.reserved = chunk_marker;
         }
         effect.apply_to_credit_account(account, amount);

@@ -13,13 +13,15 @@ impl Book {
         if !self.behaviour().counts_spending_by_origin() {
             return self.record_spending_before_v5(plan);
         }
-        if let (BalanceEffect::Reserve(_), SpendingKind::Exempt(counted_at)) = (plan.effect, plan.spending) {
-            self.purposes.spending_timestamps.insert(plan.record.id, counted_at);
+        if let (BalanceEffect::Reserve(_), SpendingKind::Exempt(counted_at)) =
+            (plan.effect, plan.spending_kind)
+        {
+            self.account_restrictions.spending_timestamps.insert(plan.record.id, counted_at);
         }
-        if let (BalanceEffect::Reserve(_), SpendingKind::Reversal(_)) = (plan.effect, plan.spending) {
-            self.purposes.spending_timestamps.insert(plan.record.id, Timestamp::ZERO);
+        if let (BalanceEffect::Reserve(_), SpendingKind::Reversal(_)) = (plan.effect, plan.spending_kind) {
+            self.account_restrictions.spending_timestamps.insert(plan.record.id, Timestamp::ZERO);
         }
-        self.purposes.remainders.remove(&plan.record.id);
+        self.account_restrictions.cross_shard_remainders.remove(&plan.record.id);
         let reserved = self.pendings.get(plan.resolved_pending_id());
         let Some(change) = self.spending_change(plan, reserved) else { return };
         self.count_spending(&change);
@@ -28,7 +30,7 @@ impl Book {
     /// Records spending as before behaviour version 5: every payment from an account under a rule or customer
     /// record counts, regardless of its currency and originator.
     fn record_spending_before_v5(&mut self, plan: &TransferPlan) {
-        let days = &self.loans.days;
+        let days = &self.loans.business_days;
         let day_of =
             |timestamp: Timestamp| Day::from_number(days.day_of(timestamp).get()).unwrap_or(Day::MAX);
         let today = day_of(plan.record.timestamp);
@@ -37,17 +39,22 @@ impl Book {
         let amount = plan.record.amount.get();
         let (increase, decrease, is_released) = match plan.effect {
             BalanceEffect::Post | BalanceEffect::Reserve(_) => (amount, 0, false),
-            BalanceEffect::Settle { reserved } => (0, reserved.get().saturating_sub(amount), false),
+            BalanceEffect::PostReservation { reserved } => (0, reserved.get().saturating_sub(amount), false),
             BalanceEffect::Release { reserved, .. } => (0, reserved.get(), true),
         };
         let [payer, payee] = [plan.debit, plan.credit].map(|slot| self.accounts.get(slot).id);
         if customer_id_of(payer) != customer_id_of(payee) {
-            self.purposes.customers.record_spending(payer, today, (increase, decrease), reserved_on);
+            self.account_restrictions.customers.record_spending(
+                payer,
+                today,
+                (increase, decrease),
+                reserved_on,
+            );
         }
-        if self.purposes.get(plan.debit).is_none() {
+        if self.account_restrictions.get(plan.debit).is_none() {
             return;
         }
-        self.purposes.update_restrictions(plan.debit, |restrictions| {
+        self.account_restrictions.update_restrictions(plan.debit, |restrictions| {
             if restrictions.rule.is_none() {
                 return;
             }

@@ -50,7 +50,7 @@ pub struct AccountRestrictions {
     /// start the remainder could not be transferred in full.
     pub day: Option<Day>,
     /// The timestamp of the last transfer before the rule was set. Reservations up to then do not count.
-    pub(crate) since: Timestamp,
+    pub(crate) spending_counted_after: Timestamp,
 }
 
 /// The balance that remained when a spending rule ended and is owed to an account on another shard. The cluster
@@ -78,7 +78,7 @@ impl AccountRestrictions {
             self.spent_today = self.amount_spent_on(change.today).saturating_add(amount);
             (self.day, self.payments) = (Some(change.today), self.payments.saturating_add(1));
         }
-        if change.counted_at <= self.since {
+        if change.counted_at <= self.spending_counted_after {
             return;
         }
         self.spent = self.spent.saturating_sub(change.returned);
@@ -105,15 +105,15 @@ impl AccountRestrictions {
 pub struct Purposes {
     by_account: BTreeMap<AccountSlot, AccountRestrictions>,
     /// The day after each rule's last day, for rules with a remainder to transfer.
-    remainder_dates: BTreeSet<(Day, AccountSlot)>,
+    remainder_payout_dates: BTreeSet<(Day, AccountSlot)>,
     /// The customer records, which govern all of a customer's accounts.
     pub(crate) customers: Customers,
     /// Value dates up to this day are not accepted.
-    pub(crate) closed_through: Option<Day>,
+    pub(crate) periods_closed_through: Option<Day>,
     /// Open reservations that count as spent at a timestamp other than their own; zero means never.
     pub(crate) spending_timestamps: BTreeMap<TransferId, Timestamp>,
     /// Remainders that are to be paid to other shards.
-    pub(crate) remainders: BTreeMap<TransferId, SpendingRuleRemainderPayment>,
+    pub(crate) cross_shard_remainders: BTreeMap<TransferId, SpendingRuleRemainderPayment>,
 }
 
 impl Purposes {
@@ -129,7 +129,7 @@ impl Purposes {
 
     /// Returns the last day of the last closed period. Value dates up to that day are not accepted.
     pub fn closed_through(&self) -> Option<Day> {
-        self.closed_through
+        self.periods_closed_through
     }
 
     /// Updates an account's restrictions and returns whether any remain.
@@ -140,11 +140,11 @@ impl Purposes {
     ) -> bool {
         let restrictions = self.by_account.entry(slot).or_default();
         if let Some(end) = remainder_payment_date(restrictions) {
-            self.remainder_dates.remove(&(end, slot));
+            self.remainder_payout_dates.remove(&(end, slot));
         }
         change(restrictions);
         if let Some(end) = remainder_payment_date(restrictions) {
-            self.remainder_dates.insert((end, slot));
+            self.remainder_payout_dates.insert((end, slot));
         }
         let has_restrictions = !restrictions.is_empty();
         if !has_restrictions {
@@ -155,23 +155,23 @@ impl Purposes {
 
     /// Returns the first day at whose start an account's remainder is to be transferred.
     pub(crate) fn earliest_rule_remainder_date(&self) -> Option<Day> {
-        self.remainder_dates.first().map(|(day, _)| *day)
+        self.remainder_payout_dates.first().map(|(day, _)| *day)
     }
 
     /// Returns the first account whose remainder is to be transferred by a day.
     pub(crate) fn next_account_with_rule_remainder(&self, by: Day) -> Option<AccountSlot> {
-        self.remainder_dates.first().filter(|(day, _)| *day <= by).map(|(_, slot)| *slot)
+        self.remainder_payout_dates.first().filter(|(day, _)| *day <= by).map(|(_, slot)| *slot)
     }
 
     /// Serialises the state. The result is empty for a book without rules and holds.
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
         let mut writer = FieldWriter::default();
         let has_none =
-            self.by_account.is_empty() && self.customers.is_empty() && self.closed_through.is_none();
-        if has_none && self.spending_timestamps.is_empty() && self.remainders.is_empty() {
+            self.by_account.is_empty() && self.customers.is_empty() && self.periods_closed_through.is_none();
+        if has_none && self.spending_timestamps.is_empty() && self.cross_shard_remainders.is_empty() {
             return writer.bytes;
         }
-        writer.optional(self.closed_through, FieldWriter::day);
+        writer.optional(self.periods_closed_through, FieldWriter::day);
         self.customers.write(&mut writer);
         writer.u32(u32::try_from(self.by_account.len()).unwrap_or(u32::MAX));
         for (slot, restrictions) in &self.by_account {
@@ -201,23 +201,27 @@ impl Purposes {
     /// Writes the state that later releases added. Writes nothing if there is none, which matches the first
     /// releases' format.
     fn write_format_extension(&self, writer: &mut FieldWriter) {
-        let has_rules_since =
-            self.by_account.values().any(|restrictions| restrictions.since != Timestamp::ZERO);
+        let has_rules_since = self
+            .by_account
+            .values()
+            .any(|restrictions| restrictions.spending_counted_after != Timestamp::ZERO);
         if self.spending_timestamps.is_empty()
-            && self.remainders.is_empty()
+            && self.cross_shard_remainders.is_empty()
             && !has_rules_since
             && !self.customers.has_extensions()
         {
             return;
         }
         writer.flag(true);
-        self.by_account.values().for_each(|restrictions| writer.u64(restrictions.since.get()));
+        self.by_account
+            .values()
+            .for_each(|restrictions| writer.u64(restrictions.spending_counted_after.get()));
         self.customers.write_extensions(writer);
         writer.map(&self.spending_timestamps, |writer, (id, counted_at)| {
             writer.u128(id.get());
             writer.u64(counted_at.get());
         });
-        writer.map(&self.remainders, |writer, (id, remainder)| {
+        writer.map(&self.cross_shard_remainders, |writer, (id, remainder)| {
             writer.u128(id.get());
             writer.u32(remainder.from.get());
             writer.u128(remainder.to.get());
@@ -230,12 +234,12 @@ impl Purposes {
             return Some(());
         }
         for restrictions in self.by_account.values_mut() {
-            restrictions.since = Timestamp::new(reader.u64()?);
+            restrictions.spending_counted_after = Timestamp::new(reader.u64()?);
         }
         self.customers.read_extensions(reader)?;
         self.spending_timestamps =
             reader.map(|reader| Some((TransferId::new(reader.u128()?), Timestamp::new(reader.u64()?))))?;
-        self.remainders = reader.map(|reader| {
+        self.cross_shard_remainders = reader.map(|reader| {
             let id = TransferId::new(reader.u128()?);
             let (from, to) = (AccountSlot::new(reader.u32()?), reader.account()?);
             Some((id, SpendingRuleRemainderPayment { from, to, amount: reader.amount()? }))
@@ -254,7 +258,7 @@ impl Purposes {
             if reader.is_at_end() {
                 return Some(purposes);
             }
-            purposes.closed_through = reader.optional(FieldReader::day)?;
+            purposes.periods_closed_through = reader.optional(FieldReader::day)?;
             purposes.customers = Customers::read(reader)?;
             for _ in 0..reader.u32()? {
                 let slot = AccountSlot::new(reader.u32()?);
@@ -264,7 +268,7 @@ impl Purposes {
             purposes.read_format_extension(reader)?;
             reader.has_only_zeros().then_some(purposes)
         };
-        read(&mut reader).ok_or(RestoreError::SpendingRules)
+        read(&mut reader).ok_or(RestoreError::CorruptSpendingRules)
     }
 
     /// Passes the serialised state to the callback. Equal books produce equal bytes.
@@ -303,7 +307,7 @@ fn read_restrictions(reader: &mut FieldReader<'_>) -> Option<AccountRestrictions
         payments: reader.u32()?,
         spent_today: reader.u128()?,
         day: reader.optional(FieldReader::day)?,
-        since: Timestamp::ZERO,
+        spending_counted_after: Timestamp::ZERO,
     })
 }
 

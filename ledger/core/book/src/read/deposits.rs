@@ -25,16 +25,16 @@ impl Book {
         let slot = self.accounts.slot_of(account_id)?;
         let index = self.deposits.index_of_account(slot)?;
         let record = self.deposits.record(index);
-        let agreed_product = self.deposits.product_version_at(record.version);
+        let agreed_product = self.deposits.product_version_at(record.product_version_index);
         // Savings follow their product's newest version, so accrued interest is calculated as it will be
         // posted.
         let newest = self
             .deposits
             .current_product_version(agreed_product.id)
             .filter(|_| agreed_product.terms.term.is_none() && record.is_open());
-        let (version, product) = newest.unwrap_or((record.version, agreed_product));
+        let (version, product) = newest.unwrap_or((record.product_version_index, agreed_product));
         let (opened_on, from, today) =
-            (day_from_number(record.opened_on), day_from_number(record.from), self.loans.today());
+            (day_from_number(record.opened_on), day_from_number(record.period_start), self.loans.today());
         let balances = self.earning_balance_history(index);
         let earning = balances.last().map_or(0, |(_, balance)| *balance);
         let is_open = record.is_open();
@@ -54,8 +54,8 @@ impl Book {
             closed_on: (!is_open).then_some(from),
             renews: record.renews_at_maturity(),
             earning: if is_open { earning } else { 0 },
-            interest: record.interest,
-            tax: record.tax,
+            interest: record.interest_posted,
+            tax: record.tax_withheld,
             accrued,
             dormant_since: self.deposits.dormant_since(index),
             sweep: self.deposits.sweeps.get(index).copied(),
@@ -75,7 +75,7 @@ impl Book {
         let lines =
             lines.iter().filter(|line| matches!(line.what, PostingKind::Interest | PostingKind::TakenBack));
         let earned = lines.fold(0_i128, |sum, line| sum.saturating_add(line.signed()));
-        earned.saturating_sub(self.deposits.record(index).interest)
+        earned.saturating_sub(self.deposits.record(index).interest_posted)
     }
 
     /// Returns the interest that savings earned between two days, including completed periods that are not
@@ -138,7 +138,8 @@ impl Book {
     pub(crate) fn balances_earning_agreed_interest(&self, index: u32, before: Day) -> Vec<(Day, i128)> {
         let mut balances = self.earning_balance_history(index);
         balances.truncate(balances.partition_point(|(on, _)| *on < before));
-        let terms = &self.deposits.product_version_at(self.deposits.record(index).version).terms;
+        let terms =
+            &self.deposits.product_version_at(self.deposits.record(index).product_version_index).terms;
         if terms.term.is_some() && terms.early.is_some() {
             let (mut after, mut withdrawn) = (balances.last().map_or(0, |(_, balance)| *balance), 0_i128);
             for (_, balance) in balances.iter_mut().rev() {

@@ -136,7 +136,7 @@ impl Book {
 
     /// Returns every model with its decisions and loans, in order of first use.
     pub fn model_performance(&self) -> Vec<ModelPerformance> {
-        self.decisions.performance_by_model(&self.loans, &self.accounts)
+        self.credit_decisions.performance_by_model(&self.loans, &self.accounts)
     }
 
     /// Returns an account's spending rule and holds, and its customer's record.
@@ -146,7 +146,7 @@ impl Book {
     ) -> Option<(AccountRestrictions, Option<Customer>)> {
         let slot = self.accounts.slot_of(account_id)?;
         let (restrictions, customer) =
-            (self.purposes.get(slot), self.purposes.customers.owner_of(account_id));
+            (self.account_restrictions.get(slot), self.account_restrictions.customers.owner_of(account_id));
         (restrictions.is_some() || customer.is_some())
             .then(|| (restrictions.cloned().unwrap_or_default(), customer.cloned()))
     }
@@ -225,10 +225,10 @@ impl Book {
     ) -> Vec<Transfer> {
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
         if reversed {
-            let newest_first = self.tail.chunks().rev().flat_map(|chunk| chunk.records.iter().rev());
+            let newest_first = self.journal_tail.chunks().rev().flat_map(|chunk| chunk.records.iter().rev());
             newest_first.filter(|record| predicate(record)).take(limit).copied().collect()
         } else {
-            let oldest_first = self.tail.chunks().flat_map(|chunk| chunk.records.iter());
+            let oldest_first = self.journal_tail.chunks().flat_map(|chunk| chunk.records.iter());
             oldest_first.filter(|record| predicate(record)).take(limit).copied().collect()
         }
     }
@@ -267,14 +267,14 @@ impl Book {
             // Walk back from the current balances, so that a page costs only the records after its last
             // entry.
             let mut closing = self.recorded_balances(slot);
-            for chunk in self.tail.chunks().rev() {
+            for chunk in self.journal_tail.chunks().rev() {
                 match (AccountEntryScan { chunk, slot }).for_each_entry_rev(closing, &mut collect) {
                     ControlFlow::Continue(opening) => closing = opening,
                     ControlFlow::Break(()) => break,
                 }
             }
         } else {
-            for chunk in self.tail.chunks() {
+            for chunk in self.journal_tail.chunks() {
                 if (AccountEntryScan { chunk, slot }).for_each_entry(&mut collect).is_break() {
                     break;
                 }
@@ -285,7 +285,7 @@ impl Book {
 
     /// Returns the number of the tail's first record, or of the next record if the tail is empty.
     pub fn tail_start(&self) -> RecordNumber {
-        self.tail.chunks().next().map_or(self.tail.next_number(), Chunk::first)
+        self.journal_tail.chunks().next().map_or(self.journal_tail.next_number(), Chunk::first)
     }
 
     /// Returns an account's balances before a record, or `None` if the record is older than the tail.
@@ -293,7 +293,7 @@ impl Book {
         if number < self.tail_start() {
             return None;
         }
-        for chunk in self.tail.chunks() {
+        for chunk in self.journal_tail.chunks() {
             let records = u64::try_from(chunk.records.len()).unwrap_or(u64::MAX);
             let end = chunk.first().get().saturating_add(records);
             if end <= number.get() {
@@ -322,7 +322,7 @@ impl Book {
     /// Calls the callback with the balances before record `number` of each account that has an entry in the
     /// tail from that record on. An account may be reported several times; the first report is the valid one.
     pub fn visit_balances_before(&self, number: RecordNumber, mut visit: impl FnMut(AccountSlot, Balances)) {
-        for chunk in self.tail.chunks() {
+        for chunk in self.journal_tail.chunks() {
             let preceding =
                 usize::try_from(number.get().saturating_sub(chunk.first().get())).unwrap_or(usize::MAX);
             if preceding >= chunk.records.len() {
@@ -351,7 +351,7 @@ impl Book {
 
     /// Returns the tail's record with this number.
     pub fn tail_record(&self, number: RecordNumber) -> Option<&Transfer> {
-        let chunk = self.tail.chunks().rev().find(|chunk| chunk.first() <= number)?;
+        let chunk = self.journal_tail.chunks().rev().find(|chunk| chunk.first() <= number)?;
         let position = number.get().saturating_sub(chunk.first().get());
         chunk.records.get(usize::try_from(position).ok()?)
     }
@@ -361,7 +361,7 @@ impl Book {
     pub fn tail_number_at_timestamp(&self, timestamp: Timestamp) -> Option<RecordNumber> {
         let is_below = |record: &Transfer| record.timestamp < timestamp;
         let mut found = None;
-        for chunk in self.tail.chunks() {
+        for chunk in self.journal_tail.chunks() {
             let position = chunk.records.partition_point(is_below);
             if position > 0 {
                 let position = u64::try_from(position).unwrap_or(u64::MAX);
@@ -374,7 +374,7 @@ impl Book {
     /// Returns one plus the number of the newest sealed chunk with an entry of the account, or zero if there
     /// is none.
     pub fn newest_sealed_chunk_of(&self, slot: AccountSlot) -> u32 {
-        for chunk in self.tail.chunks() {
+        for chunk in self.journal_tail.chunks() {
             if let Some(touch) = chunk.touches.iter().find(|touch| touch.slot == slot) {
                 return touch.previous;
             }

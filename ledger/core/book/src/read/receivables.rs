@@ -30,8 +30,8 @@ impl Book {
         let holdings = self.receivables.parts_of(index).map(|part| Holding {
             account_id: part.holder,
             amount: Amount::new(part.amount),
-            recourse_to: self.receivables.guarantors_of(part.guarantor).collect(),
-            is_under_way: part.reserved_for != 0,
+            recourse_to: self.receivables.guarantors_of(part.guarantor_link).collect(),
+            is_under_way: part.reserving_assignment_link != 0,
         });
         Some(ReceivableView {
             id: claim.id,
@@ -60,7 +60,7 @@ impl Book {
 
     /// Returns the transfers that pay the remainders of ended rules to accounts on other shards.
     pub fn spending_rule_remainder_payments(&self, limit: usize) -> Vec<Transfer> {
-        let served = self.purposes.remainders.iter().filter_map(|(id, remainder)| {
+        let served = self.account_restrictions.cross_shard_remainders.iter().filter_map(|(id, remainder)| {
             let account = self.accounts.get(remainder.from);
             self.accounts.serves(account.id).then_some((id, account, remainder))
         });
@@ -81,7 +81,7 @@ impl Book {
     /// Returns the transfers for in-flight cross-shard payments, oldest first.
     pub fn receivable_payments(&self, limit: usize) -> Vec<Transfer> {
         let to_transfer = |assignment: Assignment| {
-            let claim = self.receivables.claim_at(assignment.claim);
+            let claim = self.receivables.claim_at(assignment.claim_index);
             self.accounts.slot_of(claim.debtor)?;
             let payment = self.build_sale_payment(&assignment);
             let code = match assignment.kind() {
@@ -90,7 +90,7 @@ impl Book {
                 Some(Hand::Confirmed | Hand::Passed | Hand::Sold) | None => return Some(payment),
             };
             let (user_data_64, user_data_32) = if assignment.has_state_flag(FLAG_VALUE_DATED) {
-                (VALUE_DATE_USER_DATA_MARKER, assignment.on.cast_unsigned())
+                (VALUE_DATE_USER_DATA_MARKER, assignment.assigned_on.cast_unsigned())
             } else {
                 (0, 0)
             };

@@ -9,9 +9,9 @@ use std::collections::BTreeMap;
 #[derive(Default)]
 pub(super) struct ClaimPartBackLinks {
     /// The predecessor of each part, by part index.
-    previous: Vec<u32>,
+    previous_by_part: Vec<u32>,
     /// The last part of each claim that has one, by claim index.
-    last: BTreeMap<u32, u32>,
+    last_part_by_claim: BTreeMap<u32, u32>,
 }
 
 fn link_at(links: &[u32], index: u32) -> u32 {
@@ -29,24 +29,24 @@ fn set_link(links: &mut Vec<u32>, index: u32, link: u32) {
 impl ClaimPartBackLinks {
     /// Returns the link to a claim's last part.
     pub(super) fn last_part_link(&self, claim: u32) -> u32 {
-        self.last.get(&claim).copied().unwrap_or(0)
+        self.last_part_by_claim.get(&claim).copied().unwrap_or(0)
     }
 
     /// Appends a part to a claim's list.
     pub(super) fn push(&mut self, claim: u32, part_index: u32) {
-        let previous = self.last.insert(claim, part_index.saturating_add(1));
-        set_link(&mut self.previous, part_index, previous.unwrap_or(0));
+        let previous = self.last_part_by_claim.insert(claim, part_index.saturating_add(1));
+        set_link(&mut self.previous_by_part, part_index, previous.unwrap_or(0));
     }
 
     /// Removes a part, whose successor is `next`, from its claim's list. Returns the link to its predecessor.
     pub(super) fn remove(&mut self, claim: u32, part_index: u32, next: u32) -> u32 {
-        let previous = link_at(&self.previous, part_index);
+        let previous = link_at(&self.previous_by_part, part_index);
         if let Some(next) = next.checked_sub(1) {
-            set_link(&mut self.previous, next, previous);
+            set_link(&mut self.previous_by_part, next, previous);
         } else if previous == 0 {
-            self.last.remove(&claim);
+            self.last_part_by_claim.remove(&claim);
         } else {
-            self.last.insert(claim, previous);
+            self.last_part_by_claim.insert(claim, previous);
         }
         previous
     }

@@ -32,22 +32,22 @@ pub(crate) type DiscountsByAccrualPeriod = BTreeMap<AccrualPeriod, i128>;
 /// The discount income of one of the bank's accounts.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(crate) struct EarnedDiscounts {
-    pub(crate) lines: DiscountsByAccrualPeriod,
-    /// The income from the accrual entries in `lines` that is already posted to the general ledger.
-    pub(crate) posted: i128,
+    pub(crate) by_accrual_period: DiscountsByAccrualPeriod,
+    /// The income from the accrual entries in `by_accrual_period` that is already posted to the general ledger.
+    pub(crate) posted_income: i128,
     /// Other income that is earned but not posted yet.
-    pub(crate) due: i128,
+    pub(crate) unposted_income: i128,
 }
 
 impl EarnedDiscounts {
     /// Returns the discount earned by the start of a day, rounded half to even to the minor unit.
     pub(crate) fn discount_earned_by(&self, day: i32) -> i128 {
-        earned_by(&self.lines, day)
+        earned_by(&self.by_accrual_period, day)
     }
 
     /// Returns the amount to post at the start of a day.
     pub(crate) fn amount_to_post(&self, day: i32) -> i128 {
-        self.discount_earned_by(day).saturating_sub(self.posted).saturating_add(self.due)
+        self.discount_earned_by(day).saturating_sub(self.posted_income).saturating_add(self.unposted_income)
     }
 
     /// Replaces the accrual entries `before` with the entries `after`.
@@ -58,16 +58,16 @@ impl EarnedDiscounts {
     ) {
         let before = before.iter().map(|(days, discount)| (*days, discount.saturating_neg()));
         for (days, discount) in before.chain(after.iter().map(|(days, discount)| (*days, *discount))) {
-            let line = self.lines.entry(days).or_default();
+            let line = self.by_accrual_period.entry(days).or_default();
             *line = line.saturating_add(discount);
             if *line == 0 {
-                self.lines.remove(&days);
+                self.by_accrual_period.remove(&days);
             }
         }
     }
 
     fn is_empty(&self) -> bool {
-        self.lines.is_empty() && self.posted == 0 && self.due == 0
+        self.by_accrual_period.is_empty() && self.posted_income == 0 && self.unposted_income == 0
     }
 }
 
@@ -92,10 +92,10 @@ impl FieldWriter {
         self.u32(u32::try_from(discounts.len()).unwrap_or(u32::MAX));
         for (holder, earned) in discounts {
             self.u128(holder.get());
-            self.u128(earned.posted.cast_unsigned());
-            self.u128(earned.due.cast_unsigned());
-            self.u32(u32::try_from(earned.lines.len()).unwrap_or(u32::MAX));
-            for ((from, to), discount) in &earned.lines {
+            self.u128(earned.posted_income.cast_unsigned());
+            self.u128(earned.unposted_income.cast_unsigned());
+            self.u32(u32::try_from(earned.by_accrual_period.len()).unwrap_or(u32::MAX));
+            for ((from, to), discount) in &earned.by_accrual_period {
                 self.i32(*from);
                 self.i32(*to);
                 self.u128(discount.cast_unsigned());
@@ -109,12 +109,12 @@ impl FieldReader<'_> {
         let mut discounts = BTreeMap::new();
         for _ in 0..self.u32()? {
             let holder = AccountId::new(self.u128()?);
-            let (posted, due) = (self.u128()?.cast_signed(), self.u128()?.cast_signed());
-            let mut lines = DiscountsByAccrualPeriod::new();
+            let (posted_income, unposted_income) = (self.u128()?.cast_signed(), self.u128()?.cast_signed());
+            let mut by_accrual_period = DiscountsByAccrualPeriod::new();
             for _ in 0..self.u32()? {
-                lines.insert((self.i32()?, self.i32()?), self.u128()?.cast_signed());
+                by_accrual_period.insert((self.i32()?, self.i32()?), self.u128()?.cast_signed());
             }
-            discounts.insert(holder, EarnedDiscounts { lines, posted, due });
+            discounts.insert(holder, EarnedDiscounts { by_accrual_period, posted_income, unposted_income });
         }
         Some(discounts)
     }

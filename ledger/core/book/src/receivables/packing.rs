@@ -11,7 +11,7 @@ impl Receivables {
         }
         self.claims.pack_cold_records(&|index, _| is_cold[index]);
         self.assignments.pack_cold_records(&|_, assignment| {
-            usize::try_from(assignment.claim).is_ok_and(|claim| is_cold[claim])
+            usize::try_from(assignment.claim_index).is_ok_and(|claim| is_cold[claim])
         });
     }
 

@@ -27,30 +27,30 @@ use zerocopy::IntoBytes;
 #[derive(Default)]
 pub struct Receivables {
     pub(super) claims: ClaimTable,
-    parts: ClaimPartTable,
+    claim_parts: ClaimPartTable,
     pub(super) assignments: AssignmentTable,
     guarantors: LiableAssignorTable,
     /// The index, plus one, of the head of the free list of parts, which is linked through `next`.
-    free: u32,
+    free_part_list_head: u32,
     pub(super) by_id: BTreeMap<u128, u32>,
     pub(super) assignments_by_id: BTreeMap<u128, u32>,
     /// The claims that each account owes or has held a part of.
     pub(super) by_account: BTreeSet<(AccountId, u32)>,
     /// The schedule of payments, as pairs of `next_processing_day` and claim index.
     day_end_schedule: BTreeSet<(i32, u32)>,
-    in_flight: BTreeSet<u32>,
+    assignments_in_flight: BTreeSet<u32>,
     guarantor_indices: BTreeMap<(AccountId, u32), u32>,
     /// The indices of each holder's parts of a claim, oldest first.
-    by_holder: BTreeMap<(u32, AccountId), Vec<u32>>,
+    parts_by_holder: BTreeMap<(u32, AccountId), Vec<u32>>,
     back_links: ClaimPartBackLinks,
     /// The discount income that the bank's accounts earn on the parts that they bought.
-    pub(crate) discounts: BTreeMap<AccountId, EarnedDiscounts>,
+    pub(crate) discount_income: BTreeMap<AccountId, EarnedDiscounts>,
 }
 
 /// The four tables and the head of the free list, as stored in a checkpoint.
 #[derive(Default)]
 pub(crate) struct ReceivableTables {
-    pub(crate) bytes: Vec<u8>,
+    pub(crate) encoded_free_list_head: Vec<u8>,
     pub(crate) claims: ClaimTable,
     pub(crate) parts: ClaimPartTable,
     pub(crate) assignments: AssignmentTable,
@@ -69,7 +69,7 @@ pub(crate) struct ClaimPartFilter {
     pub(crate) holder: AccountId,
     /// Selects only the parts with this guarantor, or all parts if `None`.
     pub(crate) guarantor: Option<u32>,
-    pub(crate) reserved_for: u32,
+    pub(crate) reserving_assignment_link: u32,
 }
 
 pub(super) fn to_usize(number: u32) -> usize {
@@ -94,7 +94,7 @@ impl Receivables {
         self.by_id
             .get(&id)
             .copied()
-            .or_else(|| slots_to_u32(self.claims.ids[INDEX_BY_ID].find_slots(id)).max())
+            .or_else(|| slots_to_u32(self.claims.stored_id_indexes[INDEX_BY_ID].find_slots(id)).max())
     }
 
     /// Returns the debtor of a claim, even if another shard serves the debtor's account.
@@ -113,8 +113,8 @@ impl Receivables {
 
     pub(crate) fn find_assignment(&self, id: u128) -> Option<(u32, Assignment)> {
         let recent = self.assignments_by_id.get(&id).copied();
-        let index =
-            recent.or_else(|| slots_to_u32(self.assignments.ids[INDEX_BY_ID].find_slots(id)).max())?;
+        let index = recent
+            .or_else(|| slots_to_u32(self.assignments.stored_id_indexes[INDEX_BY_ID].find_slots(id)).max())?;
         Some((index, *self.assignment_at(index)))
     }
 
@@ -125,13 +125,15 @@ impl Receivables {
     /// Returns the guarantors of a part, in order of recourse.
     pub(crate) fn guarantors_of(&self, guarantor: u32) -> impl Iterator<Item = AccountId> + '_ {
         let of = |number: u32| number.checked_sub(1).map(|position| self.guarantors.get(to_usize(position)));
-        core::iter::successors(of(guarantor), move |guarantor| of(guarantor.previous))
+        core::iter::successors(of(guarantor), move |guarantor| of(guarantor.previous_assignor_link))
             .map(|guarantor| guarantor.account)
     }
 
     /// Returns the link to the guarantor that precedes the given one.
     pub(crate) fn previous_guarantor(&self, guarantor: u32) -> u32 {
-        guarantor.checked_sub(1).map_or(0, |position| self.guarantors.get(to_usize(position)).previous)
+        guarantor
+            .checked_sub(1)
+            .map_or(0, |position| self.guarantors.get(to_usize(position)).previous_assignor_link)
     }
 
     /// Returns the guarantors of a part that passes to `holder`, who cannot have recourse against themselves.
@@ -148,24 +150,27 @@ impl Receivables {
         if let Some(existing) = self.guarantor_indices.get(&(account, before)) {
             return *existing;
         }
-        let number =
-            to_u32(self.guarantors.push(LiableAssignor { account, previous: before, reserved: [0; 3] }))
-                .saturating_add(1);
+        let number = to_u32(self.guarantors.push(LiableAssignor {
+            account,
+            previous_assignor_link: before,
+            padding: [0; 3],
+        }))
+        .saturating_add(1);
         self.guarantor_indices.insert((account, before), number);
         number
     }
 
     /// Returns the parts of a claim, oldest first.
     pub(crate) fn parts_of(&self, index: u32) -> impl Iterator<Item = &ClaimPart> + '_ {
-        let of = |number: u32| number.checked_sub(1).map(|position| self.parts.get(to_usize(position)));
-        core::iter::successors(of(self.claim_at(index).first_part), move |part| of(part.next))
+        let of = |number: u32| number.checked_sub(1).map(|position| self.claim_parts.get(to_usize(position)));
+        core::iter::successors(of(self.claim_at(index).first_part_link), move |part| of(part.next_part_link))
     }
 
     /// Returns the assignments of a claim, oldest first.
     pub(crate) fn assignments_of(&self, index: u32) -> impl Iterator<Item = Assignment> + '_ {
         let of = |number: u32| number.checked_sub(1).map(|position| *self.assignment_at(position));
-        core::iter::successors(of(self.claim_at(index).first_assignment), move |assignment| {
-            of(assignment.next)
+        core::iter::successors(of(self.claim_at(index).first_assignment_link), move |assignment| {
+            of(assignment.next_assignment_link)
         })
     }
 
@@ -173,7 +178,9 @@ impl Receivables {
     pub(crate) fn claims_of(&self, account: AccountId) -> impl Iterator<Item = u32> + use<> {
         let recent = self.by_account.range((account, 0)..=(account, u32::MAX)).map(|(_, index)| *index);
         let all: BTreeSet<u32> =
-            slots_to_u32(self.claims.ids[INDEX_BY_ACCOUNT].find_slots(account.get())).chain(recent).collect();
+            slots_to_u32(self.claims.stored_id_indexes[INDEX_BY_ACCOUNT].find_slots(account.get()))
+                .chain(recent)
+                .collect();
         all.into_iter()
     }
 
@@ -185,7 +192,7 @@ impl Receivables {
 
     fn index_claim(&mut self, index: u32) {
         let Claim { id, debtor, next_processing_day, .. } = *self.claim_at(index);
-        if to_usize(index) >= self.claims.indexed {
+        if to_usize(index) >= self.claims.indexed_slot_count {
             self.by_id.insert(id, index);
             self.by_account.insert((debtor, index));
         }
@@ -198,12 +205,12 @@ impl Receivables {
     pub(crate) fn record_assignment(&mut self, assignment: Assignment) -> u32 {
         let index = to_u32(self.assignments.push(assignment));
         let link = index.saturating_add(1);
-        let claim = *self.claim_at(assignment.claim);
-        match claim.last_assignment.checked_sub(1) {
-            Some(last) => self.assignments.get_mut(to_usize(last)).next = link,
-            None => self.claims.get_mut(to_usize(assignment.claim)).first_assignment = link,
+        let claim = *self.claim_at(assignment.claim_index);
+        match claim.last_assignment_link.checked_sub(1) {
+            Some(last) => self.assignments.get_mut(to_usize(last)).next_assignment_link = link,
+            None => self.claims.get_mut(to_usize(assignment.claim_index)).first_assignment_link = link,
         }
-        self.claims.get_mut(to_usize(assignment.claim)).last_assignment = link;
+        self.claims.get_mut(to_usize(assignment.claim_index)).last_assignment_link = link;
         self.index_assignment(index);
         index
     }
@@ -211,72 +218,72 @@ impl Receivables {
     fn index_assignment(&mut self, index: u32) {
         let assignment = *self.assignment_at(index);
         if assignment.has_state_flag(FLAG_PAYMENT_IN_FLIGHT) {
-            self.in_flight.insert(index);
+            self.assignments_in_flight.insert(index);
         }
-        if to_usize(index) < self.assignments.indexed {
+        if to_usize(index) < self.assignments.indexed_slot_count {
             return;
         }
         // A claim's first assignment has the claim's id rather than an id of its own.
-        if self.claim_at(assignment.claim).first_assignment == index.saturating_add(1) {
-            self.by_account.insert((assignment.from, assignment.claim));
+        if self.claim_at(assignment.claim_index).first_assignment_link == index.saturating_add(1) {
+            self.by_account.insert((assignment.from, assignment.claim_index));
         } else {
             self.assignments_by_id.insert(assignment.id, index);
         }
         debug_assert!(
-            self.by_account.contains(&(assignment.from, assignment.claim))
-                || self.claims_of(assignment.from).any(|claim| claim == assignment.claim),
+            self.by_account.contains(&(assignment.from, assignment.claim_index))
+                || self.claims_of(assignment.from).any(|claim| claim == assignment.claim_index),
             "an assignor must have received a part earlier"
         );
-        self.by_account.insert((assignment.to, assignment.claim));
+        self.by_account.insert((assignment.to, assignment.claim_index));
     }
 
     /// Marks the payment for a part as delivered after it was considered rejected.
     pub(crate) fn clear_payment_rejected_flag(&mut self, index: u32) {
-        self.assignments.get_mut(to_usize(index)).state &= !FLAG_PAYMENT_REJECTED;
+        self.assignments.get_mut(to_usize(index)).flags &= !FLAG_PAYMENT_REJECTED;
     }
 
     /// Marks a part as bought by the bank, so that the discount is income.
     pub(crate) fn mark_bought_by_bank(&mut self, index: u32) {
-        self.assignments.get_mut(to_usize(index)).state |= FLAG_BOUGHT_BY_BANK;
+        self.assignments.get_mut(to_usize(index)).flags |= FLAG_BOUGHT_BY_BANK;
     }
 
     /// Marks an assignment as the reversal of a sale to the bank.
     pub(crate) fn mark_cancels_discount(&mut self, index: u32) {
-        self.assignments.get_mut(to_usize(index)).state |= FLAG_CANCELS_DISCOUNT;
+        self.assignments.get_mut(to_usize(index)).flags |= FLAG_CANCELS_DISCOUNT;
     }
 
     /// Records that a cross-shard payment was delivered or rejected.
     pub(crate) fn record_payment_outcome(&mut self, index: u32, is_paid: bool) {
-        self.in_flight.remove(&index);
+        self.assignments_in_flight.remove(&index);
         let assignment = self.assignments.get_mut(to_usize(index));
-        assignment.state &= !FLAG_PAYMENT_IN_FLIGHT;
+        assignment.flags &= !FLAG_PAYMENT_IN_FLIGHT;
         if !is_paid {
-            assignment.state |= FLAG_PAYMENT_REJECTED;
+            assignment.flags |= FLAG_PAYMENT_REJECTED;
         }
     }
 
     /// Returns the number of payments in flight.
     pub(crate) fn in_flight_count(&self) -> usize {
-        self.in_flight.len()
+        self.assignments_in_flight.len()
     }
 
     /// Returns the assignments whose payment is in flight, oldest first.
     pub(crate) fn in_flight_assignments(&self) -> impl Iterator<Item = Assignment> + '_ {
-        self.in_flight.iter().map(|index| *self.assignment_at(*index))
+        self.assignments_in_flight.iter().map(|index| *self.assignment_at(*index))
     }
 
     /// Returns the amount of a claim that an account holds, excluding reserved parts.
     pub(crate) fn amount_held_by(&self, index: u32, holder: AccountId) -> u128 {
         let holder_parts =
-            self.part_indices(index, holder).iter().map(|position| self.parts.get(to_usize(*position)));
+            self.part_indices(index, holder).iter().map(|position| self.claim_parts.get(to_usize(*position)));
         holder_parts
-            .filter(|part| part.reserved_for == 0)
+            .filter(|part| part.reserving_assignment_link == 0)
             .fold(0, |sum, part| sum.saturating_add(part.amount))
     }
 
     /// Returns the indices of an account's parts of a claim, oldest first.
     fn part_indices(&self, index: u32, holder: AccountId) -> &[u32] {
-        self.by_holder.get(&(index, holder)).map_or(&[], Vec::as_slice)
+        self.parts_by_holder.get(&(index, holder)).map_or(&[], Vec::as_slice)
     }
 
     /// Removes an amount from the matching parts, oldest first. Returns the amount taken for each guarantor.
@@ -288,19 +295,19 @@ impl Receivables {
     ) -> Vec<(u32, u128)> {
         let (mut remaining, mut taken) = (amount, Vec::new());
         for position in self.part_indices(index, filter.holder).to_vec() {
-            let part = *self.parts.get(to_usize(position));
-            let is_match = part.reserved_for == filter.reserved_for
-                && filter.guarantor.is_none_or(|guarantor| part.guarantor == guarantor);
+            let part = *self.claim_parts.get(to_usize(position));
+            let is_match = part.reserving_assignment_link == filter.reserving_assignment_link
+                && filter.guarantor.is_none_or(|guarantor| part.guarantor_link == guarantor);
             let portion = if is_match { part.amount.min(remaining) } else { 0 };
             if portion == 0 {
                 continue;
             }
             remaining = remaining.saturating_sub(portion);
-            taken.push((part.guarantor, portion));
+            taken.push((part.guarantor_link, portion));
             if portion == part.amount {
                 self.unlink_part(index, position);
             } else {
-                self.parts.get_mut(to_usize(position)).amount = part.amount.saturating_sub(portion);
+                self.claim_parts.get_mut(to_usize(position)).amount = part.amount.saturating_sub(portion);
             }
         }
         assert!(remaining == 0, "planning verified that the holder has this amount");
@@ -309,64 +316,77 @@ impl Receivables {
 
     /// Removes a part from its claim's list.
     fn unlink_part(&mut self, index: u32, position: u32) {
-        let ClaimPart { next, holder, .. } = *self.parts.get(to_usize(position));
-        let before = self.back_links.remove(index, position, next);
+        let ClaimPart { next_part_link, holder, .. } = *self.claim_parts.get(to_usize(position));
+        let before = self.back_links.remove(index, position, next_part_link);
         match before.checked_sub(1) {
-            Some(before) => self.parts.get_mut(to_usize(before)).next = next,
-            None => self.claims.get_mut(to_usize(index)).first_part = next,
+            Some(before) => self.claim_parts.get_mut(to_usize(before)).next_part_link = next_part_link,
+            None => self.claims.get_mut(to_usize(index)).first_part_link = next_part_link,
         }
-        if let Some(positions) = self.by_holder.get_mut(&(index, holder)) {
+        if let Some(positions) = self.parts_by_holder.get_mut(&(index, holder)) {
             positions.retain(|other| *other != position);
             if positions.is_empty() {
-                self.by_holder.remove(&(index, holder));
+                self.parts_by_holder.remove(&(index, holder));
             }
         }
-        *self.parts.get_mut(to_usize(position)) = ClaimPart { next: self.free, ..ClaimPart::default() };
-        self.free = position.saturating_add(1);
+        *self.claim_parts.get_mut(to_usize(position)) =
+            ClaimPart { next_part_link: self.free_part_list_head, ..ClaimPart::default() };
+        self.free_part_list_head = position.saturating_add(1);
         let claim = self.claims.get_mut(to_usize(index));
-        claim.parts = claim.parts.saturating_sub(1);
+        claim.part_count = claim.part_count.saturating_sub(1);
     }
 
     /// Adds a part of a claim to a holder. `reserved_for` is the assignment for which the part is reserved.
     pub(crate) fn add_part(
         &mut self,
         index: u32,
-        (holder, guarantor, reserved_for): (AccountId, u32, u32),
+        (holder, guarantor_link, reserving_assignment_link): (AccountId, u32, u32),
         amount: u128,
     ) {
-        let is_same = |part: &ClaimPart| (part.guarantor, part.reserved_for) == (guarantor, reserved_for);
+        let is_same = |part: &ClaimPart| {
+            (part.guarantor_link, part.reserving_assignment_link)
+                == (guarantor_link, reserving_assignment_link)
+        };
         let existing = self
             .part_indices(index, holder)
             .iter()
-            .find(|position| is_same(self.parts.get(to_usize(**position))));
+            .find(|position| is_same(self.claim_parts.get(to_usize(**position))));
         if let Some(position) = existing.copied() {
-            let part = self.parts.get_mut(to_usize(position));
+            let part = self.claim_parts.get_mut(to_usize(position));
             part.amount = part.amount.saturating_add(amount);
             return;
         }
-        let part = ClaimPart { holder, amount, guarantor, next: 0, reserved_for, reserved: 0 };
-        let position = if let Some(free) = self.free.checked_sub(1) {
-            let position = self.parts.get_mut(to_usize(free));
-            self.free = position.next;
+        let part = ClaimPart {
+            holder,
+            amount,
+            guarantor_link,
+            next_part_link: 0,
+            reserving_assignment_link,
+            padding: 0,
+        };
+        let position = if let Some(free) = self.free_part_list_head.checked_sub(1) {
+            let position = self.claim_parts.get_mut(to_usize(free));
+            self.free_part_list_head = position.next_part_link;
             *position = part;
             free
         } else {
-            to_u32(self.parts.push(part))
+            to_u32(self.claim_parts.push(part))
         };
         match self.back_links.last_part_link(index).checked_sub(1) {
-            Some(last) => self.parts.get_mut(to_usize(last)).next = position.saturating_add(1),
-            None => self.claims.get_mut(to_usize(index)).first_part = position.saturating_add(1),
+            Some(last) => {
+                self.claim_parts.get_mut(to_usize(last)).next_part_link = position.saturating_add(1);
+            }
+            None => self.claims.get_mut(to_usize(index)).first_part_link = position.saturating_add(1),
         }
         self.index_part(index, position);
         let claim = self.claims.get_mut(to_usize(index));
-        claim.parts = claim.parts.saturating_add(1);
+        claim.part_count = claim.part_count.saturating_add(1);
     }
 
     /// Adds the last part of a claim's list to the indexes.
     fn index_part(&mut self, index: u32, position: u32) {
-        let holder = self.parts.get(to_usize(position)).holder;
+        let holder = self.claim_parts.get(to_usize(position)).holder;
         self.back_links.push(index, position);
-        self.by_holder.entry((index, holder)).or_default().push(position);
+        self.parts_by_holder.entry((index, holder)).or_default().push(position);
     }
 
     /// Records a payment by the debtor.
@@ -403,7 +423,7 @@ impl Receivables {
             let (count, sum) = self.parts_of(index).fold((0_u32, 0_u128), |(count, sum), part| {
                 (count.saturating_add(1), sum.saturating_add(part.amount))
             });
-            if sum != claim.outstanding || count != claim.parts {
+            if sum != claim.outstanding || count != claim.part_count {
                 errors.push(format!(
                     "receivable {}: its {count} parts add up to {sum}, but {} is outstanding",
                     claim.id, claim.outstanding
@@ -415,7 +435,7 @@ impl Receivables {
 
     pub(crate) fn freeze(&mut self) {
         self.claims.freeze();
-        self.parts.freeze();
+        self.claim_parts.freeze();
         self.assignments.freeze();
         self.guarantors.freeze();
     }
@@ -424,14 +444,16 @@ impl Receivables {
         let to_page = |table| move |copy: PageCopy| TablePage { table, page: copy.page, bytes: copy.bytes };
         let remaining = |pages: &Vec<TablePage>| pages_max.saturating_sub(pages.len());
         self.claims.take_frozen_pages(Table::Claims, pages_max, pages);
-        pages.extend(self.parts.take_frozen(remaining(pages)).into_iter().map(to_page(Table::ClaimParts)));
+        pages.extend(
+            self.claim_parts.take_frozen(remaining(pages)).into_iter().map(to_page(Table::ClaimParts)),
+        );
         self.assignments.take_frozen_pages(Table::Handovers, pages_max, pages);
         pages.extend(self.guarantors.take_frozen(remaining(pages)).into_iter().map(to_page(Table::Backers)));
     }
 
     pub(crate) fn has_frozen_pages(&self) -> bool {
         self.claims.has_frozen_pages()
-            || self.parts.has_frozen()
+            || self.claim_parts.has_frozen()
             || self.assignments.has_frozen_pages()
             || self.guarantors.has_frozen()
     }
@@ -441,11 +463,11 @@ impl Receivables {
         let mut writer = FieldWriter::default();
         if !self.claims.is_empty() {
             let lengths =
-                [self.claims.len(), self.parts.len(), self.assignments.len(), self.guarantors.len()]
+                [self.claims.len(), self.claim_parts.len(), self.assignments.len(), self.guarantors.len()]
                     .map(to_u32);
-            lengths.into_iter().chain([self.free]).for_each(|number| writer.u32(number));
-            if !self.discounts.is_empty() {
-                writer.write_discounts(&self.discounts);
+            lengths.into_iter().chain([self.free_part_list_head]).for_each(|number| writer.u32(number));
+            if !self.discount_income.is_empty() {
+                writer.write_discounts(&self.discount_income);
             }
         }
         writer.bytes
@@ -456,26 +478,26 @@ impl Receivables {
     /// # Errors
     /// Returns an error message if the bytes and the tables are inconsistent.
     pub(crate) fn restore(tables: ReceivableTables) -> Result<Self, RestoreError> {
-        Self::read(tables).ok_or(RestoreError::Receivables)
+        Self::read(tables).ok_or(RestoreError::CorruptReceivables)
     }
 
     fn read(tables: ReceivableTables) -> Option<Self> {
-        let ReceivableTables { bytes, claims, parts, assignments, guarantors } = tables;
-        let mut receivables = Self { claims, parts, assignments, guarantors, ..Self::default() };
-        let mut reader = FieldReader::new(&bytes);
+        let ReceivableTables { encoded_free_list_head, claims, parts, assignments, guarantors } = tables;
+        let mut receivables = Self { claims, claim_parts: parts, assignments, guarantors, ..Self::default() };
+        let mut reader = FieldReader::new(&encoded_free_list_head);
         let mut lengths = [0_u32; 5];
         if !reader.is_at_end() {
             for length in &mut lengths {
                 *length = reader.u32()?;
             }
             if !reader.has_only_zeros() {
-                receivables.discounts = reader.read_discounts()?;
+                receivables.discount_income = reader.read_discounts()?;
             }
         }
         let [claims, parts, assignments, guarantors, free] = lengths;
-        receivables.free = free;
+        receivables.free_part_list_head = free;
         let is_valid = receivables.claims.restore_len(to_usize(claims))
-            && receivables.parts.restore_len(to_usize(parts))
+            && receivables.claim_parts.restore_len(to_usize(parts))
             && receivables.assignments.restore_len(to_usize(assignments))
             && receivables.guarantors.restore_len(to_usize(guarantors));
         if !is_valid || !reader.has_only_zeros() || !receivables.has_valid_links(lengths) {
@@ -492,9 +514,9 @@ impl Receivables {
             receivables.index_assignment(index);
         }
         for index in claims {
-            let mut next = receivables.claim_at(index).first_part;
+            let mut next = receivables.claim_at(index).first_part_link;
             while let Some(position) = next.checked_sub(1) {
-                next = receivables.parts.get(to_usize(position)).next;
+                next = receivables.claim_parts.get(to_usize(position)).next_part_link;
                 receivables.index_part(index, position);
             }
         }
@@ -502,7 +524,7 @@ impl Receivables {
             let guarantor = *receivables.guarantors.get(to_usize(position));
             receivables
                 .guarantor_indices
-                .insert((guarantor.account, guarantor.previous), position.saturating_add(1));
+                .insert((guarantor.account, guarantor.previous_assignor_link), position.saturating_add(1));
         }
         Some(receivables)
     }
@@ -510,20 +532,23 @@ impl Receivables {
     /// Returns whether every link points to an existing record and no list has a cycle.
     fn has_valid_links(&self, [claims, parts, assignments, guarantors, free]: [u32; 5]) -> bool {
         let claims_valid = self.claims.resident_records().all(|(_, claim)| {
-            claim.first_part <= parts
-                && claim.first_assignment <= assignments
-                && claim.last_assignment <= assignments
+            claim.first_part_link <= parts
+                && claim.first_assignment_link <= assignments
+                && claim.last_assignment_link <= assignments
         });
         let assignments_valid = self.assignments.resident_records().all(|(index, assignment)| {
             let index = to_u32(index);
-            assignment.claim < claims
-                && assignment.next <= assignments
-                && (assignment.next == 0 || assignment.next > index.saturating_add(1))
+            assignment.claim_index < claims
+                && assignment.next_assignment_link <= assignments
+                && (assignment.next_assignment_link == 0
+                    || assignment.next_assignment_link > index.saturating_add(1))
         });
         let guarantors_valid =
-            (0..guarantors).all(|index| self.guarantors.get(to_usize(index)).previous <= index);
-        let parts_valid = self.parts.iter().all(|part| {
-            part.next <= parts && part.guarantor <= guarantors && part.reserved_for <= assignments
+            (0..guarantors).all(|index| self.guarantors.get(to_usize(index)).previous_assignor_link <= index);
+        let parts_valid = self.claim_parts.iter().all(|part| {
+            part.next_part_link <= parts
+                && part.guarantor_link <= guarantors
+                && part.reserving_assignment_link <= assignments
         });
         claims_valid
             && assignments_valid
@@ -538,7 +563,7 @@ impl Receivables {
         let mut remaining = to_usize(parts);
         self.claims.resident_records().map(|(index, _)| to_u32(index)).all(|index| {
             let count = self.parts_of(index).take(remaining.saturating_add(1)).count();
-            let is_valid = count <= remaining && count == to_usize(self.claim_at(index).parts);
+            let is_valid = count <= remaining && count == to_usize(self.claim_at(index).part_count);
             remaining = remaining.saturating_sub(count);
             is_valid
         })
@@ -556,7 +581,7 @@ impl Receivables {
         }
         sink(&self.to_bytes());
         self.claims.visit_content_bytes(first_hashed_page(behaviour), sink);
-        self.parts.iter().for_each(|record| sink(record.as_bytes()));
+        self.claim_parts.iter().for_each(|record| sink(record.as_bytes()));
         self.assignments.visit_content_bytes(first_hashed_page(behaviour), sink);
         self.guarantors.iter().for_each(|record| sink(record.as_bytes()));
     }
@@ -598,7 +623,7 @@ mod tests {
             let guarantor = if random(2) == 0 { receivables.intern_guarantor(from, 0) } else { 0 };
             for (_, portion) in receivables.remove_from_oldest_parts(
                 index,
-                ClaimPartFilter { holder: from, guarantor: None, reserved_for: 0 },
+                ClaimPartFilter { holder: from, guarantor: None, reserving_assignment_link: 0 },
                 amount,
             ) {
                 receivables.add_part(index, (to, guarantor, 0), portion);

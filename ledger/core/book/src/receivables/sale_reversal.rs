@@ -20,7 +20,7 @@ impl Receivables {
                 && is_same
                 && (sale.from, sale.to) == (reversal.to, reversal.from)
         };
-        self.assignments_of(reversal.claim).filter(is_opposite).find_map(|sale| {
+        self.assignments_of(reversal.claim_index).filter(is_opposite).find_map(|sale| {
             let payment = TransferId::new(sale.id);
             Some((payment, rejected_attempts_before(TransferId::new(reversal.id), payment)?))
         })
@@ -29,8 +29,16 @@ impl Receivables {
 
 impl Assignment {
     /// Creates the assignment for a sale of part of a claim.
-    pub(crate) fn for_sale(claim: u32, request: &ReceivableAssignment, price: Amount) -> Self {
+    pub(crate) fn for_sale(claim_index: u32, request: &ReceivableAssignment, price: Amount) -> Self {
         let (amount, price) = (request.amount.get(), price.get());
-        Self { id: request.id, from: request.from, to: request.to, amount, price, claim, ..Self::default() }
+        Self {
+            id: request.id,
+            from: request.from,
+            to: request.to,
+            amount,
+            price,
+            claim_index,
+            ..Self::default()
+        }
     }
 }

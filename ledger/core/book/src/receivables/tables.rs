@@ -53,40 +53,43 @@ pub(crate) struct Claim {
     pub(crate) outstanding: u128,
     pub(crate) debtor: AccountId,
     /// The loan product under which the unpaid parts that the bank holds become a loan to the debtor.
-    pub(crate) product: u128,
+    pub(crate) overdue_loan_product_id: u128,
     pub(crate) ledger: LedgerCode,
     pub(crate) due_on: i32,
     pub(crate) confirmed_on: i32,
     /// The day at the start of which the claim is due for payment.
     pub(crate) next_processing_day: i32,
     /// The index, plus one, of the first part.
-    pub(crate) first_part: u32,
-    pub(crate) parts: u32,
+    pub(crate) first_part_link: u32,
+    pub(crate) part_count: u32,
     /// The indices, plus one, of the first and the last assignment.
-    pub(crate) first_assignment: u32,
-    pub(crate) last_assignment: u32,
+    pub(crate) first_assignment_link: u32,
+    pub(crate) last_assignment_link: u32,
     /// The penalty rate in millionths per year.
-    pub(crate) penalty_rate: u32,
+    pub(crate) penalty_rate_millionths: u32,
     /// The amount of the debtor's funds on hold at confirmation, in two halves with the lower one first.
-    pub(crate) held: [u32; 2],
-    pub(crate) reserved: u32,
+    pub(crate) debtor_funds_on_hold: [u32; 2],
+    pub(crate) padding: u32,
 }
 
 impl Claim {
     /// Returns the amount of the debtor's funds on hold at confirmation.
     pub(crate) fn amount_on_hold(&self) -> u64 {
-        u64::from(self.held[1]) << 32 | u64::from(self.held[0])
+        u64::from(self.debtor_funds_on_hold[1]) << 32 | u64::from(self.debtor_funds_on_hold[0])
     }
 
     /// Returns the claim with the given amount on hold.
     pub(crate) fn with_amount_on_hold(self, held: u128) -> Self {
         let held = u64::try_from(held).unwrap_or(u64::MAX);
         let half = |half: u64| u32::try_from(half & u64::from(u32::MAX)).unwrap_or(u32::MAX);
-        Self { held: [half(held), half(held >> 32)], ..self }
+        Self { debtor_funds_on_hold: [half(held), half(held >> 32)], ..self }
     }
 
     pub(crate) fn late_terms(&self) -> LatePaymentTerms {
-        LatePaymentTerms { penalty_rate: self.penalty_rate, product_id: self.product }
+        LatePaymentTerms {
+            penalty_rate: self.penalty_rate_millionths,
+            product_id: self.overdue_loan_product_id,
+        }
     }
 }
 
@@ -97,12 +100,12 @@ pub(crate) struct ClaimPart {
     pub(crate) holder: AccountId,
     pub(crate) amount: u128,
     /// The index, plus one, of the part's guarantor.
-    pub(crate) guarantor: u32,
+    pub(crate) guarantor_link: u32,
     /// The index, plus one, of the next part.
-    pub(crate) next: u32,
+    pub(crate) next_part_link: u32,
     /// The index, plus one, of the assignment for which the part is reserved.
-    pub(crate) reserved_for: u32,
-    pub(crate) reserved: u32,
+    pub(crate) reserving_assignment_link: u32,
+    pub(crate) padding: u32,
 }
 
 /// An assignment of a part from one holder to another. Any payment goes in the opposite direction.
@@ -115,20 +118,20 @@ pub(crate) struct Assignment {
     pub(crate) amount: u128,
     /// The price paid for the part.
     pub(crate) price: u128,
-    pub(crate) claim: u32,
+    pub(crate) claim_index: u32,
     /// The index, plus one, of the claim's next assignment.
-    pub(crate) next: u32,
-    pub(crate) on: i32,
+    pub(crate) next_assignment_link: u32,
+    pub(crate) assigned_on: i32,
     /// The number of a `Hand`.
     pub(crate) kind: u16,
     /// A bit set of [`FLAG_WITH_RECOURSE`], [`FLAG_PAYMENT_IN_FLIGHT`], [`FLAG_PAYMENT_REJECTED`],
     /// [`FLAG_BOUGHT_BY_BANK`], [`FLAG_VALUE_DATED`], [`FLAG_CANCELS_DISCOUNT`].
-    pub(crate) state: u16,
+    pub(crate) flags: u16,
 }
 
 impl Assignment {
     pub(crate) fn has_state_flag(&self, state: u16) -> bool {
-        self.state & state != 0
+        self.flags & state != 0
     }
 
     pub(crate) fn kind(&self) -> Option<Hand> {
@@ -142,8 +145,8 @@ impl Assignment {
 pub(crate) struct LiableAssignor {
     pub(crate) account: AccountId,
     /// The index, plus one, of the previous guarantor.
-    pub(crate) previous: u32,
-    pub(crate) reserved: [u32; 3],
+    pub(crate) previous_assignor_link: u32,
+    pub(crate) padding: [u32; 3],
 }
 
 /// Claims in order of confirmation.

@@ -84,7 +84,7 @@ pub(crate) fn to_view(assignment: &Assignment) -> AssignmentView {
         to: assignment.to,
         amount: Amount::new(assignment.amount),
         price: Amount::new(assignment.price),
-        on: day_from_number(assignment.on),
+        on: day_from_number(assignment.assigned_on),
         with_recourse: assignment.has_state_flag(FLAG_WITH_RECOURSE),
         is_under_way: assignment.has_state_flag(FLAG_PAYMENT_IN_FLIGHT),
         has_failed: assignment.has_state_flag(FLAG_PAYMENT_REJECTED),

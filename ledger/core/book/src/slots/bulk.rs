@@ -30,7 +30,7 @@ pub(crate) enum DuplicateHashPolicy {
     #[default]
     Insert,
     /// It is returned to the caller, which compares the keys.
-    Return,
+    ReturnToCaller,
 }
 
 /// An index that was built from many entries at once.
@@ -38,14 +38,14 @@ pub(crate) enum DuplicateHashPolicy {
 pub(crate) struct LoadedIndex {
     pub(crate) index: SlotIndex,
     /// The hashes and slots that were left out. The index has each of these hashes.
-    pub(crate) repeated: Vec<(u32, u32)>,
+    pub(crate) duplicate_hash_entries: Vec<(u32, u32)>,
 }
 
 impl LoadedIndex {
     /// Adds one entry.
     pub(super) fn add(&mut self, hash: u32, slot: u32, repeated_hashes: DuplicateHashPolicy) {
-        if repeated_hashes == DuplicateHashPolicy::Return && self.index.candidate(hash).is_some() {
-            self.repeated.push((hash, slot));
+        if repeated_hashes == DuplicateHashPolicy::ReturnToCaller && self.index.candidate(hash).is_some() {
+            self.duplicate_hash_entries.push((hash, slot));
         } else {
             self.index.insert(hash, slot);
         }
@@ -57,10 +57,10 @@ pub(crate) struct BulkLoader {
     /// Each partition starts with its entries, in the order in which they were added.
     index: SlotIndex,
     /// The buckets of each partition, or zero if the table is too small to have partitions.
-    buckets: usize,
+    buckets_per_partition: usize,
     /// The number of entries in each partition, including the staged ones.
-    lengths: Vec<usize>,
-    staged: Vec<[u64; PARTITION_BUFFER_ENTRIES]>,
+    partition_lengths: Vec<usize>,
+    partition_buffers: Vec<[u64; PARTITION_BUFFER_ENTRIES]>,
     /// Entries that did not fit their partition. A large table has none, because hashes are evenly distributed.
     overflow: Vec<u64>,
 }
@@ -68,9 +68,9 @@ pub(crate) struct BulkLoader {
 /// The entries that were left out when partitions were arranged.
 #[derive(Default)]
 struct UnplacedEntries {
-    repeated: Vec<u64>,
+    duplicate_hash_entries: Vec<u64>,
     /// Those that would run over the end of their partition.
-    spilled: Vec<u64>,
+    overflow_entries: Vec<u64>,
 }
 
 impl BulkLoader {
@@ -80,8 +80,15 @@ impl BulkLoader {
         let buckets = Some(index.entries.len() / PARTITION_COUNT)
             .filter(|buckets| *buckets >= PARTITION_BUFFER_ENTRIES);
         let partitions = buckets.map_or(0, |_| PARTITION_COUNT);
-        let (lengths, staged) = (vec![0; partitions], vec![[0; PARTITION_BUFFER_ENTRIES]; partitions]);
-        Self { index, buckets: buckets.unwrap_or(0), lengths, staged, overflow: Vec::new() }
+        let (partition_lengths, partition_buffers) =
+            (vec![0; partitions], vec![[0; PARTITION_BUFFER_ENTRIES]; partitions]);
+        Self {
+            index,
+            buckets_per_partition: buckets.unwrap_or(0),
+            partition_lengths,
+            partition_buffers,
+            overflow: Vec::new(),
+        }
     }
 
     /// Adds hashes with their slots.
@@ -95,58 +102,64 @@ impl BulkLoader {
     fn push(&mut self, hash: u32, slot: u32) {
         let (partition, entry) =
             (usize::try_from(hash >> LOW_HASH_BITS).unwrap_or(0), pack_entry(hash, slot));
-        let Some(len) = self.lengths.get_mut(partition).filter(|len| **len < self.buckets) else {
+        let Some(len) =
+            self.partition_lengths.get_mut(partition).filter(|len| **len < self.buckets_per_partition)
+        else {
             return self.overflow.push(entry);
         };
-        let staged = &mut self.staged[partition];
+        let staged = &mut self.partition_buffers[partition];
         staged[*len % PARTITION_BUFFER_ENTRIES] = entry;
         *len += 1;
         if len.is_multiple_of(PARTITION_BUFFER_ENTRIES) {
-            let end = partition * self.buckets + *len;
+            let end = partition * self.buckets_per_partition + *len;
             self.index.entries[end - PARTITION_BUFFER_ENTRIES..end].copy_from_slice(staged);
         }
     }
 
-    /// Returns the index, in which slots with the same hash keep their order. With `DuplicateHashPolicy::Return`, the
+    /// Returns the index, in which slots with the same hash keep their order. With `DuplicateHashPolicy::ReturnToCaller`, the
     /// index is shrunk if it got far fewer entries than expected.
     pub(crate) fn finish(mut self, repeated_hashes: DuplicateHashPolicy) -> LoadedIndex {
-        let UnplacedEntries { repeated, spilled } = self.build_hash_table(repeated_hashes);
-        self.index.len = self.lengths.iter().sum::<usize>() - repeated.len() - spilled.len();
-        let repeated = repeated.into_iter().map(|entry| (entry_hash(entry), entry_slot(entry))).collect();
-        let mut loaded = LoadedIndex { index: self.index, repeated };
-        for entry in spilled.into_iter().chain(self.overflow) {
+        let UnplacedEntries { duplicate_hash_entries, overflow_entries } =
+            self.build_hash_table(repeated_hashes);
+        self.index.len = self.partition_lengths.iter().sum::<usize>()
+            - duplicate_hash_entries.len()
+            - overflow_entries.len();
+        let duplicate_hash_entries =
+            duplicate_hash_entries.into_iter().map(|entry| (entry_hash(entry), entry_slot(entry))).collect();
+        let mut loaded = LoadedIndex { index: self.index, duplicate_hash_entries };
+        for entry in overflow_entries.into_iter().chain(self.overflow) {
             loaded.add(entry_hash(entry), entry_slot(entry), repeated_hashes);
         }
-        let bits = SlotIndex::bits_for(loaded.index.len + loaded.repeated.len());
-        if repeated_hashes == DuplicateHashPolicy::Return && bits < loaded.index.bits {
+        let bits = SlotIndex::bits_for(loaded.index.len + loaded.duplicate_hash_entries.len());
+        if repeated_hashes == DuplicateHashPolicy::ReturnToCaller && bits < loaded.index.bucket_count_log2 {
             loaded.index.extract_matching(&|_| false);
         }
         loaded
     }
 
     fn build_hash_table(&mut self, repeated_hashes: DuplicateHashPolicy) -> UnplacedEntries {
-        if self.buckets == 0 {
+        if self.buckets_per_partition == 0 {
             return UnplacedEntries::default();
         }
-        let (buckets, shift) = (self.buckets, u32::BITS - self.index.bits);
-        let partitions = self.index.entries.chunks_exact_mut(buckets).zip(&self.lengths);
-        for ((partition, len), staged) in partitions.zip(&self.staged) {
+        let (buckets, shift) = (self.buckets_per_partition, u32::BITS - self.index.bucket_count_log2);
+        let partitions = self.index.entries.chunks_exact_mut(buckets).zip(&self.partition_lengths);
+        for ((partition, len), staged) in partitions.zip(&self.partition_buffers) {
             let count = len % PARTITION_BUFFER_ENTRIES;
             partition[len - count..*len].copy_from_slice(&staged[..count]);
         }
         let arrange =
             |table: &mut [u64], lengths: &[usize]| arrange_partitions(table, lengths, shift, repeated_hashes);
-        if self.lengths.iter().sum::<usize>() < THREADED_ENTRIES_MIN {
-            return arrange(&mut self.index.entries, &self.lengths);
+        if self.partition_lengths.iter().sum::<usize>() < THREADED_ENTRIES_MIN {
+            return arrange(&mut self.index.entries, &self.partition_lengths);
         }
         let (lower, upper) = self.index.entries.split_at_mut(buckets * PARTITION_COUNT / 2);
-        let (lower_lens, upper_lens) = self.lengths.split_at(PARTITION_COUNT / 2);
+        let (lower_lens, upper_lens) = self.partition_lengths.split_at(PARTITION_COUNT / 2);
         thread::scope(|scope| {
             let upper = scope.spawn(|| arrange(upper, upper_lens));
             let mut unplaced = arrange(lower, lower_lens);
             let upper = upper.join().unwrap_or_else(|panic| resume_unwind(panic));
-            unplaced.repeated.extend(upper.repeated);
-            unplaced.spilled.extend(upper.spilled);
+            unplaced.duplicate_hash_entries.extend(upper.duplicate_hash_entries);
+            unplaced.overflow_entries.extend(upper.overflow_entries);
             unplaced
         })
     }
@@ -167,8 +180,8 @@ fn arrange_partitions(
         entries.clear();
         entries.extend_from_slice(&partition[..*len]);
         partition[..*len].fill(0);
-        if repeated_hashes == DuplicateHashPolicy::Return {
-            move_repeated_hashes(&mut entries, &mut seen, &mut unplaced.repeated);
+        if repeated_hashes == DuplicateHashPolicy::ReturnToCaller {
+            move_repeated_hashes(&mut entries, &mut seen, &mut unplaced.duplicate_hash_entries);
         }
         positions.fill(0);
         for entry in &entries {
@@ -183,7 +196,7 @@ fn arrange_partitions(
             let position = &mut positions[home(entry)];
             match partition.get_mut(usize::try_from(*position).unwrap_or(usize::MAX)) {
                 Some(bucket) => *bucket = entry,
-                None => unplaced.spilled.push(entry),
+                None => unplaced.overflow_entries.push(entry),
             }
             *position += 1;
         }
@@ -242,8 +255,8 @@ mod tests {
 
         #[test]
         fn every_entry_is_found_and_can_be_removed(hashes in hashes(), spare in 0..60_000_usize) {
-            let LoadedIndex { mut index, repeated } = load(&hashes, hashes.len() + spare, DuplicateHashPolicy::Insert);
-            prop_assert_eq!((index.len(), repeated.len()), (hashes.len(), 0));
+            let LoadedIndex { mut index, duplicate_hash_entries } = load(&hashes, hashes.len() + spare, DuplicateHashPolicy::Insert);
+            prop_assert_eq!((index.len(), duplicate_hash_entries.len()), (hashes.len(), 0));
             for (slot, hash) in (0..).zip(&hashes) {
                 let remaining = (0..).zip(&hashes).filter(|(other, same)| *same == hash && *other >= slot);
                 prop_assert_eq!(slots_with_hash(&index, *hash), remaining.map(|(slot, _)| slot).collect::<Vec<u32>>());
@@ -254,12 +267,12 @@ mod tests {
 
         #[test]
         fn only_the_first_slot_of_a_hash_is_indexed_on_request(hashes in hashes(), capacity in 0..60_000_usize) {
-            let LoadedIndex { index, repeated } = load(&hashes, capacity, DuplicateHashPolicy::Return);
-            prop_assert_eq!(index.len() + repeated.len(), hashes.len());
-            prop_assert!(index.bits <= SlotIndex::bits_for(hashes.len()) + 1);
+            let LoadedIndex { index, duplicate_hash_entries } = load(&hashes, capacity, DuplicateHashPolicy::ReturnToCaller);
+            prop_assert_eq!(index.len() + duplicate_hash_entries.len(), hashes.len());
+            prop_assert!(index.bucket_count_log2 <= SlotIndex::bits_for(hashes.len()) + 1);
             for hash in &hashes {
                 let added: Vec<u32> = (0..).zip(&hashes).filter(|(_, same)| *same == hash).map(|(slot, _)| slot).collect();
-                let returned = repeated.iter().filter(|(same, _)| same == hash).map(|(_, slot)| *slot);
+                let returned = duplicate_hash_entries.iter().filter(|(same, _)| same == hash).map(|(_, slot)| *slot);
                 prop_assert_eq!(slots_with_hash(&index, *hash), &added[..1]);
                 prop_assert_eq!(returned.collect::<Vec<u32>>(), &added[1..]);
             }

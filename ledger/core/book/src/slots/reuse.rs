@@ -18,13 +18,13 @@ pub struct StoredIndex<'a> {
     /// The buckets of the hash table. Their positions are trusted, so the storage must detect corruption.
     pub buckets: Cow<'a, [u64]>,
     /// The entries that were left out because the table has their hash.
-    pub repeated: Vec<u64>,
+    pub duplicate_hash_entries: Vec<u64>,
 }
 
 impl SlotIndex {
     /// Returns the index in its stored form.
     pub(crate) fn as_stored(&self) -> StoredIndex<'_> {
-        StoredIndex { buckets: Cow::Borrowed(&self.entries), repeated: Vec::new() }
+        StoredIndex { buckets: Cow::Borrowed(&self.entries), duplicate_hash_entries: Vec::new() }
     }
 
     /// Iterates over the hashes and slots, in no particular order.
@@ -36,8 +36,9 @@ impl SlotIndex {
 impl LoadedIndex {
     /// Returns the index in its stored form.
     pub(crate) fn into_stored(self) -> StoredIndex<'static> {
-        let repeated = self.repeated.into_iter().map(|(hash, slot)| pack_entry(hash, slot)).collect();
-        StoredIndex { buckets: Cow::Owned(self.index.entries), repeated }
+        let duplicate_hash_entries =
+            self.duplicate_hash_entries.into_iter().map(|(hash, slot)| pack_entry(hash, slot)).collect();
+        StoredIndex { buckets: Cow::Owned(self.index.entries), duplicate_hash_entries }
     }
 }
 
@@ -54,37 +55,49 @@ fn checksum_of(entry: u64) -> u64 {
 
 /// A stored index that is being compared with the required entries. See the module documentation.
 pub(crate) struct IndexReconciler {
-    stored: LoadedIndex,
+    stored_index: LoadedIndex,
     /// The checksum of each range's stored entries, or zero once they are known to be correct.
-    unconfirmed: Vec<u64>,
+    unverified_checksums: Vec<u64>,
     /// The required entries of ranges that differ, followed by those of the current range.
-    missing: Vec<(u32, u32)>,
-    /// The current range, the position of its entries in `missing`, and their checksum.
-    range: usize,
+    entries_to_reconcile: Vec<(u32, u32)>,
+    /// The current range, the position of its entries in `entries_to_reconcile`, and their checksum.
+    current_range: usize,
     range_start: usize,
     checksum: u64,
 }
 
 impl IndexReconciler {
     /// Returns `None` if the buckets cannot be those of an index.
-    pub(crate) fn from_stored(stored: StoredIndex<'_>) -> Option<Self> {
-        let entries = stored.buckets.into_owned();
-        let bits = Some(entries.len()).filter(|len| len.is_power_of_two())?.ilog2();
-        let (mut unconfirmed, mut len) =
+    pub(crate) fn from_stored(stored_index: StoredIndex<'_>) -> Option<Self> {
+        let entries = stored_index.buckets.into_owned();
+        let bucket_count_log2 = Some(entries.len()).filter(|len| len.is_power_of_two())?.ilog2();
+        let (mut unverified_checksums, mut len) =
             (vec![0_u64; checksum_range_of(u32::MAX).saturating_add(1)], 0_usize);
         // Empty buckets add zero to the last range, which saves an unpredictable branch.
-        for entry in entries.iter().chain(&stored.repeated) {
-            let checksum = &mut unconfirmed[checksum_range_of(entry_slot(*entry))];
+        for entry in entries.iter().chain(&stored_index.duplicate_hash_entries) {
+            let checksum = &mut unverified_checksums[checksum_range_of(entry_slot(*entry))];
             *checksum = checksum.wrapping_add(checksum_of(*entry));
             len = len.wrapping_add(usize::from(*entry != 0));
         }
-        let len = len.checked_sub(stored.repeated.len())?;
-        if !(4..=32).contains(&bits) || len > (entries.len() / 4).saturating_mul(3) {
+        let len = len.checked_sub(stored_index.duplicate_hash_entries.len())?;
+        if !(4..=32).contains(&bucket_count_log2) || len > (entries.len() / 4).saturating_mul(3) {
             return None;
         }
-        let repeated = stored.repeated.iter().map(|entry| (entry_hash(*entry), entry_slot(*entry))).collect();
-        let stored = LoadedIndex { index: SlotIndex { entries, bits, len }, repeated };
-        Some(Self { stored, unconfirmed, missing: Vec::new(), range: 0, range_start: 0, checksum: 0 })
+        let duplicate_hash_entries = stored_index
+            .duplicate_hash_entries
+            .iter()
+            .map(|entry| (entry_hash(*entry), entry_slot(*entry)))
+            .collect();
+        let stored_index =
+            LoadedIndex { index: SlotIndex { entries, bucket_count_log2, len }, duplicate_hash_entries };
+        Some(Self {
+            stored_index,
+            unverified_checksums,
+            entries_to_reconcile: Vec::new(),
+            current_range: 0,
+            range_start: 0,
+            checksum: 0,
+        })
     }
 
     /// Adds required entries. The entries of a range must be consecutive.
@@ -93,45 +106,52 @@ impl IndexReconciler {
             entries.chunk_by(|(_, one), (_, other)| checksum_range_of(*one) == checksum_range_of(*other))
         {
             let range = checksum_range_of(entries[0].1);
-            if range != self.range {
+            if range != self.current_range {
                 self.finish_checksum_range();
-                self.range = range;
+                self.current_range = range;
             }
             let checksums = entries.iter().map(|(hash, slot)| checksum_of(pack_entry(*hash, *slot)));
             self.checksum = checksums.fold(self.checksum, u64::wrapping_add);
-            self.missing.extend_from_slice(entries);
+            self.entries_to_reconcile.extend_from_slice(entries);
         }
     }
 
     fn finish_checksum_range(&mut self) {
-        if self.unconfirmed[self.range] == std::mem::take(&mut self.checksum) {
-            self.unconfirmed[self.range] = 0;
-            self.missing.truncate(self.range_start);
+        if self.unverified_checksums[self.current_range] == std::mem::take(&mut self.checksum) {
+            self.unverified_checksums[self.current_range] = 0;
+            self.entries_to_reconcile.truncate(self.range_start);
         }
-        self.range_start = self.missing.len();
+        self.range_start = self.entries_to_reconcile.len();
     }
 
     /// Returns an index of exactly the required entries.
     pub(crate) fn finish(mut self, repeated_hashes: DuplicateHashPolicy) -> LoadedIndex {
         self.finish_checksum_range();
-        let Self { stored: LoadedIndex { mut index, mut repeated }, unconfirmed, mut missing, .. } = self;
-        let is_stale = |(_, slot): &(u32, u32)| unconfirmed[checksum_range_of(*slot)] != 0;
-        let has_stale = unconfirmed.iter().any(|checksum| *checksum != 0);
+        let Self {
+            stored_index: LoadedIndex { mut index, mut duplicate_hash_entries },
+            unverified_checksums,
+            mut entries_to_reconcile,
+            ..
+        } = self;
+        let is_stale = |(_, slot): &(u32, u32)| unverified_checksums[checksum_range_of(*slot)] != 0;
+        let has_stale = unverified_checksums.iter().any(|checksum| *checksum != 0);
         let stale: Vec<_> =
             if has_stale { index.hashes_and_slots().filter(is_stale).collect() } else { Vec::new() };
-        repeated.retain(|entry| !is_stale(entry));
-        missing.append(&mut repeated);
-        if stale.len().saturating_add(missing.len()) > index.len / REBUILD_THRESHOLD_DIVISOR {
-            let count = index.len.saturating_sub(stale.len()).saturating_add(missing.len());
+        duplicate_hash_entries.retain(|entry| !is_stale(entry));
+        entries_to_reconcile.append(&mut duplicate_hash_entries);
+        if stale.len().saturating_add(entries_to_reconcile.len()) > index.len / REBUILD_THRESHOLD_DIVISOR {
+            let count = index.len.saturating_sub(stale.len()).saturating_add(entries_to_reconcile.len());
             let mut loader = BulkLoader::with_capacity(count);
-            loader.extend(index.hashes_and_slots().filter(|entry| !is_stale(entry)).chain(missing));
+            loader.extend(
+                index.hashes_and_slots().filter(|entry| !is_stale(entry)).chain(entries_to_reconcile),
+            );
             return loader.finish(repeated_hashes);
         }
         for (hash, slot) in stale {
             index.remove(hash, slot);
         }
-        let mut loaded = LoadedIndex { index, repeated };
-        for (hash, slot) in missing {
+        let mut loaded = LoadedIndex { index, duplicate_hash_entries };
+        for (hash, slot) in entries_to_reconcile {
             loaded.add(hash, slot, repeated_hashes);
         }
         loaded
@@ -167,21 +187,21 @@ mod tests {
             after in changes(),
             mode in prop_oneof![Just(false), Just(true)],
         ) {
-            let mode = if mode { DuplicateHashPolicy::Return } else { DuplicateHashPolicy::Insert };
+            let mode = if mode { DuplicateHashPolicy::ReturnToCaller } else { DuplicateHashPolicy::Insert };
             let (stored, required) = (entries(&before), entries(&after));
             let mut loader = BulkLoader::with_capacity(stored.len());
             loader.extend(stored);
             let mut reconciler = IndexReconciler::from_stored(loader.finish(mode).into_stored()).unwrap();
             required.chunks(7).for_each(|entries| reconciler.extend(entries));
-            let LoadedIndex { index, repeated } = reconciler.finish(mode);
-            prop_assert_eq!(index.len().saturating_add(repeated.len()), required.len());
+            let LoadedIndex { index, duplicate_hash_entries } = reconciler.finish(mode);
+            prop_assert_eq!(index.len().saturating_add(duplicate_hash_entries.len()), required.len());
             prop_assert_eq!(index.hashes_and_slots().count(), index.len());
             for (hash, slot) in &required {
                 let is_indexed = index.find(*hash, |other| other == *slot).is_some();
-                prop_assert_ne!(is_indexed, repeated.contains(&(*hash, *slot)));
+                prop_assert_ne!(is_indexed, duplicate_hash_entries.contains(&(*hash, *slot)));
             }
             let hashes: BTreeSet<u32> = required.iter().map(|(hash, _)| *hash).collect();
-            prop_assert_eq!(index.len(), if mode == DuplicateHashPolicy::Return { hashes.len() } else { required.len() });
+            prop_assert_eq!(index.len(), if mode == DuplicateHashPolicy::ReturnToCaller { hashes.len() } else { required.len() });
         }
     }
 
@@ -201,8 +221,11 @@ mod tests {
     fn malformed_stored_indexes_are_rejected() {
         for buckets in [vec![], vec![0; 8], vec![0; 24], vec![1; 16]] {
             assert!(
-                IndexReconciler::from_stored(StoredIndex { buckets: buckets.into(), repeated: Vec::new() })
-                    .is_none()
+                IndexReconciler::from_stored(StoredIndex {
+                    buckets: buckets.into(),
+                    duplicate_hash_entries: Vec::new()
+                })
+                .is_none()
             );
         }
     }

@@ -72,14 +72,14 @@ struct PartialCheckpoint {
     header: Header,
     pages: Vec<TablePage>,
     /// The length of the log when the checkpoint started.
-    log_from: usize,
+    log_len_at_start: usize,
 }
 
 /// The state that survives a crash.
 #[derive(Default)]
 pub(crate) struct SimulatedDisk {
     checkpoint: Checkpoint,
-    in_progress: Option<PartialCheckpoint>,
+    checkpoint_in_progress: Option<PartialCheckpoint>,
     /// The commands since the checkpoint started, with their replies.
     log: Vec<(LoggedCommand, Timestamp, Reply)>,
 }
@@ -90,23 +90,23 @@ impl SimulatedDisk {
     }
 
     pub(crate) fn is_writing(&self) -> bool {
-        self.in_progress.is_some()
+        self.checkpoint_in_progress.is_some()
     }
 
     /// Starts a checkpoint, or copies a few more pages of the one in progress.
     pub(crate) fn advance_checkpoint(&mut self, book: &mut Book, pages_max: usize) {
-        let Some(in_progress) = &mut self.in_progress else {
+        let Some(in_progress) = &mut self.checkpoint_in_progress else {
             let frozen = book.freeze();
-            let log_from = self.log.len();
-            self.in_progress =
-                Some(PartialCheckpoint { header: frozen.header, pages: frozen.pages, log_from });
+            let log_len_at_start = self.log.len();
+            self.checkpoint_in_progress =
+                Some(PartialCheckpoint { header: frozen.header, pages: frozen.pages, log_len_at_start });
             return;
         };
         in_progress.pages.extend(book.take_frozen(pages_max));
         if book.has_frozen() {
             return;
         }
-        let finished = self.in_progress.take().expect("a checkpoint was being written");
+        let finished = self.checkpoint_in_progress.take().expect("a checkpoint was being written");
         self.checkpoint.header = finished.header;
         // Every checkpoint rewrites the open chunk; of the other tables it writes only changed pages.
         let chunk_tables = [Table::Records, Table::Touches, Table::PartPosts].map(Table::number);
@@ -114,13 +114,13 @@ impl SimulatedDisk {
         for page in finished.pages {
             self.checkpoint.pages.insert((page.table.number(), page.page), page.bytes);
         }
-        self.log.drain(..finished.log_from);
+        self.log.drain(..finished.log_len_at_start);
     }
 
     /// Recovers the book from the last complete checkpoint and replays the log, asserting identical replies.
     /// The checkpoint does not know chunks that were sealed after it started; the replay fills them again.
     pub(crate) fn recover(&mut self, sealed: &mut SealedChunks) -> Book {
-        self.in_progress = None;
+        self.checkpoint_in_progress = None;
         sealed.truncate(self.checkpoint.header.chunk);
         let mut restore =
             Restore::of(&self.checkpoint.header).expect("the checkpoint is from the same release");

@@ -18,8 +18,8 @@ enum SequenceStep {
     Reserve(usize, usize, AmountSize),
     ReserveWithTimeout(usize, usize),
     Close(usize, usize),
-    Sweep(usize, usize),
-    Fill(usize, usize),
+    BalancingDebit(usize, usize),
+    BalancingCredit(usize, usize),
     Post(usize, AmountSize),
     Void(usize),
     /// A chain of two legs, where the second depends on the first.
@@ -37,7 +37,9 @@ enum AmountSize {
 }
 
 use AmountSize::{Max, One, Zero};
-use SequenceStep::{Chain, Close, Fill, Pay, Post, Reserve, ReserveWithTimeout, Retry, Sweep, Void, Wait};
+use SequenceStep::{
+    BalancingCredit, BalancingDebit, Chain, Close, Pay, Post, Reserve, ReserveWithTimeout, Retry, Void, Wait,
+};
 
 const SMALL_ACTION_SET: &[SequenceStep] = &[
     Pay(1, 0, One),
@@ -47,7 +49,7 @@ const SMALL_ACTION_SET: &[SequenceStep] = &[
     Reserve(1, 0, Max),
     ReserveWithTimeout(1, 0),
     Close(0, 1),
-    Sweep(0, 1),
+    BalancingDebit(0, 1),
     Post(0, One),
     Post(1, Max),
     Void(0),
@@ -78,10 +80,10 @@ const LARGE_ACTION_SET: &[SequenceStep] = &[
     Close(0, 1),
     Close(1, 0),
     Close(2, 0),
-    Sweep(0, 1),
-    Sweep(1, 0),
-    Fill(1, 2),
-    Fill(2, 0),
+    BalancingDebit(0, 1),
+    BalancingDebit(1, 0),
+    BalancingCredit(1, 2),
+    BalancingCredit(2, 0),
     Post(0, Zero),
     Post(0, One),
     Post(0, Max),
@@ -109,7 +111,7 @@ struct Harness {
 struct Scenario {
     model: Model,
     first_id: u128,
-    last: Vec<Transfer>,
+    last_command: Vec<Transfer>,
 }
 
 impl Scenario {
@@ -172,10 +174,10 @@ impl Scenario {
             Close(debit, credit) => {
                 vec![self.pending(position, debit, credit, Zero, TransferFlags::CLOSING_DEBIT)]
             }
-            Sweep(debit, credit) => {
+            BalancingDebit(debit, credit) => {
                 vec![all(self.movement(position, debit, credit, One), TransferFlags::BALANCING_DEBIT)]
             }
-            Fill(debit, credit) => {
+            BalancingCredit(debit, credit) => {
                 vec![all(self.movement(position, debit, credit, One), TransferFlags::BALANCING_CREDIT)]
             }
             Post(pending, size) => {
@@ -200,7 +202,7 @@ impl Scenario {
                 let second = self.movement(position + 100, via, to, One);
                 vec![first, second]
             }
-            Retry => self.last.clone(),
+            Retry => self.last_command.clone(),
             Wait => Vec::new(),
         }
     }
@@ -232,7 +234,8 @@ impl Harness {
     /// Runs one sequence, comparing book and model after every command.
     fn run(&mut self, actions: &[SequenceStep]) {
         self.count += 1;
-        let mut scenario = Scenario { model: Model::new(), first_id: self.count << 16, last: Vec::new() };
+        let mut scenario =
+            Scenario { model: Model::new(), first_id: self.count << 16, last_command: Vec::new() };
         let kinds = [
             AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS,
             AccountFlags::NONE,
@@ -256,7 +259,7 @@ impl Harness {
                 self.apply(&mut scenario, &Command::Pulse);
             } else {
                 self.apply(&mut scenario, &Command::CreateTransfers(&events));
-                scenario.last = events;
+                scenario.last_command = events;
             }
             for (id, model_result) in ids.iter().zip(scenario.model.lookup_accounts(&ids)) {
                 assert_eq!(

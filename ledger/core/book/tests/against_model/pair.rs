@@ -14,7 +14,7 @@ pub(crate) struct BookAndModel {
     pub(crate) book: Book,
     pub(crate) model: Model,
     pub(crate) clock: Timestamp,
-    pub(crate) sealed: SealedChunks,
+    pub(crate) sealed_chunks: SealedChunks,
     pub(crate) disk: SimulatedDisk,
 }
 
@@ -78,7 +78,7 @@ impl BookAndModel {
             book: Book::new(),
             model: Model::new(),
             clock: Timestamp::new(start),
-            sealed: SealedChunks::default(),
+            sealed_chunks: SealedChunks::default(),
             disk: SimulatedDisk::default(),
         }
     }
@@ -86,7 +86,7 @@ impl BookAndModel {
     /// Applies the command to both at the next timestamps and asserts identical replies.
     pub(crate) fn apply(&mut self, command: &Command<'_>) -> Reply {
         self.clock = Timestamp::new(self.clock.get() + u64::try_from(command.timestamp_count()).unwrap());
-        let prefetch = self.sealed.prefetch(command);
+        let prefetch = self.sealed_chunks.prefetch(command);
         let book_result = self.book.apply(command, self.clock, &prefetch);
         let model_result = self.model.apply(command, self.clock);
         assert_eq!(
@@ -109,7 +109,7 @@ impl BookAndModel {
 
     /// Simulates a crash and recovers the book.
     pub(crate) fn crash(&mut self) {
-        self.book = self.disk.recover(&mut self.sealed);
+        self.book = self.disk.recover(&mut self.sealed_chunks);
     }
 
     pub(crate) fn create_accounts(&mut self, events: &[Account]) -> Reply {
@@ -138,7 +138,7 @@ impl BookAndModel {
     /// Asserts that these transfers are identical in both.
     pub(crate) fn compare_transfers(&self, ids: &[TransferId]) {
         for (id, model_result) in ids.iter().zip(self.model.lookup_transfers(ids)) {
-            let record = self.book.tail().find(*id).or_else(|| self.sealed.records.get(id));
+            let record = self.book.tail().find(*id).or_else(|| self.sealed_chunks.records.get(id));
             let book_result = record.filter(|record| record.is_transfer()).copied();
             assert_eq!(book_result, model_result, "book (left) and model differ in transfer {id}");
         }
@@ -188,7 +188,7 @@ impl BookAndModel {
         limit: u32,
         context: &str,
     ) {
-        if self.sealed.chunks.is_empty() {
+        if self.sealed_chunks.chunks.is_empty() {
             assert_eq!(book_result, model_result, "book (left) and model differ in {context}");
         } else if reversed {
             assert!(
@@ -208,7 +208,7 @@ impl BookAndModel {
         let oldest = self.book.tail().full_chunks().next().cloned();
         if let Some(chunk) = oldest {
             self.book.evict_sealed_chunk(chunk.number);
-            self.sealed.add(chunk);
+            self.sealed_chunks.add(chunk);
         }
     }
 
@@ -222,7 +222,7 @@ impl BookAndModel {
             };
             chunk.records.iter().any(is_side)
         };
-        let mut chunks: Vec<&Chunk> = self.sealed.chunks.iter().map(|chunk| &**chunk).collect();
+        let mut chunks: Vec<&Chunk> = self.sealed_chunks.chunks.iter().map(|chunk| &**chunk).collect();
         chunks.extend(self.book.tail().chunks());
         let expected: Vec<u32> =
             chunks.iter().rev().filter(|chunk| touches_account(chunk)).map(|chunk| chunk.number).collect();

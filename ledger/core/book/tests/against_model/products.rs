@@ -36,6 +36,6 @@ impl Scenario {
             ..Product::default()
         };
         let body = LoanCommand::PutProduct(Box::new(product)).encode();
-        self.pair.apply(&Command::Loans(&body));
+        self.book_and_model.apply(&Command::Loans(&body));
     }
 }

@@ -68,37 +68,37 @@ fn first_accounts(rng: &mut Rng) -> Vec<Account> {
 
 /// One scenario: a book and model pair, and earlier values to collide with.
 pub(crate) struct Scenario {
-    pub(crate) pair: BookAndModel,
+    pub(crate) book_and_model: BookAndModel,
     pub(crate) rng: Rng,
     /// The start of the slowly advancing window from which ids are chosen.
     first_id: u64,
-    pendings: Vec<u64>,
+    pending_ids: Vec<u64>,
     /// How often each status occurred.
-    pub(crate) statuses: BTreeMap<CreateTransferStatus, u64>,
+    pub(crate) status_counts: BTreeMap<CreateTransferStatus, u64>,
     /// The number of ended chains that had more than one reservation.
     pub(crate) multi_member_chain_ends: usize,
-    chain_ends: Vec<u64>,
-    sent: Vec<Transfer>,
+    chain_end_ids: Vec<u64>,
+    sent_transfers: Vec<Transfer>,
     timestamps: Vec<Timestamp>,
 }
 
 impl Scenario {
     pub(crate) fn new(seed: u64) -> Self {
         let mut rng = Rng::new(seed);
-        let mut pair = BookAndModel::new(START_TIMESTAMP_NS + rng.below(1_000));
+        let mut book_and_model = BookAndModel::new(START_TIMESTAMP_NS + rng.below(1_000));
         if seed % 2 == 1 {
-            pair.apply(&Command::Behave(&Behaviour::NEWEST));
+            book_and_model.apply(&Command::Behave(&Behaviour::NEWEST));
         }
-        pair.create_accounts(&first_accounts(&mut rng));
+        book_and_model.create_accounts(&first_accounts(&mut rng));
         Self {
-            pair,
+            book_and_model,
             rng,
             first_id: 1,
-            pendings: Vec::new(),
-            statuses: BTreeMap::new(),
+            pending_ids: Vec::new(),
+            status_counts: BTreeMap::new(),
             multi_member_chain_ends: 0,
-            chain_ends: Vec::new(),
-            sent: Vec::new(),
+            chain_end_ids: Vec::new(),
+            sent_transfers: Vec::new(),
             timestamps: Vec::new(),
         }
     }
@@ -120,18 +120,18 @@ impl Scenario {
             9 => self.put_product(),
             _ => self.send_random_transfers(),
         }
-        self.pair.compare_accounts(&Self::account_ids());
+        self.book_and_model.compare_accounts(&Self::account_ids());
     }
 
     /// Advances a checkpoint between commands, and occasionally crashes and recovers.
     pub(crate) fn checkpoint_or_crash(&mut self, odds: u64) {
         if self.rng.once_in(3) {
             let pages_max = 1 + usize::try_from(self.rng.below(3)).unwrap();
-            self.pair.checkpoint(pages_max);
+            self.book_and_model.checkpoint(pages_max);
         }
         if self.rng.once_in(odds) {
-            self.pair.crash();
-            self.pair.compare_accounts(&Self::account_ids());
+            self.book_and_model.crash();
+            self.book_and_model.compare_accounts(&Self::account_ids());
         }
     }
 
@@ -139,7 +139,7 @@ impl Scenario {
         let imported = self.rng.once_in(3);
         let count = 1 + self.rng.below(3);
         let events: Vec<Account> = (0..count).map(|_| self.account(imported)).collect();
-        self.pair.create_accounts(&events);
+        self.book_and_model.create_accounts(&events);
     }
 
     fn account(&mut self, imported: bool) -> Account {
@@ -212,17 +212,17 @@ impl Scenario {
             return if self.rng.once_in(80) { Timestamp::new(5) } else { Timestamp::ZERO };
         }
         let account = AccountId::new(self.account_id().into());
-        let opened = self.pair.book.account(account).map(|account| account.timestamp);
+        let opened = self.book_and_model.book.account(account).map(|account| account.timestamp);
         let near = if let Some(opened) = opened.filter(|_| self.rng.once_in(6)) {
             opened
         } else if self.timestamps.is_empty() || self.rng.once_in(4) {
-            self.pair.clock
+            self.book_and_model.clock
         } else {
             let recent = self.timestamps.len().saturating_sub(2);
             self.rng.choose(&self.timestamps[recent..])
         };
         let shift = self.rng.choose(&[0, 1, 1, 2, 3, 4, 5, 100]);
-        let later = near < self.pair.clock && !self.rng.once_in(5);
+        let later = near < self.book_and_model.clock && !self.rng.once_in(5);
         let timestamp =
             if later { near.get().saturating_add(shift) } else { near.get().saturating_sub(shift) };
         let timestamp =
@@ -234,13 +234,17 @@ impl Scenario {
     }
 
     fn pass_time(&mut self) {
-        let next = self.pair.book.next_expiry().map(|end| end.get().saturating_sub(self.pair.clock.get()));
+        let next = self
+            .book_and_model
+            .book
+            .next_expiry()
+            .map(|end| end.get().saturating_sub(self.book_and_model.clock.get()));
         let nanoseconds = match next {
             // Stop just before the next expiry, so that the following events straddle it.
             Some(remaining) if self.rng.once_in(2) => remaining.saturating_sub(self.rng.below(6)),
             Some(_) | None => self.rng.choose(&[1, 10, SECOND / 2, SECOND, 3 * SECOND]),
         };
-        self.pair.tick(nanoseconds);
+        self.book_and_model.tick(nanoseconds);
     }
 
     fn send_random_transfers(&mut self) {
@@ -256,28 +260,29 @@ impl Scenario {
         }
         let outcomes = self.send(&events);
         for (event, outcome) in events.iter().zip(outcomes) {
-            *self.statuses.entry(outcome.status).or_default() += 1;
+            *self.status_counts.entry(outcome.status).or_default() += 1;
             if outcome.status == CreateTransferStatus::Created && event.flags.contains(TransferFlags::PENDING)
             {
-                self.pendings.push(u64::try_from(event.id.get()).unwrap());
+                self.pending_ids.push(u64::try_from(event.id.get()).unwrap());
             }
         }
         if !imported {
-            self.timestamps.push(self.pair.clock);
+            self.timestamps.push(self.book_and_model.clock);
         }
-        self.sent.extend(events);
+        self.sent_transfers.extend(events);
     }
 
     /// Sends a batch, occasionally requesting the balances after each transfer.
     fn send(&mut self, events: &[Transfer]) -> Vec<Outcome<CreateTransferStatus>> {
         if self.rng.once_in(4) {
-            let Reply::Receipts(receipts) = self.pair.apply(&Command::CreateTransfersWithBalances(events))
+            let Reply::Receipts(receipts) =
+                self.book_and_model.apply(&Command::CreateTransfersWithBalances(events))
             else {
                 panic!("expected a reply with receipts");
             };
             return receipts.iter().map(|receipt| receipt.outcome).collect();
         }
-        let Reply::Transfers(outcomes) = self.pair.apply(&Command::CreateTransfers(events)) else {
+        let Reply::Transfers(outcomes) = self.book_and_model.apply(&Command::CreateTransfers(events)) else {
             panic!("expected a reply to transfers");
         };
         outcomes
@@ -300,7 +305,7 @@ impl Scenario {
             }
         };
         let events: Vec<AccountOpening> = (0..count).map(event).collect();
-        self.pair.apply(&Command::OpenAccounts(&events));
+        self.book_and_model.apply(&Command::OpenAccounts(&events));
         self.timestamps.extend(
             events.iter().map(|event| event.account.timestamp).filter(|timestamp| timestamp.is_in_range()),
         );
@@ -313,7 +318,7 @@ impl Scenario {
             limit: Amount::new(self.rng.choose(&[0, 5, 100, 1000, 1_000_000, Amount::MAX.get()])),
         };
         let events: Vec<LimitChange> = (0..count).map(event).collect();
-        self.pair.apply(&Command::SetLimits(&events));
+        self.book_and_model.apply(&Command::SetLimits(&events));
     }
 
     /// Creates a chain of linked reservations between existing accounts.
@@ -344,21 +349,21 @@ impl Scenario {
         for (event, outcome) in events.iter().zip(self.send(&events)) {
             if outcome.status == CreateTransferStatus::Created && event.flags.contains(TransferFlags::PENDING)
             {
-                self.pendings.push(u64::try_from(event.id.get()).unwrap());
+                self.pending_ids.push(u64::try_from(event.id.get()).unwrap());
             }
         }
-        self.sent.extend(events);
+        self.sent_transfers.extend(events);
     }
 
     fn end_chains(&mut self) {
         let count = 1 + self.rng.below(2);
         let event = |_| {
-            let recent = self.pendings.len().saturating_sub(6);
+            let recent = self.pending_ids.len().saturating_sub(6);
             let pending_id =
-                if self.pendings.is_empty() { 0 } else { self.rng.choose(&self.pendings[recent..]) };
-            let id = if self.rng.once_in(3) { self.chain_ends.last().copied() } else { None };
+                if self.pending_ids.is_empty() { 0 } else { self.rng.choose(&self.pending_ids[recent..]) };
+            let id = if self.rng.once_in(3) { self.chain_end_ids.last().copied() } else { None };
             let id = id.unwrap_or_else(|| self.transfer_id());
-            self.chain_ends.push(id);
+            self.chain_end_ids.push(id);
             ChainEnd {
                 id: TransferId::new(widen_id(id)),
                 pending_id: TransferId::new(widen_id(pending_id)),
@@ -376,7 +381,7 @@ impl Scenario {
             }
         };
         let events: Vec<ChainEnd> = (0..count).map(event).collect();
-        let Reply::ChainEnds(outcomes) = self.pair.apply(&Command::EndChains(&events)) else {
+        let Reply::ChainEnds(outcomes) = self.book_and_model.apply(&Command::EndChains(&events)) else {
             panic!("expected a reply to chain ends");
         };
         self.multi_member_chain_ends += outcomes.iter().filter(|outcome| outcome.members > 1).count();
@@ -385,7 +390,7 @@ impl Scenario {
     }
 
     fn random_transfer(&mut self, imported: bool) -> Transfer {
-        if !self.sent.is_empty() && self.rng.once_in(8) {
+        if !self.sent_transfers.is_empty() && self.rng.once_in(8) {
             return self.retry();
         }
         let imported = if self.rng.once_in(80) { !imported } else { imported };
@@ -437,11 +442,11 @@ impl Scenario {
             flags.intersects(TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER));
         let absent = ends && !self.rng.once_in(8);
         let id = self.transfer_id();
-        let pending_id = match self.pendings.last() {
+        let pending_id = match self.pending_ids.last() {
             _ if ends && self.rng.once_in(60) => 0,
             Some(_) if ends => {
-                let recent = self.pendings.len().saturating_sub(4);
-                self.rng.choose(&self.pendings[recent..])
+                let recent = self.pending_ids.len().saturating_sub(4);
+                self.rng.choose(&self.pending_ids[recent..])
             }
             _ if ends || self.rng.once_in(80) => {
                 self.rng.choose(&[self.first_id + 3, self.first_id, u64::MAX])
@@ -488,8 +493,8 @@ impl Scenario {
 
     /// Returns a previously sent transfer, unchanged or with one field modified.
     fn retry(&mut self) -> Transfer {
-        let recent = self.sent.len().saturating_sub(20);
-        let mut event = self.rng.choose(&self.sent[recent..]);
+        let recent = self.sent_transfers.len().saturating_sub(20);
+        let mut event = self.rng.choose(&self.sent_transfers[recent..]);
         match self.rng.below(14) {
             0 => event.amount = Amount::new(self.rng.choose(&[0, 1, 7, Amount::MAX.get()])),
             1 => event.user_data_64 ^= 1,
@@ -511,16 +516,16 @@ impl Scenario {
     /// Compares the results of all kinds of queries.
     pub(crate) fn compare_queries(&mut self) {
         let ids: Vec<_> = (0..self.first_id + 12).map(|id| TransferId::new(id.into())).collect();
-        self.pair.compare_transfers(&ids);
+        self.book_and_model.compare_transfers(&ids);
         for _ in 0..6 {
             let filter = self.random_query_filter();
-            self.pair.compare_account_queries(&filter);
-            self.pair.compare_transfer_queries(&filter);
+            self.book_and_model.compare_account_queries(&filter);
+            self.book_and_model.compare_transfer_queries(&filter);
         }
         for id in Self::account_ids() {
             let filter = self.account_filter(id);
-            self.pair.compare_statements(&filter);
-            self.pair.compare_chunk_chain(id);
+            self.book_and_model.compare_statements(&filter);
+            self.book_and_model.compare_chunk_chain(id);
         }
     }
 
@@ -600,7 +605,7 @@ fn random_commands_match_the_model() {
         }
         scenario.compare_queries();
         multi_member_chain_ends += scenario.multi_member_chain_ends;
-        for (status, count) in &scenario.statuses {
+        for (status, count) in &scenario.status_counts {
             *statuses.entry(*status).or_default() += count;
         }
     }

@@ -13,7 +13,7 @@ const FILLER_ID_BASE: u128 = 1 << 100;
 /// Fills the open chunk until `free_records` records remain free, using ids that the model does not need to
 /// know.
 fn fill_open_chunk(scenario: &mut Scenario, free_records: usize) {
-    let pair = &mut scenario.pair;
+    let pair = &mut scenario.book_and_model;
     let in_chunk = pair.book.tail().open_chunk().records.len();
     let mut missing = (CHUNK_RECORDS - free_records).saturating_sub(in_chunk);
     while missing > 0 {
@@ -32,7 +32,7 @@ fn fill_open_chunk(scenario: &mut Scenario, free_records: usize) {
         pair.tick(0);
         let timestamp = Timestamp::new(pair.clock.get() + count as u64);
         let command = Command::CreateTransfers(&events);
-        let reply = pair.book.apply(&command, timestamp, &pair.sealed.prefetch(&command));
+        let reply = pair.book.apply(&command, timestamp, &pair.sealed_chunks.prefetch(&command));
         let Reply::Transfers(outcomes) = &reply else { panic!("expected a reply to transfers") };
         let is_burned = |outcome: &Outcome<_>| outcome.status == CreateTransferStatus::DebitAccountNotFound;
         assert!(outcomes.iter().all(is_burned));
@@ -55,15 +55,15 @@ fn evicting_chunks_changes_no_reply() {
                 scenario.step();
                 scenario.checkpoint_or_crash(50);
                 if scenario.rng.once_in(30) {
-                    scenario.pair.seal_oldest_chunk();
+                    scenario.book_and_model.seal_oldest_chunk();
                 }
             }
             scenario.compare_queries();
             if scenario.rng.once_in(2) {
-                scenario.pair.seal_oldest_chunk();
+                scenario.book_and_model.seal_oldest_chunk();
             }
         }
-        sealed += scenario.pair.sealed.chunks.len();
+        sealed += scenario.book_and_model.sealed_chunks.chunks.len();
     }
     assert!(sealed > 0, "the test must evict at least one chunk");
 }

@@ -85,7 +85,7 @@ fn reversed_interest_is_not_income() {
         bank.open(day("2026-02-01"), false);
         bank.deposit_or_withdraw(1_000_000);
         bank.advance_to(day("2026-03-01"));
-        let (transfer_id, value_on) = (TransferId::new(bank.transfers), day("2026-02-15"));
+        let (transfer_id, value_on) = (TransferId::new(bank.last_transfer_id), day("2026-02-15"));
         let action = AgreementAction::ValueTransfer { transfer_id, value_on, correction: None };
         assert_eq!(bank.apply_agreement(SAVINGS, action), Status::Created);
         let role = |role| bank.balance(deposit_control_account(5, role));

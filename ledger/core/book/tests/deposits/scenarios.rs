@@ -151,7 +151,7 @@ fn run_scenario(terms: &DepositTerms, movements: &[(Day, i128)], closed_on: Day,
 enum MovementAction {
     Pay(i128),
     Reverse(usize),
-    Value { payment: usize, on: Day },
+    ChangeValueDate { payment: usize, on: Day },
 }
 
 /// The movements by value date, and the pairs of payment and reversal among them.
@@ -210,7 +210,7 @@ fn run_value_date_scenario(
         match action {
             MovementAction::Pay(amount) => {
                 bank.deposit_or_withdraw(*amount);
-                log.add(TransferId::new(bank.transfers), *today, *amount);
+                log.add(TransferId::new(bank.last_transfer_id), *today, *amount);
             }
             MovementAction::Reverse(payment) => {
                 let paid = pick(*payment);
@@ -223,7 +223,7 @@ fn run_value_date_scenario(
                 log.reversals.push((paid, log.ids.len()));
                 log.add(reversal_id(log.ids[paid]), *today, -amount);
             }
-            MovementAction::Value { payment, on } => {
+            MovementAction::ChangeValueDate { payment, on } => {
                 let payment = pick(*payment);
                 let on = if log.is_in_reversal_pair(payment) { on.min(today) } else { on };
                 let mut valued = log.clone();
@@ -306,7 +306,7 @@ proptest! {
         actions.extend(dated_movements(1, &moves).into_iter().map(|(on, amount)| (on, MovementAction::Pay(amount))));
         // Some value dates are in the future.
         actions.extend(values.iter().map(|(payment, on, requested_after)| {
-            (after(*requested_after), MovementAction::Value { payment: *payment, on: after(*on.min(&(requested_after + 20))) })
+            (after(*requested_after), MovementAction::ChangeValueDate { payment: *payment, on: after(*on.min(&(requested_after + 20))) })
         }));
         actions.extend(reversals.iter().map(|(payment, requested_after)| (after(*requested_after), MovementAction::Reverse(*payment))));
         actions.sort_by_key(|(on, _)| *on);

@@ -30,7 +30,7 @@ fn proptest_case_count() -> u32 {
 /// One step of a scenario.
 #[derive(Clone, Debug)]
 enum Step {
-    Days(u16),
+    AdvanceDays(u16),
     Repay { days_back: u16, share: u16 },
     Charge { is_fee: bool, amount: u32, due_in: i16 },
     Waive(usize),
@@ -39,7 +39,7 @@ enum Step {
 
 fn step() -> impl Strategy<Value = Step> {
     prop_oneof![
-        3 => (1..50_u16).prop_map(Step::Days),
+        3 => (1..50_u16).prop_map(Step::AdvanceDays),
         4 => (0..60_u16, 1..1_300_u16).prop_map(|(days_back, share)| Step::Repay { days_back, share }),
         2 => (any::<bool>(), 1..100_000_u32, -40..120_i16)
             .prop_map(|(is_fee, amount, due_in)| Step::Charge { is_fee, amount, due_in }),
@@ -49,7 +49,7 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 fn model_terms() -> impl Strategy<Value = ModelTerms> {
-    let shape = prop_oneof![
+    let repayment_method = prop_oneof![
         Just(RepaymentMethod::EqualPrincipal),
         Just(RepaymentMethod::EqualInstalment),
         Just(RepaymentMethod::InterestOnly),
@@ -57,43 +57,48 @@ fn model_terms() -> impl Strategy<Value = ModelTerms> {
     ];
     let numbers = (50_000..30_000_000_i128, 0..3_000_i32, 1..13_u16, 0..1_000_u32, 0..31_u32);
     let order = Just(Target::all().collect::<Vec<_>>()).prop_shuffle();
-    (numbers, shape, any::<[bool; 3]>(), order).prop_map(|(numbers, shape, flags, order)| {
-        let (principal, day, periods, daily_millionths, late_rate_tenths) = numbers;
-        let number = |age| match age {
-            Age::PastDue => 0,
-            Age::Due => 1,
-            Age::InAdvance => 2,
-        };
-        ModelTerms {
-            principal,
-            drawn_on: Day::from_number(17_000 + day).unwrap(),
-            periods,
-            shape,
-            daily_millionths,
-            half_even: flags[0],
-            late_rate_tenths,
-            vertical: flags[1],
-            last_first: flags[2],
-            order: order.iter().map(|target| (number(target.age), target.component)).collect(),
-        }
-    })
+    (numbers, repayment_method, any::<[bool; 3]>(), order).prop_map(
+        |(numbers, repayment_method, flags, order)| {
+            let (principal, day, periods, daily_rate_millionths, late_rate_tenths) = numbers;
+            let number = |age| match age {
+                Age::PastDue => 0,
+                Age::Due => 1,
+                Age::InAdvance => 2,
+            };
+            ModelTerms {
+                principal,
+                drawn_on: Day::from_number(17_000 + day).unwrap(),
+                periods,
+                repayment_method,
+                daily_rate_millionths,
+                rounds_half_even: flags[0],
+                late_rate_tenths,
+                allocates_by_component: flags[1],
+                prepays_last_first: flags[2],
+                allocation_order: order.iter().map(|target| (number(target.age), target.component)).collect(),
+            }
+        },
+    )
 }
 
 fn product(model_terms: &ModelTerms, funders: Vec<Funder>) -> Product {
     let order: Vec<Target> = model_terms
-        .order
+        .allocation_order
         .iter()
         .map(|(age, component)| Target { age: Age::ALL[usize::from(*age)], component: *component })
         .collect();
-    let direction = if model_terms.vertical { Direction::Vertical } else { Direction::Horizontal };
+    let direction =
+        if model_terms.allocates_by_component { Direction::Vertical } else { Direction::Horizontal };
     Product {
         id: MICROLOAN,
         ledger: CNY,
         terms: SpecifiedTerms {
-            rate: Some(Rate::daily(Percent::new(u64::from(model_terms.daily_millionths), 10_000).unwrap())),
+            rate: Some(Rate::daily(
+                Percent::new(u64::from(model_terms.daily_rate_millionths), 10_000).unwrap(),
+            )),
             periods: Some(model_terms.periods),
             period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
-            amortisation: Some(match model_terms.shape {
+            amortisation: Some(match model_terms.repayment_method {
                 RepaymentMethod::EqualPrincipal => Amortisation::EqualPrincipal,
                 RepaymentMethod::EqualInstalment => Amortisation::EqualInstalment,
                 RepaymentMethod::InterestOnly => Amortisation::InterestOnly,
@@ -101,14 +106,18 @@ fn product(model_terms: &ModelTerms, funders: Vec<Funder>) -> Product {
             }),
             day_count: Some(DayCount::Actual365),
             rounding: Some(Rounding {
-                mode: if model_terms.half_even { RoundingMode::HalfEven } else { RoundingMode::HalfUp },
+                mode: if model_terms.rounds_half_even {
+                    RoundingMode::HalfEven
+                } else {
+                    RoundingMode::HalfUp
+                },
                 to: fen_terms::Money::new(1),
                 instalment_to: None,
             }),
             ..SpecifiedTerms::default()
         },
         allocation: Allocation::new(&order, direction).unwrap(),
-        in_advance: if model_terms.last_first {
+        in_advance: if model_terms.prepays_last_first {
             InAdvance::LastInstalments
         } else {
             InAdvance::NextInstalments
@@ -121,18 +130,18 @@ fn product(model_terms: &ModelTerms, funders: Vec<Funder>) -> Product {
 
 /// A test world with its loan and the loan's event history.
 struct Scenario {
-    world: LoanFixture,
+    fixture: LoanFixture,
     model_terms: ModelTerms,
     events: Vec<ModelEvent>,
     /// Ids of the accepted events, in order.
-    ids: Vec<u128>,
+    accepted_event_ids: Vec<u128>,
     today: Day,
 }
 
 impl Scenario {
     fn new(model_terms: ModelTerms, funders: Vec<Funder>) -> Self {
-        let mut world = LoanFixture::new(&product(&model_terms, funders));
-        world.fund_anna(1_000_000_000_000);
+        let mut fixture = LoanFixture::new(&product(&model_terms, funders));
+        fixture.fund_anna(1_000_000_000_000);
         let opening = Opening {
             product_id: MICROLOAN,
             account_id: ANNA,
@@ -141,25 +150,34 @@ impl Scenario {
         };
         let today = model_terms.drawn_on;
         assert_eq!(
-            world.apply_action(&today.to_string(), LoanAction::Disburse(Box::new(opening))),
+            fixture.apply_action(&today.to_string(), LoanAction::Disburse(Box::new(opening))),
             LoanStatus::Created
         );
-        Self { world, model_terms, events: Vec::new(), ids: Vec::new(), today }
+        Self { fixture, model_terms, events: Vec::new(), accepted_event_ids: Vec::new(), today }
     }
 
-    fn apply_and_record_action(&mut self, on: Day, act: LoanAction, event_kind: Option<ModelEventKind>) {
-        if self.world.apply_action(&on.to_string(), act) == LoanStatus::Created {
-            let id = self.world.next_id;
-            self.ids.push(id);
-            self.events.extend(event_kind.map(|event_kind| ModelEvent { id, on, kind: event_kind }));
+    fn apply_and_record_action(
+        &mut self,
+        effective_on: Day,
+        act: LoanAction,
+        event_kind: Option<ModelEventKind>,
+    ) {
+        if self.fixture.apply_action(&effective_on.to_string(), act) == LoanStatus::Created {
+            let id = self.fixture.next_id;
+            self.accepted_event_ids.push(id);
+            self.events.extend(event_kind.map(|event_kind| ModelEvent {
+                id,
+                effective_on,
+                kind: event_kind,
+            }));
         }
     }
 
     fn step(&mut self, step: &Step) {
         match step {
-            Step::Days(days) => {
+            Step::AdvanceDays(days) => {
                 let through = self.today.plus_days(i64::from(*days) - 1).unwrap();
-                assert_eq!(self.world.day_end(&through.to_string()), LoanStatus::Created);
+                assert_eq!(self.fixture.day_end(&through.to_string()), LoanStatus::Created);
                 self.today = through.plus_days(1).unwrap();
             }
             Step::Repay { days_back, share } => {
@@ -183,16 +201,16 @@ impl Scenario {
                 self.apply_and_record_action(self.today, act, Some(event_kind));
             }
             Step::Waive(index) => {
-                let Some(charge) = self.ids.get(*index).copied() else { return };
+                let Some(charge) = self.accepted_event_ids.get(*index).copied() else { return };
                 let act = LoanAction::Waive { event_id: charge, forgive: None };
                 self.apply_and_record_action(self.today, act, Some(ModelEventKind::Waive { charge }));
             }
             Step::Reverse(index) => {
-                let Some(event_id) = self.ids.get(*index).copied() else { return };
+                let Some(event_id) = self.accepted_event_ids.get(*index).copied() else { return };
                 let act = LoanAction::Reverse { event_id };
-                let before = self.ids.len();
+                let before = self.accepted_event_ids.len();
                 self.apply_and_record_action(self.today, act, None);
-                if self.ids.len() > before {
+                if self.accepted_event_ids.len() > before {
                     self.events.retain(|event| event.id != event_id);
                 }
             }
@@ -205,17 +223,19 @@ impl Scenario {
         let Some((rows, overpaid)) = self.model_terms.simulate(&self.events, self.today) else { return };
         let earned = self.model_terms.unbilled(&rows, self.today);
         assert_eq!(
-            self.world.control_balance(Role::InterestAccrued),
+            self.fixture.control_balance(Role::InterestAccrued),
             earned,
             "interest accrued as of {}",
             self.today
         );
-        let view = self.world.view();
+        let view = self.fixture.view();
         let book_rows: Vec<_> = (view.rows.iter())
             .map(|row| (row.due_on, row.due, row.paid, row.paid_early, row.paid_late, row.waived))
             .collect();
-        let model_rows: Vec<_> =
-            rows.iter().map(|row| (row.due_on, row.due, row.paid, row.early, row.late, row.waived)).collect();
+        let model_rows: Vec<_> = rows
+            .iter()
+            .map(|row| (row.due_on, row.due, row.paid, row.paid_early, row.paid_late, row.waived))
+            .collect();
         assert_eq!(book_rows, model_rows, "as of {}", self.today);
         assert_eq!(view.overpaid.get(), overpaid);
         let lent: i128 = (view.rows.iter())

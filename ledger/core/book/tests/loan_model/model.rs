@@ -28,16 +28,16 @@ pub(crate) struct ModelTerms {
     pub(crate) principal: i128,
     pub(crate) drawn_on: Day,
     pub(crate) periods: u16,
-    pub(crate) shape: RepaymentMethod,
+    pub(crate) repayment_method: RepaymentMethod,
     /// The daily rate in millionths of the balance: 500 is 0.05 %.
-    pub(crate) daily_millionths: u32,
-    pub(crate) half_even: bool,
+    pub(crate) daily_rate_millionths: u32,
+    pub(crate) rounds_half_even: bool,
     /// The late interest rate in tenths of the normal rate.
     pub(crate) late_rate_tenths: u32,
-    pub(crate) vertical: bool,
-    pub(crate) last_first: bool,
+    pub(crate) allocates_by_component: bool,
+    pub(crate) prepays_last_first: bool,
     /// The twelve allocation entries as (age, component). Age 0 is past due, 1 is due and 2 is in advance.
-    pub(crate) order: Vec<(u8, Component)>,
+    pub(crate) allocation_order: Vec<(u8, Component)>,
 }
 
 #[derive(Clone, Debug)]
@@ -50,7 +50,7 @@ pub(crate) enum ModelEventKind {
 #[derive(Clone, Debug)]
 pub(crate) struct ModelEvent {
     pub(crate) id: u128,
-    pub(crate) on: Day,
+    pub(crate) effective_on: Day,
     pub(crate) kind: ModelEventKind,
 }
 
@@ -59,8 +59,8 @@ pub(crate) struct ModelRow {
     pub(crate) due_on: Day,
     pub(crate) due: Parts,
     pub(crate) paid: Parts,
-    pub(crate) early: Parts,
-    pub(crate) late: Parts,
+    pub(crate) paid_early: Parts,
+    pub(crate) paid_late: Parts,
     pub(crate) waived: Parts,
     is_extra: bool,
     late_interest: BigRational,
@@ -75,8 +75,8 @@ impl ModelRow {
             due_on,
             due,
             paid: Parts::ZERO,
-            early: Parts::ZERO,
-            late: Parts::ZERO,
+            paid_early: Parts::ZERO,
+            paid_late: Parts::ZERO,
             waived: Parts::ZERO,
             is_extra: false,
             late_interest: BigRational::zero(),
@@ -96,7 +96,7 @@ fn integer(number: i128) -> BigRational {
 
 impl ModelTerms {
     fn rate(&self) -> BigRational {
-        integer(i128::from(self.daily_millionths)) / integer(1_000_000)
+        integer(i128::from(self.daily_rate_millionths)) / integer(1_000_000)
     }
 
     fn round(&self, exact: &BigRational) -> i128 {
@@ -104,7 +104,7 @@ impl ModelTerms {
         let rest = exact - &floor;
         let half = integer(1) / integer(2);
         let floor = floor.to_integer().to_i128().unwrap();
-        let rounds_up = rest > half || (rest == half && (!self.half_even || floor % 2 != 0));
+        let rounds_up = rest > half || (rest == half && (!self.rounds_half_even || floor % 2 != 0));
         if rounds_up { floor + 1 } else { floor }
     }
 
@@ -122,7 +122,7 @@ impl ModelTerms {
         let starts = std::iter::once(self.drawn_on).chain(dues.iter().copied());
         let days: Vec<i128> = starts.zip(&dues).map(|(from, to)| i128::from(from.days_until(*to))).collect();
         let interest_on = |owed: i128, days: i128| integer(owed) * self.rate() * integer(days);
-        if self.shape == RepaymentMethod::Bullet {
+        if self.repayment_method == RepaymentMethod::Bullet {
             let interest = self.round(&interest_on(self.principal, days.iter().sum()));
             return vec![ModelRow::new(*dues.last().unwrap(), self.principal, interest)];
         }
@@ -133,7 +133,7 @@ impl ModelTerms {
         for (index, (due_on, days)) in dues.iter().zip(&days).enumerate() {
             let interest = self.round(&interest_on(owed, *days));
             let is_last = index + 1 == dues.len();
-            let principal = match self.shape {
+            let principal = match self.repayment_method {
                 _ if is_last => owed,
                 RepaymentMethod::EqualPrincipal => part.min(owed),
                 RepaymentMethod::EqualInstalment => (level - interest).clamp(0, owed),
@@ -202,7 +202,7 @@ impl ModelTerms {
         let days = integer(i128::from(from.days_until(today)));
         let later = &planned[index..];
         let owed: i128 = later.iter().map(|row| row.due.principal.get()).sum();
-        let earned = if self.shape == RepaymentMethod::Bullet {
+        let earned = if self.repayment_method == RepaymentMethod::Bullet {
             let all = integer(i128::from(from.days_until(planned[index].due_on)));
             integer(planned[index].due.interest.get()) * days / all
         } else {
@@ -212,7 +212,7 @@ impl ModelTerms {
         let exact = earned - integer(ahead);
         // Round half to even, symmetrically for negative values.
         let (size, sign) = if exact < BigRational::zero() { (-exact, -1) } else { (exact, 1) };
-        sign * Self { half_even: true, ..self.clone() }.round(&size)
+        sign * Self { rounds_half_even: true, ..self.clone() }.round(&size)
     }
 
     /// Accrues one day of late interest on the principal that was unpaid at the start of the day.
@@ -240,7 +240,7 @@ impl ModelTerms {
         let indexes = |rows: &[ModelRow], target_age: u8| -> Vec<usize> {
             let mut indexes: Vec<usize> =
                 (0..rows.len()).filter(|index| age(&rows[*index]) == target_age).collect();
-            if target_age == 2 && self.last_first {
+            if target_age == 2 && self.prepays_last_first {
                 indexes.reverse();
             }
             indexes
@@ -250,27 +250,27 @@ impl ModelTerms {
             rest -= part;
             row.paid[component] += Money::new(part);
             match age(row) {
-                0 => row.late[component] += Money::new(part),
+                0 => row.paid_late[component] += Money::new(part),
                 1 => {}
-                _ => row.early[component] += Money::new(part),
+                _ => row.paid_early[component] += Money::new(part),
             }
         };
-        if self.vertical {
-            for (target_age, component) in &self.order {
+        if self.allocates_by_component {
+            for (target_age, component) in &self.allocation_order {
                 for index in indexes(rows, *target_age) {
                     allocate(&mut rows[index], *component);
                 }
             }
         } else {
             let mut ages: Vec<u8> = Vec::new();
-            for (target_age, _) in &self.order {
+            for (target_age, _) in &self.allocation_order {
                 if !ages.contains(target_age) {
                     ages.push(*target_age);
                 }
             }
             for target_age in ages {
                 for index in indexes(rows, target_age) {
-                    for (_, component) in self.order.iter().filter(|(age, _)| *age == target_age) {
+                    for (_, component) in self.allocation_order.iter().filter(|(age, _)| *age == target_age) {
                         allocate(&mut rows[index], *component);
                     }
                 }
@@ -284,8 +284,8 @@ impl ModelTerms {
 /// due date.
 fn effective_date(event: &ModelEvent) -> Day {
     match event.kind {
-        ModelEventKind::Charge { due_on, .. } => event.on.min(due_on),
-        ModelEventKind::Repay { .. } | ModelEventKind::Waive { .. } => event.on,
+        ModelEventKind::Charge { due_on, .. } => event.effective_on.min(due_on),
+        ModelEventKind::Repay { .. } | ModelEventKind::Waive { .. } => event.effective_on,
     }
 }
 

@@ -34,12 +34,12 @@ pub(super) fn square_loans_example_terms() -> TakingsTerms {
         amount: Amount::new(1_000_000),
         fee: Amount::new(140_000),
         share: percent("13"),
-        final_on: day(549),
+        final_due_date: day(549),
         minimum: Amount::ZERO,
         period_days: 60,
         yearly_takings: Amount::ZERO,
         year_days: 365,
-        sale_code: 0,
+        sale_transfer_code: 0,
     };
     terms.with_minimum_payment_divisor(18)
 }
@@ -68,7 +68,7 @@ pub(super) struct Bank {
     pub(super) book: Book,
     pub(super) today: i64,
     last_id: u128,
-    pages: InMemoryCheckpoint,
+    checkpoint: InMemoryCheckpoint,
 }
 
 impl Bank {
@@ -76,7 +76,7 @@ impl Bank {
     pub(super) fn new(product: Product, accounts: impl IntoIterator<Item = u128>) -> Self {
         let mut book = Book::new();
         book.set_behaviour_version(Behaviour::NEWEST);
-        let mut bank = Self { book, today: -1, last_id: 1 << 40, pages: InMemoryCheckpoint::default() };
+        let mut bank = Self { book, today: -1, last_id: 1 << 40, checkpoint: InMemoryCheckpoint::default() };
         bank.open(AccountId::new(CASH), AccountFlags::NONE);
         for id in accounts {
             bank.open(AccountId::new(id), AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
@@ -205,19 +205,19 @@ impl Bank {
 
     /// Returns a second bank in the same state.
     pub(super) fn copy(&mut self) -> Self {
-        self.pages.checkpoint(&mut self.book, 64);
+        self.checkpoint.checkpoint(&mut self.book, 64);
         Self {
-            book: self.pages.restore(),
+            book: self.checkpoint.restore(),
             today: self.today,
             last_id: self.last_id,
-            pages: InMemoryCheckpoint::default(),
+            checkpoint: InMemoryCheckpoint::default(),
         }
     }
 
     /// Replaces the book with one that is restored from a checkpoint.
     pub(super) fn restart(&mut self) {
-        self.pages.checkpoint(&mut self.book, 64);
-        let restored = self.pages.restore();
+        self.checkpoint.checkpoint(&mut self.book, 64);
+        let restored = self.checkpoint.restore();
         assert_eq!(restored.microfinance(), self.book.microfinance());
         self.book = restored;
     }

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, VecDeque};
 pub(super) struct ModelLoan {
     pub(super) id: u128,
     pub(super) terms: TakingsTerms,
-    start: i64,
+    disbursement_day: i64,
     /// The day and the amount of each repayment, by the id of its cause.
     pub(super) repayments: BTreeMap<u128, (i64, i128)>,
     pub(super) is_written_off: bool,
@@ -19,7 +19,7 @@ pub(super) struct ModelLoan {
 }
 
 impl ModelLoan {
-    pub(super) fn new(id: u128, terms: TakingsTerms, start: i64) -> Self {
+    pub(super) fn new(id: u128, terms: TakingsTerms, disbursement_day: i64) -> Self {
         let (amount, total) = (terms.amount.get() as f64, (terms.amount.get() + terms.fee.get()) as f64);
         let share = terms.share.numerator() as f64 / terms.share.denominator() as f64 / 100.0;
         let payment = (terms.yearly_takings.get() as f64 * share / f64::from(terms.year_days)).round();
@@ -38,7 +38,7 @@ impl ModelLoan {
         Self {
             id,
             terms,
-            start,
+            disbursement_day,
             repayments: BTreeMap::new(),
             is_written_off: false,
             schedule: schedule_at(low),
@@ -68,10 +68,10 @@ impl ModelLoan {
 
     /// Returns the amount overdue on a day and its days past due.
     pub(super) fn arrears(&self, today: i64) -> (i128, i64) {
-        let last = i64::from(day(0).days_until(self.terms.final_on));
+        let last = i64::from(day(0).days_until(self.terms.final_due_date));
         let period = i64::from(self.terms.period_days);
         let mut unpaid: VecDeque<(i64, i128)> = VecDeque::new();
-        let (mut after, mut due_on) = (i64::MIN, self.start + period);
+        let (mut after, mut due_on) = (i64::MIN, self.disbursement_day + period);
         loop {
             let has_ended = due_on < today && due_on <= last;
             let is_within = |on: i64| on > after && (on <= due_on || !has_ended);

@@ -44,7 +44,7 @@ fn fineract_schedules_for_360_and_365_days() {
         bank.pay(CASH, VENDOR, 100_000);
         assert_eq!(bank.disburse(VENDOR, LOAN, fineract_example_terms(year_days)), "created");
         let view = bank.book.takings_loan(LOAN).unwrap();
-        assert_eq!((view.expected_payment.get(), view.expected_payments), (payment, count));
+        assert_eq!((view.expected_daily_payment.get(), view.expected_payment_count), (payment, count));
         assert!(year_days != 360 || view.daily_rate == 106_781, "{}", view.daily_rate);
         for number in 1..=count {
             bank.close_days(1);

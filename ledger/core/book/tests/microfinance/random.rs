@@ -32,7 +32,7 @@ struct Vendor {
 struct VendorSimulation {
     bank: Bank,
     vendors: Vec<Vendor>,
-    state: u64,
+    rng_state: u64,
 }
 
 impl VendorSimulation {
@@ -45,20 +45,23 @@ impl VendorSimulation {
             product,
             accounts().chain(accounts().map(|account| account + GUARANTOR_ACCOUNT_OFFSET)),
         );
-        let policy =
-            ProvisionCoverPolicy { guarantee: percent("80"), collateral: percent("0"), group: percent("0") };
+        let policy = ProvisionCoverPolicy {
+            guarantee_weight: percent("80"),
+            collateral: percent("0"),
+            group: percent("0"),
+        };
         assert_eq!(bank.submit(0, Action::SetCoverPolicy { product_id: PRODUCT, policy }), "created");
         Self {
             bank,
             vendors: accounts().map(|account| Vendor { account, ..Vendor::default() }).collect(),
-            state: seed,
+            rng_state: seed,
         }
     }
 
     /// Returns a number below `bound`, from SplitMix64.
     fn below(&mut self, bound: i128) -> i128 {
-        self.state = self.state.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.state ^ (self.state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        self.rng_state = self.rng_state.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.rng_state ^ (self.rng_state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
         i128::from(mixed ^ (mixed >> 31)) % bound.max(1)
     }
@@ -74,7 +77,7 @@ impl VendorSimulation {
             amount: Amount::new(amount.unsigned_abs()),
             fee: Amount::new(self.below(amount / 5).unsigned_abs()),
             share: percent(["7.5", "13", "18", "100"][self.pick(4)]),
-            final_on: day(self.bank.today + 40 + i64::try_from(self.below(200)).unwrap()),
+            final_due_date: day(self.bank.today + 40 + i64::try_from(self.below(200)).unwrap()),
             period_days: [7, 30, 60][self.pick(3)],
             yearly_takings: Amount::new((8_000_003 + 400 * self.below(9_000)).unsigned_abs()),
             ..square_loans_example_terms()
@@ -226,8 +229,11 @@ impl VendorSimulation {
                 let guarantee = security.guarantees[0];
                 let total = (model.terms.amount.get() + model.terms.fee.get()).cast_signed();
                 let pro_rata = (50_000 * model.owed() + total - 1) / total;
-                assert!(guarantee.called.is_positive() || guarantee.held.get() == pro_rata, "{guarantee:?}");
-                assert!((guarantee.held + guarantee.called).get() <= 50_000, "{guarantee:?}");
+                assert!(
+                    guarantee.paid_by_guarantor.is_positive() || guarantee.held.get() == pro_rata,
+                    "{guarantee:?}"
+                );
+                assert!((guarantee.held + guarantee.paid_by_guarantor).get() <= 50_000, "{guarantee:?}");
                 held += guarantee.held.get();
                 net_lent += model.terms.amount.get().cast_signed() - model.repaid();
                 loans.push(model);

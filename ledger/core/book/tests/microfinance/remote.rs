@@ -23,14 +23,14 @@ const TAKINGS_LOAN_ID: u128 = 101;
 /// One book or two, and every message that they have delivered.
 struct ShardedTestBooks {
     banks: Vec<Bank>,
-    delivered: Vec<AgreementOrder>,
+    delivered_messages: Vec<AgreementOrder>,
 }
 
 impl ShardedTestBooks {
     /// Creates books in which both borrowers have spent their loans, and both guarantors have 50,000.00.
     fn new(count: u128) -> Self {
         let bank = |index| Bank::new(product(), ACCOUNTS.into_iter().filter(move |id| id % count == index));
-        let mut books = Self { banks: (0..count).map(bank).collect(), delivered: Vec::new() };
+        let mut books = Self { banks: (0..count).map(bank).collect(), delivered_messages: Vec::new() };
         for bank in &mut books.banks {
             assert_eq!(bank.submit(0, set_cover_policy_action()), "created");
         }
@@ -59,7 +59,7 @@ impl ShardedTestBooks {
         let command = AgreementCommand::Orders(vec![message.clone()]);
         assert_eq!(AgreementCommand::decode(&command.encode()).as_ref(), Ok(&command));
         self.bank_of_account(message.account_id.get()).apply(&Command::Agreements(&command.encode()));
-        self.delivered.push(message.clone());
+        self.delivered_messages.push(message.clone());
     }
 
     /// Submits an operation as a gateway does, but delivers none of the messages that it causes.
@@ -135,7 +135,13 @@ impl ShardedTestBooks {
         let mut state = Vec::new();
         for (borrower, loan_id) in [(ANNA, LOAN), (DORA, TAKINGS_LOAN_ID)] {
             let view = self.bank_of_account(borrower).book.loan_security(loan_id).unwrap();
-            let amounts = [view.principal, view.overdue, view.secured, view.recognised, view.group_called];
+            let amounts = [
+                view.principal,
+                view.overdue,
+                view.secured_amount,
+                view.provision_exempt_principal,
+                view.paid_by_group,
+            ];
             state.push(format!("{amounts:?} {:?} {:?}", view.guarantees, view.pledges));
         }
         for account in ACCOUNTS {
@@ -218,8 +224,8 @@ fn two_shards_match_a_single_book_despite_duplicate_messages() {
                 }
             });
             assert_eq!(statuses[0], statuses[1], "seed {seed}, step {id}, choice {choice}");
-            if !two.delivered.is_empty() {
-                let repeated = two.delivered[random(two.delivered.len())].clone();
+            if !two.delivered_messages.is_empty() {
+                let repeated = two.delivered_messages[random(two.delivered_messages.len())].clone();
                 two.apply(&repeated);
             }
             two.deliver_all_messages();
@@ -296,7 +302,9 @@ fn reversing_a_called_repayment_refunds_the_guarantor_and_restores_the_hold() {
         books.deliver_all_messages();
         assert_eq!(books.balance_and_held_amount(BO), (5_000_000, 400_000));
         assert_eq!(
-            books.bank_of_account(ANNA).book.loan_security(LOAN).unwrap().guarantees[0].called.get(),
+            books.bank_of_account(ANNA).book.loan_security(LOAN).unwrap().guarantees[0]
+                .paid_by_guarantor
+                .get(),
             0
         );
         books.restart_and_check();
@@ -317,7 +325,7 @@ fn guarantee_survives_a_split_that_separates_its_parties() {
         bank.book.serve(&served, &served);
         bank
     });
-    let mut books = ShardedTestBooks { banks: banks.into(), delivered: Vec::new() };
+    let mut books = ShardedTestBooks { banks: banks.into(), delivered_messages: Vec::new() };
     assert_eq!(books.submit(ANNA, &call_guarantee_action(1)), "created");
     books.deliver_all_messages();
     assert_eq!(books.balance_and_held_amount(BO), (4_900_000, 300_000));

@@ -59,7 +59,7 @@ fn reserved_chain_repays_when_it_is_posted() {
 
 #[test]
 fn only_credits_with_the_sale_code_repay_and_only_those_are_refunded() {
-    let mut bank = bank_with_loan(TakingsTerms { sale_code: 5, ..square_loans_example_terms() });
+    let mut bank = bank_with_loan(TakingsTerms { sale_transfer_code: 5, ..square_loans_example_terms() });
     let gift = bank.pay(CASH, VENDOR, 10_000);
     let sale = Transfer { code: Code::new(5), ..bank.transfer(CASH, VENDOR, 10_000) };
     assert_eq!(bank.post(&[sale, sale]), ["created", "exists"]);
@@ -106,7 +106,7 @@ fn invalid_loans_and_repayments_are_rejected() {
     for (terms, status) in [
         (TakingsTerms { amount: Amount::MAX, ..square_loans_example_terms() }, "amount_not_in_range"),
         (TakingsTerms { fee: Amount::MAX, ..square_loans_example_terms() }, "fee_exceeds_amount"),
-        (TakingsTerms { final_on: day(0), ..square_loans_example_terms() }, "final_on_not_in_range"),
+        (TakingsTerms { final_due_date: day(0), ..square_loans_example_terms() }, "final_on_not_in_range"),
         (square_loans_example_terms(), "created"),
         (square_loans_example_terms(), "exists"),
         (TakingsTerms { period_days: 30, ..square_loans_example_terms() }, "loan_exists"),
@@ -142,7 +142,7 @@ fn maximum_loan_and_sale_amounts_do_not_overflow() {
     let mut bank = bank_with_loan(TakingsTerms {
         amount,
         fee: amount,
-        final_on: day(3_660),
+        final_due_date: day(3_660),
         ..square_loans_example_terms()
     });
     let sale = bank.pay(CASH, VENDOR, 1 << 110);

@@ -57,8 +57,11 @@ fn pledge(loan_id: u128, amount: u128) -> Action {
 }
 
 pub(super) fn set_cover_policy_action() -> Action {
-    let policy =
-        ProvisionCoverPolicy { guarantee: percent("100"), collateral: percent("50"), group: percent("20") };
+    let policy = ProvisionCoverPolicy {
+        guarantee_weight: percent("100"),
+        collateral: percent("50"),
+        group: percent("20"),
+    };
     Action::SetCoverPolicy { product_id: PRODUCT, policy }
 }
 
@@ -142,7 +145,10 @@ fn one_collateral_item_covers_several_loans_up_to_its_value() {
     }
     assert_eq!(close_day_and_get_provision(&mut bank), 16_000, "1 % of 20,000.00 less half of 8,000.00");
     assert_eq!(bank.submit(ANNA, put_collateral_action(400_000)), "created");
-    assert_eq!([LOAN, 101].map(|id| bank.book.loan_security(id).unwrap().secured.get()), [300_000, 100_000]);
+    assert_eq!(
+        [LOAN, 101].map(|id| bank.book.loan_security(id).unwrap().secured_amount.get()),
+        [300_000, 100_000]
+    );
     assert_eq!(close_day_and_get_provision(&mut bank), 18_000);
     bank.pay(CASH, BO, 10_000_000);
     assert_eq!(

@@ -235,7 +235,7 @@ impl Bank {
             panic!("expected a reply to the loan commands")
         };
         let accepted = ids.iter().zip(outcomes).filter(|(_, outcome)| outcome.status == LoanStatus::Created);
-        self.events.extend(accepted.map(|(id, _)| *id));
+        self.accepted_loan_event_ids.extend(accepted.map(|(id, _)| *id));
     }
 
     /// Returns an optional amount the size of one loan, so that limits may be reached.

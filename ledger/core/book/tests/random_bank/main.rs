@@ -36,9 +36,9 @@ struct Bank {
     book: Book,
     rng: Rng,
     /// All ids sent so far, which later commands refer to or reuse.
-    ids: Vec<u128>,
+    sent_ids: Vec<u128>,
     /// The ids of accepted loan events.
-    events: Vec<u128>,
+    accepted_loan_event_ids: Vec<u128>,
     /// The replies to all commands so far.
     replies: Vec<Reply>,
     /// Whether each command is printed as it is sent.
@@ -52,7 +52,14 @@ impl Bank {
         let newest = u64::from(Behaviour::NEWEST.get());
         let version = if rng.once_in(3) { 1 + rng.below(newest) } else { newest };
         book.set_behaviour_version(Behaviour::new(u16::try_from(version).unwrap()));
-        let mut bank = Self { book, rng, ids: vec![1], events: vec![1], replies: Vec::new(), is_verbose };
+        let mut bank = Self {
+            book,
+            rng,
+            sent_ids: vec![1],
+            accepted_loan_event_ids: vec![1],
+            replies: Vec::new(),
+            is_verbose,
+        };
         bank.open_accounts();
         bank.fund_accounts();
         bank.initialize();
@@ -133,19 +140,23 @@ impl Bank {
         if self.rng.once_in(12) {
             return self.random_recent_id();
         }
-        let id = u128::try_from(self.ids.len()).unwrap() + 1_000;
-        self.ids.push(id);
+        let id = u128::try_from(self.sent_ids.len()).unwrap() + 1_000;
+        self.sent_ids.push(id);
         id
     }
 
     fn random_recent_id(&mut self) -> u128 {
-        let recent = self.ids.len().saturating_sub(12);
-        self.rng.choose(&self.ids[recent..])
+        let recent = self.sent_ids.len().saturating_sub(12);
+        self.rng.choose(&self.sent_ids[recent..])
     }
 
     /// Returns a loan event id for a waiver or reversal to refer to.
     fn event(&mut self) -> u128 {
-        if self.rng.once_in(12) { self.random_recent_id() } else { self.rng.choose(&self.events) }
+        if self.rng.once_in(12) {
+            self.random_recent_id()
+        } else {
+            self.rng.choose(&self.accepted_loan_event_ids)
+        }
     }
 
     fn amount(&mut self) -> Amount {

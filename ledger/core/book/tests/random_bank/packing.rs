@@ -34,7 +34,7 @@ fn query_results(bank: &Bank) -> Vec<String> {
             book.loans().of_account(id, accounts)
         ));
     }
-    for id in (11..=15).chain(bank.ids.iter().copied()) {
+    for id in (11..=15).chain(bank.sent_ids.iter().copied()) {
         results.push(format!(
             "{:?} {}",
             book.loans().borrower_account(id, accounts),

@@ -58,15 +58,19 @@ pub(crate) fn microloan() -> Product {
 
 pub(crate) struct LoanFixture {
     pub(crate) book: Book,
-    pub(crate) pages: InMemoryCheckpoint,
+    pub(crate) checkpoint: InMemoryCheckpoint,
     pub(crate) clock: u64,
     pub(crate) next_id: u128,
 }
 
 impl LoanFixture {
     pub(crate) fn new(product: &Product) -> Self {
-        let mut world =
-            Self { book: Book::new(), pages: InMemoryCheckpoint::default(), clock: 1_000, next_id: 1_000 };
+        let mut world = Self {
+            book: Book::new(),
+            checkpoint: InMemoryCheckpoint::default(),
+            clock: 1_000,
+            next_id: 1_000,
+        };
         let accounts: Vec<Account> = [ANNA, BOB]
             .into_iter()
             .map(|id| Account {
@@ -103,8 +107,8 @@ impl LoanFixture {
             panic!("expected a loan reply to a loan command")
         };
         assert_eq!(self.book.loans().audit(self.book.accounts()), Vec::<String>::new());
-        self.pages.checkpoint(&mut self.book, 1);
-        let restored = self.pages.restore();
+        self.checkpoint.checkpoint(&mut self.book, 1);
+        let restored = self.checkpoint.restore();
         assert_eq!(
             loan_state_bytes(&restored),
             loan_state_bytes(&self.book),

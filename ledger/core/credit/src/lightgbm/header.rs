@@ -11,10 +11,10 @@ use std::collections::HashSet;
 pub(super) struct LightGbmHeader<'t> {
     fields: NamedFields<'t>,
     pub(super) version: String,
-    pub(super) output: OutputTransform,
-    pub(super) is_mean: bool,
+    pub(super) output_transform: OutputTransform,
+    pub(super) averages_trees: bool,
     /// The expected number of trees, if the file declares it.
-    pub(super) trees: Option<usize>,
+    pub(super) tree_count: Option<usize>,
 }
 
 impl<'t> LightGbmHeader<'t> {
@@ -39,15 +39,15 @@ impl<'t> LightGbmHeader<'t> {
                 return Err(FileError::at_line(line.number, name, message));
             }
         }
-        let is_mean = fields.get("average_output").is_some();
-        if is_mean && version == "v2" {
+        let averages_trees = fields.get("average_output").is_some();
+        if averages_trees && version == "v2" {
             let message = "random forests in format v2 are ambiguous, because their meaning depends on the release \
                  that saved them; train the model with LightGBM 2.3 or newer";
             return Err(FileError::in_field("average_output", message));
         }
-        let output = parse_output_transform(&fields)?;
-        let trees = fields.get("tree_sizes").map(|line| line.text.split_whitespace().count());
-        Ok(Self { version: version.to_owned(), output, is_mean, trees, fields })
+        let output_transform = parse_output_transform(&fields)?;
+        let tree_count = fields.get("tree_sizes").map(|line| line.text.split_whitespace().count());
+        Ok(Self { version: version.to_owned(), output_transform, averages_trees, tree_count, fields })
     }
 
     /// Returns the features in order, each with the range seen in training.
@@ -79,7 +79,7 @@ impl<'t> LightGbmHeader<'t> {
             }
             let range = parse_feature_range(info);
             let is_code = !info.starts_with('[') && info != "none";
-            let kind = if is_code { FeatureKind::Code } else { FeatureKind::Number };
+            let kind = if is_code { FeatureKind::CategoryCode } else { FeatureKind::Number };
             features.push(Feature {
                 name: name.to_owned(),
                 kind,

@@ -14,21 +14,24 @@ pub(super) struct NumberedLine<'t> {
 
 /// A peekable sequence of lines.
 pub(super) struct NumberedLines<'t> {
-    texts: Texts<'t>,
+    remaining_lines: Texts<'t>,
     number: usize,
     next: Option<NumberedLine<'t>>,
 }
 
 impl<'t> NumberedLines<'t> {
     pub(super) fn new(text: &'t str) -> Self {
-        let mut lines = Self { texts: text.lines(), number: 0, next: None };
+        let mut lines = Self { remaining_lines: text.lines(), number: 0, next: None };
         lines.advance();
         lines
     }
 
     fn advance(&mut self) {
         self.number += 1;
-        self.next = self.texts.next().map(|text| NumberedLine { number: self.number, text: text.trim_end() });
+        self.next = self
+            .remaining_lines
+            .next()
+            .map(|text| NumberedLine { number: self.number, text: text.trim_end() });
     }
 
     /// Returns the next line without consuming it.
@@ -51,7 +54,7 @@ impl<'t> NumberedLines<'t> {
 
     /// Reads `name=value` fields up to an empty line or the next tree.
     pub(super) fn read_fields(&mut self) -> NamedFields<'t> {
-        let first = self.number;
+        let first_line_number = self.number;
         let mut fields = HashMap::new();
         while let Some(line) =
             self.next.filter(|line| !line.text.is_empty() && !line.text.starts_with("Tree="))
@@ -60,13 +63,13 @@ impl<'t> NumberedLines<'t> {
             fields.insert(name, NumberedLine { number: line.number, text: value });
             self.advance();
         }
-        NamedFields { first, fields }
+        NamedFields { first_line_number, fields }
     }
 }
 
 /// The named fields of the header or of a tree.
 pub(super) struct NamedFields<'t> {
-    first: usize,
+    first_line_number: usize,
     fields: HashMap<&'t str, NumberedLine<'t>>,
 }
 
@@ -79,7 +82,7 @@ impl<'t> NamedFields<'t> {
     pub(super) fn required(&self, name: &str) -> Result<NumberedLine<'t>, FileError> {
         self.get(name).ok_or_else(|| {
             FileError::at_line(
-                self.first,
+                self.first_line_number,
                 name,
                 "is missing; the file is truncated or is not a model saved by LightGBM",
             )

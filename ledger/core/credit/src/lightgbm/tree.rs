@@ -23,7 +23,7 @@ enum MissingValueRule {
 struct TreeSplits {
     features: Vec<u16>,
     thresholds: Vec<f64>,
-    decisions: Vec<u8>,
+    decision_types: Vec<u8>,
     /// The left and right children: a split's index, or a leaf's index encoded as `-1 - index`.
     children: [Vec<i32>; 2],
     categories: Vec<Vec<u32>>,
@@ -67,7 +67,7 @@ pub(super) fn read(
     forest.begin_tree();
     for (split, mean) in means.iter().enumerate() {
         let feature = splits.features[split];
-        let is_category = splits.decisions[split] & IS_CATEGORICAL != 0;
+        let is_category = splits.decision_types[split] & IS_CATEGORICAL != 0;
         let used = categorical_use.get_mut(usize::from(feature)).ok_or_else(|| {
             FileError::at_line(title.number, "split_feature", format!("feature {feature} does not exist"))
         })?;
@@ -114,7 +114,7 @@ impl TreeSplits {
         Ok(Self {
             features: fields.parse_list("split_feature", splits, |text| text.parse().ok())?,
             thresholds: fields.parse_list("threshold", splits, parse_threshold)?,
-            decisions: fields.parse_list("decision_type", splits, |text| text.parse().ok())?,
+            decision_types: fields.parse_list("decision_type", splits, |text| text.parse().ok())?,
             children: [children("left_child")?, children("right_child")?],
             categories: parse_category_sets(fields)?,
         })
@@ -180,7 +180,7 @@ impl TreeSplits {
         line: usize,
     ) -> Result<SplitCondition, FileError> {
         let (decision, threshold) =
-            (self.decisions[split], FeatureValue::from_threshold(self.thresholds[split]));
+            (self.decision_types[split], FeatureValue::from_threshold(self.thresholds[split]));
         if decision & IS_CATEGORICAL != 0 {
             let set =
                 threshold.category_code().and_then(|code| self.categories.get(usize::try_from(code).ok()?));

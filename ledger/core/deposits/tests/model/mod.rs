@@ -105,9 +105,9 @@ fn rounded(exact: &Fraction, mode: RoundingMode, unit: &Fraction) -> Fraction {
 struct Model<'d> {
     deposit: &'d Deposit,
     /// Posted interest that compounds.
-    earning: Fraction,
+    capitalised_interest: Fraction,
     /// The total posted.
-    posted: Fraction,
+    total_posted: Fraction,
     /// Posted, non-compounding interest that is still in the account, by booking date.
     non_compounding: Vec<(Day, Fraction)>,
     /// Withdrawals of non-compounding interest.
@@ -118,7 +118,13 @@ struct Model<'d> {
 pub(crate) fn postings(deposit: &Deposit) -> Vec<(Day, PostingKind, i128)> {
     let terms = &deposit.terms;
     let (non_compounding, withdrawn_interest) = (Vec::new(), Vec::new());
-    let mut model = Model { deposit, earning: zero(), posted: zero(), non_compounding, withdrawn_interest };
+    let mut model = Model {
+        deposit,
+        capitalised_interest: zero(),
+        total_posted: zero(),
+        non_compounding,
+        withdrawn_interest,
+    };
     let is_month_based = matches!(terms.balance, BalanceRule::LowestFrom10th | BalanceRule::HalfMonths);
     let (year, month, _) = deposit.opened_on.ymd();
     let mut day = if is_month_based { Day::from_ymd(year, month, 1).unwrap() } else { deposit.opened_on };
@@ -181,13 +187,13 @@ impl Model<'_> {
     /// and reduces the earning balance instead.
     fn cap_non_compounding(&mut self, today: Day, booked_on: Day, newest: &Fraction) {
         let withdrawn_interest: Fraction = self.withdrawn_interest.iter().map(|(_, amount)| amount).sum();
-        let balance = self.deposited_balance(today) - &withdrawn_interest + &self.posted;
-        let non_compounding = &self.posted - &withdrawn_interest - &self.earning;
+        let balance = self.deposited_balance(today) - &withdrawn_interest + &self.total_posted;
+        let non_compounding = &self.total_posted - &withdrawn_interest - &self.capitalised_interest;
         if self.deposit.terms.overdraft.is_none() && non_compounding <= balance.clone().max(zero()) {
             return;
         }
         let available = non_compounding.min(balance).max(zero());
-        self.earning = &self.posted - withdrawn_interest - &available;
+        self.capitalised_interest = &self.total_posted - withdrawn_interest - &available;
         let newest = newest.clone().max(zero()).min(available.clone());
         self.non_compounding = vec![(self.deposit.opened_on, available - &newest), (booked_on, newest)];
     }
@@ -237,7 +243,7 @@ impl Model<'_> {
         };
         match self.deposit.terms.balance {
             BalanceRule::EndOfDay => self.deposited_balance(day),
-            BalanceRule::Average => self.average(period) - &self.earning,
+            BalanceRule::Average => self.average(period) - &self.capitalised_interest,
             BalanceRule::LowestFrom10th => lowest(date(10), last),
             BalanceRule::HalfMonths if day_of_month <= 15 => {
                 self.half_month_balance(date(1).plus_days(-1).unwrap(), date(15))
@@ -262,7 +268,8 @@ impl Model<'_> {
     /// Returns the average balance of the days since opening, counting overdrawn days as zero.
     fn average(&self, period: &[Day]) -> Fraction {
         let days: Vec<&Day> = period.iter().filter(|day| **day >= self.deposit.opened_on).collect();
-        let balances = days.iter().map(|day| (self.deposited_balance(**day) + &self.earning).max(zero()));
+        let balances =
+            days.iter().map(|day| (self.deposited_balance(**day) + &self.capitalised_interest).max(zero()));
         balances.sum::<Fraction>() / integer(i128::try_from(days.len()).unwrap())
     }
 
@@ -282,7 +289,7 @@ impl Model<'_> {
         let mut compounds = false;
         for (index, day) in period.iter().enumerate() {
             let share = day_year_fraction(terms.day_count, *day);
-            let balance = self.qualifying_balance(*day, period) + &self.earning;
+            let balance = self.qualifying_balance(*day, period) + &self.capitalised_interest;
             let accrued = if earns && !self.is_in_incomplete_window(*day) {
                 self.annual_interest(&balance, &compounded, *day, rate_date)
             } else {
@@ -303,7 +310,7 @@ impl Model<'_> {
             }
             if let Some(overdraft) = terms.overdraft {
                 let beyond = self.deposited_balance(*day)
-                    + &self.earning
+                    + &self.capitalised_interest
                     + &compounded_overdraft
                     + money_to_fraction(overdraft.free);
                 let charged = match terms.charged_overdraft {
@@ -334,9 +341,9 @@ impl Model<'_> {
             rounded(&(interest.clone().max(zero()) * share), withholding.mode, &integer(1))
         });
         let tax: Fraction = taxes.sum();
-        self.posted += &interest + &overdrawn - &tax;
+        self.total_posted += &interest + &overdrawn - &tax;
         if compounds || terms.compounding == Compounding::WhenPosted {
-            self.earning = self.posted.clone();
+            self.capitalised_interest = self.total_posted.clone();
         }
         [(PostingKind::Interest, interest), (PostingKind::Interest, overdrawn), (PostingKind::Tax, tax)]
     }

@@ -15,12 +15,12 @@ const ROUNDING_UNIT_MAX: Money = Money::new(1 << 60);
 /// A cursor over the instalments of one loan.
 #[derive(Clone, Debug)]
 pub struct InstalmentCursor<'a> {
-    plain: &'a Plain,
+    terms: &'a Plain,
     /// The level instalment, or the constant principal part of each row.
-    regular: Money,
+    level_amount: Money,
     disbursed_on: Day,
-    from: Day,
-    owed: Money,
+    period_start: Day,
+    outstanding_principal: Money,
     due_days: DueDays,
     /// Number of rows returned so far.
     rows_returned: u16,
@@ -33,7 +33,7 @@ impl Plain {
         if principal.is_zero() || principal > Money::PRINCIPAL_MAX {
             return None;
         }
-        let regular = match self.amortisation {
+        let level_amount = match self.amortisation {
             Amortisation::EqualInstalment => self.level_instalment(principal, disbursed_on)?,
             Amortisation::EqualPrincipal => {
                 self.rounding.mode.divide(principal.get(), u128::from(self.periods), self.rounding.to)?
@@ -42,11 +42,11 @@ impl Plain {
         };
         let due_days = DueDays::after(disbursed_on, self.period);
         Some(InstalmentCursor {
-            plain: self,
-            regular,
+            terms: self,
+            level_amount,
             disbursed_on,
-            from: disbursed_on,
-            owed: principal,
+            period_start: disbursed_on,
+            outstanding_principal: principal,
             due_days,
             rows_returned: 0,
         })
@@ -63,7 +63,7 @@ impl Plain {
         };
         let units_per_day = match self.accrual_unit {
             AccrualUnit::PerPeriod | AccrualUnit::Days => 1_u128,
-            AccrualUnit::DaysOfYears => ACT_ACT_TICKS_PER_YEAR,
+            AccrualUnit::ActualActualDays => ACT_ACT_TICKS_PER_YEAR,
         };
         let units_max = u128::from(self.period.every) * days * units_per_day;
         let fits = self.numerator.checked_mul(units_max).is_some_and(|factor| factor < OPERAND_MAX);
@@ -79,33 +79,34 @@ impl Plain {
 impl InstalmentCursor<'_> {
     /// Returns the next row, or `None` after the last one or if a value overflows.
     pub fn step(&mut self) -> Option<Instalment> {
-        let plain = self.plain;
+        let plain = self.terms;
         if usize::from(self.rows_returned) >= plain.row_count() {
             return None;
         }
         self.rows_returned = self.rows_returned.checked_add(1)?;
         if plain.amortisation == Amortisation::Bullet {
-            return plain.bullet_instalment(self.owed, self.disbursed_on);
+            return plain.bullet_instalment(self.outstanding_principal, self.disbursed_on);
         }
         let due = self.due_days.next()?;
-        let interest = plain.period_interest(self.owed, plain.period_factor(self.from, due)?)?;
+        let interest = plain
+            .period_interest(self.outstanding_principal, plain.period_factor(self.period_start, due)?)?;
         let principal_part = if self.rows_returned == plain.periods {
-            self.owed
+            self.outstanding_principal
         } else if plain.amortisation == Amortisation::EqualInstalment {
             // A period whose interest exceeds the level instalment is not handled by this fast path.
-            self.regular.checked_sub(interest)?.min(self.owed)
+            self.level_amount.checked_sub(interest)?.min(self.outstanding_principal)
         } else {
-            self.regular.min(self.owed)
+            self.level_amount.min(self.outstanding_principal)
         };
-        self.owed = self.owed.checked_sub(principal_part)?;
+        self.outstanding_principal = self.outstanding_principal.checked_sub(principal_part)?;
         let row = build_instalment(
             u32::from(self.rows_returned),
-            (self.from, due),
+            (self.period_start, due),
             principal_part,
             interest,
-            self.owed,
+            self.outstanding_principal,
         )?;
-        self.from = due;
+        self.period_start = due;
         Some(row)
     }
 }

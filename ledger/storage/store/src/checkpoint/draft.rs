@@ -22,48 +22,51 @@ const FILE_GROWTH_SLOTS: u64 = 1024;
 pub struct CheckpointDraft<'s> {
     store: &'s mut PageStore,
     manifest: Manifest,
-    used: Vec<bool>,
+    slots_in_use: Vec<bool>,
     /// The lowest slot that can still be allocated.
-    lowest: usize,
+    lowest_allocatable_slot: usize,
     /// The capacity of the file in slots.
-    slots: u64,
-    run: PageWriteBuffer,
+    slot_capacity: u64,
+    write_buffer: PageWriteBuffer,
     /// The buffer for compressing pages. Empty if pages are written uncompressed.
-    compressed: Vec<u8>,
+    compression_buffer: Vec<u8>,
     /// Whether the large tables are stored as column-packed pages.
     packs_columns: bool,
-    written: u64,
-    finished: bool,
+    pages_written: u64,
+    is_finished: bool,
 }
 
 /// Contiguous pages that are written together.
 struct PageWriteBuffer {
     blocks: BlockAlignedBuffer,
-    first: u32,
-    slots: usize,
+    first_slot: u32,
+    slot_count: usize,
 }
 
 impl<'s> CheckpointDraft<'s> {
     pub(super) fn begin(store: &'s mut PageStore) -> Result<Self, CheckpointError> {
         let size = store
-            .current
+            .current_generation
             .pages_file()
             .size()
             .map_err(CheckpointError::map_disk_error(PAGES_FILE_NAME, "reading"))?;
-        let (used, manifest) = (store.slots_in_use(), store.current.manifest().clone());
-        let run =
-            PageWriteBuffer { blocks: BlockAlignedBuffer::zeroed(WRITE_CHUNK_BYTES), first: 0, slots: 0 };
+        let (slots_in_use, manifest) = (store.slots_in_use(), store.current_generation.manifest().clone());
+        let write_buffer = PageWriteBuffer {
+            blocks: BlockAlignedBuffer::zeroed(WRITE_CHUNK_BYTES),
+            first_slot: 0,
+            slot_count: 0,
+        };
         Ok(Self {
             store,
             manifest,
-            used,
-            lowest: 0,
-            slots: size / SLOT_BYTES as u64,
-            run,
-            compressed: vec![0; lz4_flex::block::get_maximum_output_size(PAGE_BYTES)],
+            slots_in_use,
+            lowest_allocatable_slot: 0,
+            slot_capacity: size / SLOT_BYTES as u64,
+            write_buffer,
+            compression_buffer: vec![0; lz4_flex::block::get_maximum_output_size(PAGE_BYTES)],
             packs_columns: false,
-            written: 0,
-            finished: false,
+            pages_written: 0,
+            is_finished: false,
         })
     }
 
@@ -72,44 +75,45 @@ impl<'s> CheckpointDraft<'s> {
     /// has much to sync at once.
     ///
     /// # Errors
-    /// After [`CheckpointError::Full`], the same page can be retried. Any other error stops all further
+    /// After [`CheckpointError::DiskFull`], the same page can be retried. Any other error stops all further
     /// checkpoints.
     ///
     /// # Panics
     /// Panics if `page` is not [`PAGE_BYTES`] bytes long or the draft is finished.
     pub fn put_page(&mut self, id: PageId, page: &[u8]) -> Result<(), CheckpointError> {
         assert!(page.len() == PAGE_BYTES, "a page must be {PAGE_BYTES} bytes");
-        assert!(!self.finished, "cannot add a page to a finished draft");
+        assert!(!self.is_finished, "cannot add a page to a finished draft");
         let mut location = self.compress_and_hash(id, page);
-        location.slot = self.allocate_slots(location.slot_count())?;
-        let is_contiguous = to_usize(self.run.first) + self.run.slots == to_usize(location.slot);
-        let start = self.run.slots * SLOT_BYTES;
+        location.first_slot = self.allocate_slots(location.slot_count())?;
+        let is_contiguous = to_usize(self.write_buffer.first_slot) + self.write_buffer.slot_count
+            == to_usize(location.first_slot);
+        let start = self.write_buffer.slot_count * SLOT_BYTES;
         let fits = start + location.slot_count() * SLOT_BYTES <= WRITE_CHUNK_BYTES;
         if !is_contiguous || !fits {
             if let Err(error) = self.write_buffered_pages() {
                 self.release_slots(&location);
                 return Err(error);
             }
-            self.run.first = location.slot;
+            self.write_buffer.first_slot = location.first_slot;
         }
-        self.run.append_page(if location.bytes == PAGE_BYTES {
+        self.write_buffer.append_page(if location.stored_bytes == PAGE_BYTES {
             page
         } else {
-            &self.compressed[..location.bytes]
+            &self.compression_buffer[..location.stored_bytes]
         });
-        self.written += 1;
+        self.pages_written += 1;
         self.manifest.pages.insert(id, location);
         Ok(())
     }
 
     pub(super) fn disable_compression(&mut self) {
-        self.compressed = Vec::new();
+        self.compression_buffer = Vec::new();
     }
 
     /// Stores the following pages of accounts and loans packed by column, unless the draft is uncompressed. Releases up
     /// to 0.3.0 cannot read this checkpoint or any later one.
     pub fn enable_column_pages(&mut self) {
-        self.packs_columns = !self.compressed.is_empty();
+        self.packs_columns = !self.compression_buffer.is_empty();
         self.manifest.may_have_column_pages |= self.packs_columns;
     }
 
@@ -118,17 +122,17 @@ impl<'s> CheckpointDraft<'s> {
         let record_bytes = column_page_record_bytes(id.table).filter(|_| self.packs_columns);
         let compressed = if let Some(columns) = record_bytes.and_then(|bytes| ColumnPage::encode(page, bytes))
         {
-            self.compressed[..columns.len()].copy_from_slice(&columns);
+            self.compression_buffer[..columns.len()].copy_from_slice(&columns);
             columns.len()
         } else {
             // Compression fails if the buffer is empty, so the page is stored uncompressed.
-            lz4_flex::block::compress_into(page, &mut self.compressed).unwrap_or(PAGE_BYTES)
+            lz4_flex::block::compress_into(page, &mut self.compression_buffer).unwrap_or(PAGE_BYTES)
         };
         let saves_a_slot = compressed <= PAGE_BYTES - SLOT_BYTES;
-        let stored = if saves_a_slot { &self.compressed[..compressed] } else { page };
+        let stored = if saves_a_slot { &self.compression_buffer[..compressed] } else { page };
         let mut hash = [0; 16];
         hash.copy_from_slice(&fen_proof::sha256(&[page])[..16]);
-        PageLocation { slot: 0, bytes: stored.len(), checksum: crc32c::crc32c(stored), hash }
+        PageLocation { first_slot: 0, stored_bytes: stored.len(), checksum: crc32c::crc32c(stored), hash }
     }
 
     /// Removes a page from this and later checkpoints.
@@ -138,28 +142,28 @@ impl<'s> CheckpointDraft<'s> {
 
     /// Returns the number of pages added.
     pub fn written(&self) -> u64 {
-        self.written
+        self.pages_written
     }
 
     /// Durably makes this the current checkpoint and returns its number. The previous checkpoint is retained,
     /// and the slots of the one before it are freed.
     ///
     /// # Errors
-    /// Returns the same errors as [`Self::put_page`], or [`CheckpointError::TooLarge`] if the header exceeds the
+    /// Returns the same errors as [`Self::put_page`], or [`CheckpointError::HeaderTooLarge`] if the header exceeds the
     /// limit.
     ///
     /// # Panics
     /// Panics if the draft is already finished.
     pub fn finish(&mut self, header: &[u8]) -> Result<u64, CheckpointError> {
         if header.len() > HEADER_BYTES_MAX {
-            return Err(CheckpointError::TooLarge { bytes: header.len(), limit: HEADER_BYTES_MAX });
+            return Err(CheckpointError::HeaderTooLarge { bytes: header.len(), limit: HEADER_BYTES_MAX });
         }
-        assert!(!self.finished, "a draft can be finished only once");
+        assert!(!self.is_finished, "a draft can be finished only once");
         self.write_buffered_pages()?;
-        let pages = Arc::clone(self.store.current.pages_file());
-        let number = self.store.last_number + 1;
+        let pages = Arc::clone(self.store.current_generation.pages_file());
+        let number = self.store.highest_generation + 1;
         self.manifest.generation = number;
-        header.clone_into(&mut self.manifest.header);
+        header.clone_into(&mut self.manifest.caller_header);
 
         let store = &mut *self.store;
         let synced =
@@ -167,11 +171,12 @@ impl<'s> CheckpointDraft<'s> {
         store.poison_on_error(synced)?;
         let written = self.manifest.write(store.disk.as_ref(), &store.directory);
         store.poison_on_error(written)?;
-        self.finished = true;
+        self.is_finished = true;
         let manifest = core::mem::take(&mut self.manifest);
-        let previous = core::mem::replace(&mut store.current, Arc::new(Generation::new(manifest, pages)));
-        store.previous = (previous.number() > 0).then_some(previous);
-        store.last_number = number;
+        let previous =
+            core::mem::replace(&mut store.current_generation, Arc::new(Generation::new(manifest, pages)));
+        store.previous_generation = (previous.number() > 0).then_some(previous);
+        store.highest_generation = number;
         let removed = store.remove_old_manifests();
         store.poison_on_error(removed)?;
         Ok(number)
@@ -181,24 +186,24 @@ impl<'s> CheckpointDraft<'s> {
     /// earlier. Returns the first.
     fn allocate_slots(&mut self, count: usize) -> Result<u32, CheckpointError> {
         // Uncompressed pages are aligned as release 0.1.0 expects.
-        let step = if self.compressed.is_empty() { SLOTS_PER_LEGACY_SLOT } else { 1 };
-        let mut first = self.lowest.next_multiple_of(step);
-        while let Some(used) = self.used.iter().skip(first).take(count).rposition(|used| *used) {
+        let step = if self.compression_buffer.is_empty() { SLOTS_PER_LEGACY_SLOT } else { 1 };
+        let mut first = self.lowest_allocatable_slot.next_multiple_of(step);
+        while let Some(used) = self.slots_in_use.iter().skip(first).take(count).rposition(|used| *used) {
             first = (first + used + 1).next_multiple_of(step);
         }
         let end = first + count;
-        if end as u64 > self.slots {
+        if end as u64 > self.slot_capacity {
             let slots = (end as u64).next_multiple_of(FILE_GROWTH_SLOTS);
-            let grown = self.store.current.pages_file().allocate(slots * SLOT_BYTES as u64);
+            let grown = self.store.current_generation.pages_file().allocate(slots * SLOT_BYTES as u64);
             let grown = grown.map_err(CheckpointError::map_disk_error(PAGES_FILE_NAME, "growing"));
             self.store.poison_on_error(grown)?;
-            self.slots = slots;
+            self.slot_capacity = slots;
         }
-        if self.used.len() < end {
-            self.used.resize(end, false);
+        if self.slots_in_use.len() < end {
+            self.slots_in_use.resize(end, false);
         }
-        self.used[first..end].fill(true);
-        self.lowest = end;
+        self.slots_in_use[first..end].fill(true);
+        self.lowest_allocatable_slot = end;
         let source = std::io::ErrorKind::FileTooLarge;
         u32::try_from(first)
             .map_err(|_| CheckpointError::map_disk_error(PAGES_FILE_NAME, "growing")(source.into()))
@@ -206,20 +211,20 @@ impl<'s> CheckpointDraft<'s> {
 
     /// Releases the slots last allocated by [`Self::allocate_slots`].
     fn release_slots(&mut self, location: &PageLocation) {
-        self.lowest = to_usize(location.slot);
-        self.used[self.lowest..][..location.slot_count()].fill(false);
+        self.lowest_allocatable_slot = to_usize(location.first_slot);
+        self.slots_in_use[self.lowest_allocatable_slot..][..location.slot_count()].fill(false);
     }
 
     fn write_buffered_pages(&mut self) -> Result<(), CheckpointError> {
-        if self.run.slots == 0 {
+        if self.write_buffer.slot_count == 0 {
             return Ok(());
         }
-        let bytes = &self.run.blocks.as_slice()[..self.run.slots * SLOT_BYTES];
-        let offset = u64::from(self.run.first) * SLOT_BYTES as u64;
-        let written = self.store.current.pages_file().write_durable_at(bytes, offset);
+        let bytes = &self.write_buffer.blocks.as_slice()[..self.write_buffer.slot_count * SLOT_BYTES];
+        let offset = u64::from(self.write_buffer.first_slot) * SLOT_BYTES as u64;
+        let written = self.store.current_generation.pages_file().write_durable_at(bytes, offset);
         self.store
             .poison_on_error(written.map_err(CheckpointError::map_disk_error(PAGES_FILE_NAME, "writing")))?;
-        self.run.slots = 0;
+        self.write_buffer.slot_count = 0;
         Ok(())
     }
 }
@@ -232,11 +237,11 @@ impl PageWriteBuffer {
     /// Appends a page in its stored form, padded with zeros.
     fn append_page(&mut self, stored: &[u8]) {
         let slots = stored.len().div_ceil(SLOT_BYTES);
-        let buffer = &mut self.blocks.as_mut_slice()[self.slots * SLOT_BYTES..][..slots * SLOT_BYTES];
+        let buffer = &mut self.blocks.as_mut_slice()[self.slot_count * SLOT_BYTES..][..slots * SLOT_BYTES];
         let (page, rest) = buffer.split_at_mut(stored.len());
         page.copy_from_slice(stored);
         rest.fill(0);
-        self.slots += slots;
+        self.slot_count += slots;
     }
 }
 
@@ -249,7 +254,7 @@ impl PageStore {
             .disk
             .list(&self.directory)
             .map_err(CheckpointError::map_disk_error(&directory_name, "listing"))?;
-        let retained = [Some(self.current.number()), self.previous_generation()];
+        let retained = [Some(self.current_generation.number()), self.previous_generation()];
         for number in names.iter().filter_map(|name| parse_generation_number(name)) {
             if !retained.contains(&Some(number)) {
                 let name = manifest_file_name(number);

@@ -43,7 +43,7 @@ pub enum CheckpointError {
         "{file} has format version {found}, but this release supports only up to {supported}: start the \
          newer release"
     )]
-    Newer {
+    NewerFormat {
         /// The file name.
         file: String,
         /// The file's format version.
@@ -53,7 +53,7 @@ pub enum CheckpointError {
     },
     /// The header exceeds the size limit.
     #[error("a header of {bytes} bytes exceeds the limit of {limit}")]
-    TooLarge {
+    HeaderTooLarge {
         /// The header's length.
         bytes: usize,
         /// The limit.
@@ -65,7 +65,7 @@ pub enum CheckpointError {
         "the disk is full: {file} cannot grow ({source}); the previous checkpoint is still valid; free \
          up disk space"
     )]
-    Full {
+    DiskFull {
         /// The file name.
         file: String,
         /// The underlying I/O error.
@@ -89,7 +89,7 @@ pub enum CheckpointError {
     },
     /// The page visitor rejected a page.
     #[error("page {page} of table {table}: {reason}")]
-    Rejected {
+    PageRejected {
         /// The table number.
         table: u16,
         /// The number of the page within its checkpoint table.
@@ -120,7 +120,7 @@ impl CheckpointError {
         let file = file.to_owned();
         move |source| {
             if matches!(source.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
-                return Self::Full { file, source };
+                return Self::DiskFull { file, source };
             }
             Self::Disk { file, operation, source }
         }

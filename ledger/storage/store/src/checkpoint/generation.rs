@@ -35,27 +35,27 @@ pub type LoadedPageVisitor<'v> = dyn FnMut(PageId, LoadedPage<'_>) -> Result<(),
 /// A finished checkpoint. Its pages do not change as long as it is held.
 pub struct Generation {
     manifest: Manifest,
-    pages: Arc<dyn File>,
+    page_file: Arc<dyn File>,
 }
 
 impl Generation {
-    pub(super) fn empty(pages: Arc<dyn File>) -> Self {
-        Self { manifest: Manifest::default(), pages }
+    pub(super) fn empty(page_file: Arc<dyn File>) -> Self {
+        Self { manifest: Manifest::default(), page_file }
     }
 
-    pub(super) fn new(manifest: Manifest, pages: Arc<dyn File>) -> Self {
-        Self { manifest, pages }
+    pub(super) fn new(manifest: Manifest, page_file: Arc<dyn File>) -> Self {
+        Self { manifest, page_file }
     }
 
     /// Checks that every slot is within the file.
-    pub(super) fn open(manifest: Manifest, pages: Arc<dyn File>) -> Result<Self, CheckpointError> {
-        let size = pages.size().map_err(CheckpointError::map_disk_error(PAGES_FILE_NAME, "reading"))?;
+    pub(super) fn open(manifest: Manifest, page_file: Arc<dyn File>) -> Result<Self, CheckpointError> {
+        let size = page_file.size().map_err(CheckpointError::map_disk_error(PAGES_FILE_NAME, "reading"))?;
         for (id, location) in &manifest.pages {
             if location.offset() + (location.slot_count() * SLOT_BYTES) as u64 > size {
                 return Err(corrupt_page_error(*id, location));
             }
         }
-        Ok(Self { manifest, pages })
+        Ok(Self { manifest, page_file })
     }
 
     /// Returns the generation number, which starts at 1.
@@ -65,7 +65,7 @@ impl Generation {
 
     /// Returns the header that the writer stored with the checkpoint.
     pub fn header(&self) -> &[u8] {
-        &self.manifest.header
+        &self.manifest.caller_header
     }
 
     /// Returns all pages in id order.
@@ -84,7 +84,7 @@ impl Generation {
     }
 
     pub(super) fn pages_file(&self) -> &Arc<dyn File> {
-        &self.pages
+        &self.page_file
     }
 
     /// Reads one page. Returns false if the page does not exist.
@@ -97,8 +97,8 @@ impl Generation {
     pub fn read(&self, id: PageId, page: &mut [u8]) -> Result<bool, CheckpointError> {
         assert!(page.len() == PAGE_BYTES, "a page must be {PAGE_BYTES} bytes");
         let Some(location) = self.manifest.pages.get(&id) else { return Ok(false) };
-        let mut stored = vec![0; location.bytes];
-        let read_result = self.pages.read_at(&mut stored, location.offset());
+        let mut stored = vec![0; location.stored_bytes];
+        let read_result = self.page_file.read_at(&mut stored, location.offset());
         read_result.map_err(CheckpointError::map_disk_error(PAGES_FILE_NAME, "reading"))?;
         let decoded = location.verify_and_decode(&stored, page);
         if let DecodedPage::Columns(columns) = decoded.ok_or_else(|| corrupt_page_error(id, location))? {
@@ -224,11 +224,11 @@ impl Generation {
         let slots: usize = run.iter().map(|(_, location)| location.slot_count()).sum();
         let offset = run.first().map_or(0, |(_, first)| first.offset());
         let stored = &mut stored.as_mut_slice()[..slots * SLOT_BYTES];
-        let read_result = self.pages.read_once_at(stored, offset);
+        let read_result = self.page_file.read_once_at(stored, offset);
         read_result.map_err(CheckpointError::map_disk_error(PAGES_FILE_NAME, "reading"))?;
         let (mut rest, mut decoded) = (&*stored, Vec::with_capacity(run.len()));
         for ((id, location), page) in run.iter().zip(pages.as_mut_slice().chunks_exact_mut(PAGE_BYTES)) {
-            let page = location.verify_and_decode(&rest[..location.bytes], page);
+            let page = location.verify_and_decode(&rest[..location.stored_bytes], page);
             decoded.push(page.ok_or_else(|| corrupt_page_error(*id, location))?);
             rest = &rest[location.slot_count() * SLOT_BYTES..];
         }
@@ -243,7 +243,7 @@ fn group_into_runs(pages: PageRun<'_>) -> impl Iterator<Item = PageRun<'_>> {
         let mut run = vec![rest.next()?];
         while run.len() < PAGES_PER_READ_MAX
             && let Some((_, next)) = rest.peek()
-            && run.last().is_some_and(|(_, last)| last.end_slot() == Some(next.slot))
+            && run.last().is_some_and(|(_, last)| last.end_slot() == Some(next.first_slot))
         {
             run.extend(rest.next());
         }
@@ -263,7 +263,7 @@ fn visit_run(
             DecodedPage::Columns(columns) => LoadedPage::Columns(columns),
         };
         let PageId { table, page } = *id;
-        visit(*id, loaded).map_err(|error| CheckpointError::Rejected {
+        visit(*id, loaded).map_err(|error| CheckpointError::PageRejected {
             table,
             page,
             reason: error.to_string(),

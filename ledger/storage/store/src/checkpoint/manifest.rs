@@ -47,9 +47,9 @@ struct ManifestPrefix {
     /// See [`checksum`].
     checksum: u32,
     generation: u64,
-    pages: u64,
+    page_count: u64,
     header_bytes: u32,
-    zero: [u8; 28],
+    zero_padding: [u8; 28],
 }
 
 const MANIFEST_PREFIX_BYTES: usize = 64;
@@ -64,7 +64,7 @@ struct PageEntry {
     /// The compressed size of the page, or 0 if it is uncompressed.
     compressed_bytes: u16,
     page: u32,
-    slot: u32,
+    first_slot: u32,
     checksum: u32,
 }
 
@@ -83,7 +83,7 @@ fn checksum(version: u32, manifest: &[u8]) -> u32 {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Manifest {
     pub(super) generation: u64,
-    pub(super) header: Vec<u8>,
+    pub(super) caller_header: Vec<u8>,
     pub(super) pages: BTreeMap<PageId, PageLocation>,
     pub(super) may_have_column_pages: bool,
 }
@@ -91,15 +91,16 @@ pub(super) struct Manifest {
 impl Manifest {
     pub(super) fn encode(&self) -> Vec<u8> {
         assert!(
-            self.header.len() <= HEADER_BYTES_MAX,
+            self.caller_header.len() <= HEADER_BYTES_MAX,
             "the header size was already checked against the limit"
         );
-        let mut bytes =
-            Vec::with_capacity(MANIFEST_PREFIX_BYTES + self.header.len() + self.pages.len() * ENTRY_BYTES);
+        let mut bytes = Vec::with_capacity(
+            MANIFEST_PREFIX_BYTES + self.caller_header.len() + self.pages.len() * ENTRY_BYTES,
+        );
         let legacy_slot = |location: &PageLocation| {
             let slots = u32::try_from(SLOTS_PER_LEGACY_SLOT).ok()?;
-            (location.bytes == PAGE_BYTES && location.slot.is_multiple_of(slots))
-                .then(|| location.slot / slots)
+            (location.stored_bytes == PAGE_BYTES && location.first_slot.is_multiple_of(slots))
+                .then(|| location.first_slot / slots)
         };
         let is_legacy = self.pages.values().all(|location| legacy_slot(location).is_some());
         let compressed_version = if self.may_have_column_pages { FORMAT_VERSION } else { LZ4_FORMAT_VERSION };
@@ -108,18 +109,25 @@ impl Manifest {
             version: if is_legacy { UNCOMPRESSED_FORMAT_VERSION } else { compressed_version },
             checksum: 0,
             generation: self.generation,
-            pages: self.pages.len() as u64,
-            header_bytes: u32::try_from(self.header.len()).unwrap_or(u32::MAX),
-            zero: [0; 28],
+            page_count: self.pages.len() as u64,
+            header_bytes: u32::try_from(self.caller_header.len()).unwrap_or(u32::MAX),
+            zero_padding: [0; 28],
         };
         bytes.extend_from_slice(head.as_bytes());
-        bytes.extend_from_slice(&self.header);
+        bytes.extend_from_slice(&self.caller_header);
         for (id, location) in &self.pages {
-            let PageLocation { slot, bytes: stored, checksum, hash } = *location;
+            let PageLocation { first_slot: slot, stored_bytes: stored, checksum, hash } = *location;
             let slot = if is_legacy { legacy_slot(location).unwrap_or(slot) } else { slot };
             // An uncompressed page has 2^16 bytes, which is stored as 0.
             let compressed_bytes = u16::try_from(stored).unwrap_or(0);
-            let item = PageEntry { hash, table: id.table, compressed_bytes, page: id.page, slot, checksum };
+            let item = PageEntry {
+                hash,
+                table: id.table,
+                compressed_bytes,
+                page: id.page,
+                first_slot: slot,
+                checksum,
+            };
             bytes.extend_from_slice(item.as_bytes());
         }
         head.checksum = checksum(head.version, &bytes);
@@ -138,7 +146,11 @@ impl Manifest {
             return Err(corrupt("it is not a manifest"));
         }
         if head.version > FORMAT_VERSION {
-            return Err(CheckpointError::Newer { file, found: head.version, supported: FORMAT_VERSION });
+            return Err(CheckpointError::NewerFormat {
+                file,
+                found: head.version,
+                supported: FORMAT_VERSION,
+            });
         }
         if head.version == 0 || head.checksum != checksum(head.version, bytes) {
             return Err(corrupt("its checksum does not match"));
@@ -152,7 +164,7 @@ impl Manifest {
         }
         let (header, items) = rest.split_at(header_bytes);
         let (items, remainder) = items.as_chunks::<ENTRY_BYTES>();
-        if items.len() as u64 != head.pages || !remainder.is_empty() {
+        if items.len() as u64 != head.page_count || !remainder.is_empty() {
             return Err(corrupt("its length does not match its page count"));
         }
         let slot_scale = if head.version == UNCOMPRESSED_FORMAT_VERSION {
@@ -164,7 +176,7 @@ impl Manifest {
             decode_page_entries(items, slot_scale).ok_or_else(|| corrupt("its pages are out of order"))?;
         Ok(Self {
             generation,
-            header: header.to_owned(),
+            caller_header: header.to_owned(),
             pages,
             may_have_column_pages: head.version > LZ4_FORMAT_VERSION,
         })
@@ -209,15 +221,15 @@ fn decode_page_entries(
 ) -> Option<BTreeMap<PageId, PageLocation>> {
     let mut pages = BTreeMap::new();
     for item in items {
-        let PageEntry { hash, table, compressed_bytes, page, slot, checksum } =
+        let PageEntry { hash, table, compressed_bytes, page, first_slot, checksum } =
             PageEntry::read_from_bytes(item).ok()?;
         let id = PageId { table, page };
         if pages.last_key_value().is_some_and(|(last, _)| *last >= id) {
             return None;
         }
-        let slot = slot.checked_mul(slot_scale)?;
-        let bytes = if compressed_bytes == 0 { PAGE_BYTES } else { compressed_bytes.into() };
-        pages.insert(id, PageLocation { slot, bytes, checksum, hash });
+        let first_slot = first_slot.checked_mul(slot_scale)?;
+        let stored_bytes = if compressed_bytes == 0 { PAGE_BYTES } else { compressed_bytes.into() };
+        pages.insert(id, PageLocation { first_slot, stored_bytes, checksum, hash });
     }
     Some(pages)
 }
@@ -230,11 +242,12 @@ mod tests {
     fn sample_manifest() -> Manifest {
         let mut pages = BTreeMap::new();
         for page in 0..5 {
-            let bytes = if page == 3 { PAGE_BYTES } else { 9_000 };
-            let location = PageLocation { slot: 9 - page, bytes, checksum: page * 7, hash: [3; 16] };
+            let stored_bytes = if page == 3 { PAGE_BYTES } else { 9_000 };
+            let location =
+                PageLocation { first_slot: 9 - page, stored_bytes, checksum: page * 7, hash: [3; 16] };
             pages.insert(PageId { table: 2, page }, location);
         }
-        Manifest { generation: 12, header: b"header".to_vec(), pages, may_have_column_pages: false }
+        Manifest { generation: 12, caller_header: b"header".to_vec(), pages, may_have_column_pages: false }
     }
 
     fn with_valid_checksum(mut bytes: Vec<u8>) -> Vec<u8> {
@@ -283,7 +296,7 @@ mod tests {
             item[18..20].fill(0);
         }
         let manifest = Manifest::decode(&with_valid_checksum(bytes), 12).unwrap();
-        let location = manifest.pages.values().map(|location| (location.offset(), location.bytes));
+        let location = manifest.pages.values().map(|location| (location.offset(), location.stored_bytes));
         assert!(location.eq((0..5).map(|page| ((9 - page) * 65_536, 65_536))));
     }
 
@@ -325,7 +338,7 @@ mod tests {
             bytes[8] = 1;
             bytes[16..24].copy_from_slice(&5_u64.to_le_bytes());
             if let Ok(manifest) = Manifest::decode(&with_valid_checksum(bytes.clone()), 5) {
-                prop_assert!(manifest.header.len() + manifest.pages.len() * ENTRY_BYTES <= bytes.len());
+                prop_assert!(manifest.caller_header.len() + manifest.pages.len() * ENTRY_BYTES <= bytes.len());
             }
         }
     }

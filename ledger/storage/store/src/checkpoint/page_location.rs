@@ -7,9 +7,9 @@ use fen_book::pages::ColumnPage;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PageLocation {
     /// The first of its contiguous slots of [`SLOT_BYTES`].
-    pub slot: u32,
+    pub first_slot: u32,
     /// The stored size in bytes. A size below [`PAGE_BYTES`] means an LZ4 block or a [`ColumnPage`].
-    pub bytes: usize,
+    pub stored_bytes: usize,
     /// The CRC-32C of the stored bytes, verified on every read.
     pub checksum: u32,
     /// The first half of the page's SHA-256. Pages with the same hash are identical, on any node.
@@ -19,17 +19,17 @@ pub struct PageLocation {
 impl PageLocation {
     /// Returns the page's byte offset in the file.
     pub fn offset(&self) -> u64 {
-        u64::from(self.slot) * SLOT_BYTES as u64
+        u64::from(self.first_slot) * SLOT_BYTES as u64
     }
 
     /// Returns the number of slots that the page occupies.
     pub(super) fn slot_count(&self) -> usize {
-        self.bytes.div_ceil(SLOT_BYTES)
+        self.stored_bytes.div_ceil(SLOT_BYTES)
     }
 
     /// Returns the slot after the page's last one.
     pub(super) fn end_slot(&self) -> Option<u32> {
-        self.slot.checked_add(u32::try_from(self.slot_count()).ok()?)
+        self.first_slot.checked_add(u32::try_from(self.slot_count()).ok()?)
     }
 
     /// Verifies and decodes a stored page. Returns `None` if it is corrupt.

@@ -177,7 +177,7 @@ fn dropped_draft_has_no_effect() {
     assert_eq!(verify_generation(&store.current()).unwrap(), 3);
     assert!(matches!(
         store.begin_draft().unwrap().finish(&vec![0; HEADER_BYTES_MAX + 1]),
-        Err(CheckpointError::TooLarge { .. })
+        Err(CheckpointError::HeaderTooLarge { .. })
     ));
     assert_eq!(write(&mut store).unwrap(), 4);
     disk.simulate_power_loss(0);
@@ -215,22 +215,26 @@ fn run_session(disk: &MemoryDisk, finished: &mut u64, checkpoints: u64) -> Resul
 fn survives_power_loss_at_every_call() {
     let disk = MemoryDisk::new();
     run_session(&disk, &mut 0, 3).unwrap();
-    for after in 0..disk.call_count() {
-        for seed in [after, after + 1000] {
+    for calls_before_fault in 0..disk.call_count() {
+        for seed in [calls_before_fault, calls_before_fault + 1000] {
             let disk = MemoryDisk::new();
             let mut finished = 0;
-            disk.inject_fault(InjectedFault { call: None, after, effect: InjectedFaultEffect::Halt });
+            disk.inject_fault(InjectedFault {
+                call_kind: None,
+                calls_before_fault,
+                effect: InjectedFaultEffect::Halt,
+            });
             assert!(run_session(&disk, &mut finished, 3).is_err());
             disk.simulate_power_loss(seed);
             disk.inject_fault(InjectedFault {
-                call: None,
-                after: (after * 5 + seed) % 17,
+                call_kind: None,
+                calls_before_fault: (calls_before_fault * 5 + seed) % 17,
                 effect: InjectedFaultEffect::Halt,
             });
             let _ = run_session(&disk, &mut finished, 1);
             disk.simulate_power_loss(seed + 7);
             run_session(&disk, &mut finished, 1)
-                .unwrap_or_else(|error| panic!("call {after}, seed {seed}: {error}"));
+                .unwrap_or_else(|error| panic!("call {calls_before_fault}, seed {seed}: {error}"));
         }
     }
 }
@@ -250,30 +254,34 @@ fn disk_calls_in_two_sessions() -> u64 {
 
 #[test]
 fn survives_kill_at_every_call() {
-    for after in 0..disk_calls_in_two_sessions() {
+    for calls_before_fault in 0..disk_calls_in_two_sessions() {
         let disk = MemoryDisk::new();
         let mut finished = 0;
-        disk.inject_fault(InjectedFault { call: None, after, effect: InjectedFaultEffect::Halt });
+        disk.inject_fault(InjectedFault {
+            call_kind: None,
+            calls_before_fault,
+            effect: InjectedFaultEffect::Halt,
+        });
         assert!(run_two_sessions(&disk, &mut finished).is_err());
         disk.simulate_process_kill();
         run_session(&disk, &mut finished, 0).unwrap();
         // Anything that has been read once is durable from then on.
-        disk.simulate_power_loss(after);
+        disk.simulate_power_loss(calls_before_fault);
         run_session(&disk, &mut finished, 1).unwrap();
     }
 }
 
 #[test]
 fn survives_failure_of_every_call() {
-    for after in 0..disk_calls_in_two_sessions() {
-        for effect in [InjectedFaultEffect::Fail, InjectedFaultEffect::TornWrite(after)] {
+    for calls_before_fault in 0..disk_calls_in_two_sessions() {
+        for effect in [InjectedFaultEffect::Fail, InjectedFaultEffect::TornWrite(calls_before_fault)] {
             let disk = MemoryDisk::new();
             let mut finished = 0;
-            disk.inject_fault(InjectedFault { call: None, after, effect });
+            disk.inject_fault(InjectedFault { call_kind: None, calls_before_fault, effect });
             let _ = run_two_sessions(&disk, &mut finished);
-            disk.simulate_power_loss(after);
+            disk.simulate_power_loss(calls_before_fault);
             run_session(&disk, &mut finished, 1)
-                .unwrap_or_else(|error| panic!("{effect:?} at {after}: {error}"));
+                .unwrap_or_else(|error| panic!("{effect:?} at {calls_before_fault}: {error}"));
         }
     }
 }
@@ -284,8 +292,8 @@ fn failed_sync_stops_further_writes() {
     let mut store = open(&disk).unwrap();
     write(&mut store).unwrap();
     disk.inject_fault(InjectedFault {
-        call: Some(DiskCallKind::Sync),
-        after: 1,
+        call_kind: Some(DiskCallKind::Sync),
+        calls_before_fault: 1,
         effect: InjectedFaultEffect::Fail,
     });
     assert!(matches!(write(&mut store), Err(CheckpointError::Disk { .. })));
@@ -303,12 +311,12 @@ fn full_disk_preserves_previous_checkpoint() {
     for spare in [0, 100, 300] {
         disk.set_capacity(Some(pages + spare));
         let error = write(&mut store).unwrap_err();
-        assert!(matches!(error, CheckpointError::Full { .. }), "{error}");
+        assert!(matches!(error, CheckpointError::DiskFull { .. }), "{error}");
     }
     let mut draft = store.begin_draft().unwrap();
     let mut ids = (0..500).map(|page| PageId { table: 9, page });
     let error = ids.find_map(|id| draft.put_page(id, &sample_page(id, 0)).err()).unwrap();
-    assert!(matches!(error, CheckpointError::Full { .. }), "{error}");
+    assert!(matches!(error, CheckpointError::DiskFull { .. }), "{error}");
     assert_eq!(verify_generation(&store.current()).unwrap(), 1);
     disk.set_capacity(None);
     assert_eq!(write(&mut store).unwrap(), 2);
@@ -327,7 +335,7 @@ fn draft_resumes_when_space_is_available() {
             disk.set_capacity(Some(capacity));
             match call() {
                 Ok(()) => return,
-                Err(CheckpointError::Full { .. }) => {}
+                Err(CheckpointError::DiskFull { .. }) => {}
                 Err(error) => panic!("{error}"),
             }
         }
@@ -362,7 +370,7 @@ fn corrupt_page_is_reported_and_previous_generation_is_intact() {
     let id = PageId { table: 1, page: 4 };
     let current = store.current();
     let (_, location) = current.pages().find(|(page, _)| *page == id).unwrap();
-    let offset = location.offset() + location.bytes as u64 / 2;
+    let offset = location.offset() + location.stored_bytes as u64 / 2;
     assert!(disk.flip_bit(&Path::new(DIRECTORY).join(PAGES_FILE_NAME), offset, 3));
     drop(store);
     let text = verify_generation(&open(&disk).unwrap().current()).unwrap_err().to_string();

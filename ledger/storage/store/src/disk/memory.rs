@@ -31,7 +31,7 @@ pub enum DiskCallKind {
     /// Syncing a file or a directory.
     Sync,
     /// Creating, renaming or removing a file.
-    Name,
+    CreateRenameOrRemove,
     /// Reserving space.
     Allocate,
 }
@@ -52,9 +52,9 @@ pub enum InjectedFaultEffect {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct InjectedFault {
     /// The kind of call to count, or `None` for all calls.
-    pub call: Option<DiskCallKind>,
+    pub call_kind: Option<DiskCallKind>,
     /// The number of such calls that succeed first.
-    pub after: u64,
+    pub calls_before_fault: u64,
     /// The effect, which is applied once.
     pub effect: InjectedFaultEffect,
 }
@@ -68,18 +68,18 @@ pub struct MemoryDisk {
 #[derive(Default)]
 struct MemoryDiskState {
     directories: BTreeSet<PathBuf>,
-    names: ContentIndexByPath,
-    names_durable: ContentIndexByPath,
+    files_by_path: ContentIndexByPath,
+    durable_files_by_path: ContentIndexByPath,
     /// The directory changes that are not yet durable, in order.
-    changes: Vec<FileNameChange>,
+    unsynced_name_changes: Vec<FileNameChange>,
     /// The file contents, by number. Unlinked files remain readable through open handles.
     contents: Vec<MemoryFileContent>,
     pending_faults: Vec<InjectedFault>,
     capacity: Option<u64>,
-    calls: u64,
-    halted: bool,
+    call_count: u64,
+    is_halted: bool,
     /// The number of crashes so far. A crash invalidates all open handles.
-    epoch: u64,
+    crash_count: u64,
 }
 
 type ContentIndexByPath = BTreeMap<PathBuf, usize>;
@@ -133,17 +133,17 @@ fn halted_error() -> io::Error {
 impl MemoryDiskState {
     /// Counts a call and returns its outcome.
     fn register_call(&mut self, call: DiskCallKind) -> io::Result<CallOutcome> {
-        if self.halted {
+        if self.is_halted {
             return Err(halted_error());
         }
-        self.calls += 1;
+        self.call_count += 1;
         let mut due = None;
         for (index, injection) in self.pending_faults.iter_mut().enumerate() {
-            if injection.call.is_some_and(|kind| kind != call) {
+            if injection.call_kind.is_some_and(|kind| kind != call) {
                 continue;
             }
-            match injection.after.checked_sub(1) {
-                Some(rest) => injection.after = rest,
+            match injection.calls_before_fault.checked_sub(1) {
+                Some(rest) => injection.calls_before_fault = rest,
                 None => due = due.or(Some(index)),
             }
         }
@@ -154,21 +154,21 @@ impl MemoryDiskState {
             }
             Some(InjectedFaultEffect::TornWrite(_) | InjectedFaultEffect::Fail) => Err(injected_error()),
             Some(InjectedFaultEffect::Halt) => {
-                self.halted = true;
+                self.is_halted = true;
                 Ok(CallOutcome::Halt)
             }
         }
     }
 
     fn apply_name_change(&mut self, change: FileNameChange) -> io::Result<()> {
-        let outcome = self.register_call(DiskCallKind::Name)?;
-        change.apply(&mut self.names);
-        self.changes.push(change);
+        let outcome = self.register_call(DiskCallKind::CreateRenameOrRemove)?;
+        change.apply(&mut self.files_by_path);
+        self.unsynced_name_changes.push(change);
         finish(&outcome)
     }
 
     fn linked_files(&self) -> BTreeSet<usize> {
-        self.names.values().chain(self.names_durable.values()).copied().collect()
+        self.files_by_path.values().chain(self.durable_files_by_path.values()).copied().collect()
     }
 
     fn used_bytes(&self) -> u64 {
@@ -218,17 +218,19 @@ impl MemoryDisk {
     pub fn simulate_power_loss(&self, seed: u64) {
         let state = &mut *self.lock_state();
         let mut rng = SeededRng::new(seed);
-        let surviving = rng.next_below(state.changes.len() as u64 + 1);
-        for change in state.changes.drain(..).take(usize::try_from(surviving).unwrap_or(usize::MAX)) {
-            change.apply(&mut state.names_durable);
+        let surviving = rng.next_below(state.unsynced_name_changes.len() as u64 + 1);
+        for change in
+            state.unsynced_name_changes.drain(..).take(usize::try_from(surviving).unwrap_or(usize::MAX))
+        {
+            change.apply(&mut state.durable_files_by_path);
         }
-        state.names = state.names_durable.clone();
+        state.files_by_path = state.durable_files_by_path.clone();
         for content in &mut state.contents {
             content.simulate_power_loss(&mut rng);
         }
         state.pending_faults.clear();
-        state.halted = false;
-        state.epoch += 1;
+        state.is_halted = false;
+        state.crash_count += 1;
     }
 
     /// Simulates killing the process but not the machine. All written data survives, and open handles become
@@ -236,8 +238,8 @@ impl MemoryDisk {
     pub fn simulate_process_kill(&self) {
         let state = &mut *self.lock_state();
         state.pending_faults.clear();
-        state.halted = false;
-        state.epoch += 1;
+        state.is_halted = false;
+        state.crash_count += 1;
     }
 
     /// Returns an independent disk with the same contents, like a machine image.
@@ -246,8 +248,8 @@ impl MemoryDisk {
         let state = self.lock_state();
         let image = MemoryDiskState {
             directories: state.directories.clone(),
-            names: state.names.clone(),
-            names_durable: state.names.clone(),
+            files_by_path: state.files_by_path.clone(),
+            durable_files_by_path: state.files_by_path.clone(),
             contents: state.contents.iter().map(MemoryFileContent::durable_copy).collect(),
             ..MemoryDiskState::default()
         };
@@ -266,7 +268,7 @@ impl MemoryDisk {
 
     /// Returns the number of calls so far, excluding opens and listings.
     pub fn call_count(&self) -> u64 {
-        self.lock_state().calls
+        self.lock_state().call_count
     }
 
     /// Limits the total size of all files. `None` removes the limit.
@@ -282,7 +284,7 @@ impl MemoryDisk {
     /// Durably inverts bit `bit` (0 to 7) of the byte at `offset`. Returns `false` if there is no such byte.
     pub fn flip_bit(&self, path: &Path, offset: u64, bit: u8) -> bool {
         let state = &mut *self.lock_state();
-        match state.names.get(path) {
+        match state.files_by_path.get(path) {
             Some(&content) => state.contents[content].flip_bit(offset, bit),
             None => false,
         }
@@ -292,32 +294,32 @@ impl MemoryDisk {
 impl Disk for MemoryDisk {
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
         let state = self.lock_state();
-        if state.halted {
+        if state.is_halted {
             return Err(halted_error());
         }
-        let content = *state.names.get(path).ok_or(io::ErrorKind::NotFound)?;
-        Ok(Arc::new(MemoryFile { disk: self.clone(), content, epoch: state.epoch }))
+        let content_index = *state.files_by_path.get(path).ok_or(io::ErrorKind::NotFound)?;
+        Ok(Arc::new(MemoryFile { disk: self.clone(), content_index, crash_count_at_open: state.crash_count }))
     }
 
     fn create(&self, path: &Path) -> io::Result<Arc<dyn File>> {
         let state = &mut *self.lock_state();
         state.check_directory(path)?;
-        if state.names.contains_key(path) || state.directories.contains(path) {
+        if state.files_by_path.contains_key(path) || state.directories.contains(path) {
             return Err(io::ErrorKind::AlreadyExists.into());
         }
-        let content = state.contents.len();
+        let content_index = state.contents.len();
         state.contents.push(MemoryFileContent::default());
-        state.apply_name_change(FileNameChange::Create(path.to_owned(), content))?;
-        Ok(Arc::new(MemoryFile { disk: self.clone(), content, epoch: state.epoch }))
+        state.apply_name_change(FileNameChange::Create(path.to_owned(), content_index))?;
+        Ok(Arc::new(MemoryFile { disk: self.clone(), content_index, crash_count_at_open: state.crash_count }))
     }
 
     fn create_dir(&self, path: &Path) -> io::Result<()> {
         let state = &mut *self.lock_state();
-        if state.halted {
+        if state.is_halted {
             return Err(halted_error());
         }
         for directory in path.ancestors().filter(|ancestor| *ancestor != Path::new("")) {
-            if state.names.contains_key(directory) {
+            if state.files_by_path.contains_key(directory) {
                 return Err(io::ErrorKind::AlreadyExists.into());
             }
             state.directories.insert(directory.to_owned());
@@ -327,11 +329,11 @@ impl Disk for MemoryDisk {
 
     fn list(&self, directory: &Path) -> io::Result<Vec<String>> {
         let state = self.lock_state();
-        if state.halted {
+        if state.is_halted {
             return Err(halted_error());
         }
         state.check_directory(&directory.join("any"))?;
-        let paths = state.names.keys().chain(&state.directories);
+        let paths = state.files_by_path.keys().chain(&state.directories);
         let mut names: Vec<String> = paths
             .filter(|path| path.parent() == Some(directory))
             .filter_map(|path| Some(path.file_name()?.to_str()?.to_owned()))
@@ -343,7 +345,7 @@ impl Disk for MemoryDisk {
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         let state = &mut *self.lock_state();
         state.check_directory(to)?;
-        if !state.names.contains_key(from) {
+        if !state.files_by_path.contains_key(from) {
             return Err(io::ErrorKind::NotFound.into());
         }
         state.apply_name_change(FileNameChange::Rename(from.to_owned(), to.to_owned()))
@@ -351,7 +353,7 @@ impl Disk for MemoryDisk {
 
     fn remove(&self, path: &Path) -> io::Result<()> {
         let state = &mut *self.lock_state();
-        if !state.names.contains_key(path) {
+        if !state.files_by_path.contains_key(path) {
             return Err(io::ErrorKind::NotFound.into());
         }
         state.apply_name_change(FileNameChange::Remove(path.to_owned()))
@@ -360,26 +362,32 @@ impl Disk for MemoryDisk {
     fn sync_dir(&self, directory: &Path) -> io::Result<()> {
         let state = &mut *self.lock_state();
         finish(&state.register_call(DiskCallKind::Sync)?)?;
-        let (synced, rest): (Vec<_>, Vec<_>) =
-            state.changes.drain(..).partition(|change| change.parent_directory() == Some(directory));
+        let (synced, rest): (Vec<_>, Vec<_>) = state
+            .unsynced_name_changes
+            .drain(..)
+            .partition(|change| change.parent_directory() == Some(directory));
         for change in synced {
-            change.apply(&mut state.names_durable);
+            change.apply(&mut state.durable_files_by_path);
         }
-        state.changes = rest;
+        state.unsynced_name_changes = rest;
         Ok(())
     }
 }
 
 struct MemoryFile {
     disk: MemoryDisk,
-    content: usize,
-    epoch: u64,
+    content_index: usize,
+    crash_count_at_open: u64,
 }
 
 impl MemoryFile {
     fn state(&self) -> io::Result<MutexGuard<'_, MemoryDiskState>> {
         let state = self.disk.lock_state();
-        if state.epoch == self.epoch && !state.halted { Ok(state) } else { Err(halted_error()) }
+        if state.crash_count == self.crash_count_at_open && !state.is_halted {
+            Ok(state)
+        } else {
+            Err(halted_error())
+        }
     }
 }
 
@@ -387,15 +395,15 @@ impl File for MemoryFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         let state = &mut *self.state()?;
         finish(&state.register_call(DiskCallKind::Read)?)?;
-        state.contents[self.content].read(buffer, offset)
+        state.contents[self.content_index].read(buffer, offset)
     }
 
     fn write_at(&self, buffer: &[u8], offset: u64) -> io::Result<()> {
         let state = &mut *self.state()?;
         let outcome = state.register_call(DiskCallKind::Write)?;
         let end = offset.checked_add(buffer.len() as u64).ok_or(io::ErrorKind::FileTooLarge)?;
-        state.check_capacity(self.content, end)?;
-        let content = &mut state.contents[self.content];
+        state.check_capacity(self.content_index, end)?;
+        let content = &mut state.contents[self.content_index];
         match outcome {
             CallOutcome::TornWrite(seed) => content.write_torn(buffer, offset, &mut SeededRng::new(seed))?,
             CallOutcome::Proceed | CallOutcome::Halt => content.write(buffer, offset)?,
@@ -407,26 +415,26 @@ impl File for MemoryFile {
         let state = &mut *self.state()?;
         match state.register_call(DiskCallKind::Sync) {
             Ok(CallOutcome::Proceed) => {
-                state.contents[self.content].sync();
+                state.contents[self.content_index].sync();
                 Ok(())
             }
             Ok(outcome) => finish(&outcome),
             Err(error) => {
-                state.contents[self.content].fail_sync();
+                state.contents[self.content_index].fail_sync();
                 Err(error)
             }
         }
     }
 
     fn size(&self) -> io::Result<u64> {
-        Ok(self.state()?.contents[self.content].size())
+        Ok(self.state()?.contents[self.content_index].size())
     }
 
     fn allocate(&self, size: u64) -> io::Result<()> {
         let state = &mut *self.state()?;
         let outcome = state.register_call(DiskCallKind::Allocate)?;
-        state.check_capacity(self.content, size)?;
-        state.contents[self.content].extend(size)?;
+        state.check_capacity(self.content_index, size)?;
+        state.contents[self.content_index].extend(size)?;
         finish(&outcome)
     }
 }

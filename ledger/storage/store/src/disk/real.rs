@@ -24,12 +24,12 @@ const LOCK_FILE_NAME: &str = "LOCK";
 #[derive(Debug, Error)]
 pub enum OpenError {
     /// The directory is locked by another process, or by another ledger in this process.
-    #[error("{directory} is in use by process {holder}: stop it, or choose another directory")]
+    #[error("{directory} is in use by process {holder_pid}: stop it, or choose another directory")]
     Locked {
         /// The directory.
         directory: PathBuf,
         /// The process id that the holder recorded, or "unknown".
-        holder: String,
+        holder_pid: String,
     },
     /// The directory is readable but not writable.
     #[error(
@@ -104,7 +104,7 @@ impl RealDisk {
                     "" => "unknown".to_owned(),
                     id => id.to_owned(),
                 };
-                return Err(OpenError::Locked { directory: directory.to_owned(), holder });
+                return Err(OpenError::Locked { directory: directory.to_owned(), holder_pid: holder });
             }
             Err(errno) => return Err(error(errno.into())),
         }
@@ -188,19 +188,19 @@ impl Disk for RealDisk {
 struct RealFile {
     file: fs::File,
     /// A second handle to the file for direct I/O. It is opened on first use, and is `None` if unsupported.
-    direct: OnceLock<Option<fs::File>>,
+    direct_io_file: OnceLock<Option<fs::File>>,
     /// Whether direct I/O has failed. Some file systems accept the open and then reject the I/O.
-    direct_unsupported: AtomicBool,
+    has_direct_io_failed: AtomicBool,
 }
 
 impl RealFile {
     fn new(file: fs::File) -> Self {
-        Self { file, direct: OnceLock::new(), direct_unsupported: AtomicBool::new(false) }
+        Self { file, direct_io_file: OnceLock::new(), has_direct_io_failed: AtomicBool::new(false) }
     }
 
     /// Returns the direct I/O handle, if it can be used for `buffer` at `offset`.
     fn direct_io_handle(&self, buffer: &[u8], offset: u64) -> Option<&fs::File> {
-        if !is_block_aligned(buffer, offset) || self.direct_unsupported.load(Ordering::Relaxed) {
+        if !is_block_aligned(buffer, offset) || self.has_direct_io_failed.load(Ordering::Relaxed) {
             return None;
         }
         // Reopen by descriptor, because the file may have been renamed since it was opened.
@@ -209,7 +209,7 @@ impl RealFile {
             let flags = OFlags::RDWR | OFlags::DIRECT | OFlags::DSYNC | OFlags::CLOEXEC;
             rustix::fs::open(path, flags, Mode::empty()).ok().map(fs::File::from)
         };
-        self.direct.get_or_init(open).as_ref()
+        self.direct_io_file.get_or_init(open).as_ref()
     }
 }
 
@@ -218,7 +218,7 @@ impl RealFile {
     /// no effect, and buffered I/O is used from then on.
     fn check_direct_result(&self, result: io::Result<()>) -> Option<io::Result<()>> {
         if result.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::InvalidInput) {
-            self.direct_unsupported.store(true, Ordering::Relaxed);
+            self.has_direct_io_failed.store(true, Ordering::Relaxed);
             return None;
         }
         Some(result)
@@ -285,7 +285,7 @@ mod tests {
         let disk = RealDisk::open(&path).unwrap();
         let error = RealDisk::open(&path).unwrap_err();
         assert!(
-            matches!(&error, OpenError::Locked { holder, .. } if *holder == std::process::id().to_string())
+            matches!(&error, OpenError::Locked { holder_pid, .. } if *holder_pid == std::process::id().to_string())
         );
         assert!(error.to_string().contains("in use by process"));
         drop(disk);

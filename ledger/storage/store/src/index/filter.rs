@@ -27,7 +27,7 @@ const _: () = assert!(size_of::<FilterCacheLine>() == CACHE_LINE_BYTES);
 
 /// A blocked Bloom filter. See the module documentation.
 pub(crate) struct RunBloomFilter {
-    lines: Vec<FilterCacheLine>,
+    cache_lines: Vec<FilterCacheLine>,
 }
 
 /// Derives a fingerprint's bit positions within its line, using 6 bits per word.
@@ -55,7 +55,7 @@ impl RunBloomFilter {
     }
 
     fn zeroed(lines: usize) -> Self {
-        Self { lines: vec![FilterCacheLine::default(); lines.max(1)] }
+        Self { cache_lines: vec![FilterCacheLine::default(); lines.max(1)] }
     }
 
     /// Creates a filter of `bytes` bytes and fills it using `read`.
@@ -64,13 +64,13 @@ impl RunBloomFilter {
         read: impl FnOnce(&mut [u8]) -> Result<(), E>,
     ) -> Result<Self, E> {
         let mut filter = Self::zeroed(bytes / CACHE_LINE_BYTES);
-        read(filter.lines.as_mut_slice().as_mut_bytes())?;
+        read(filter.cache_lines.as_mut_slice().as_mut_bytes())?;
         Ok(filter)
     }
 
     /// Returns all lines as bytes.
     pub(crate) fn bytes(&self) -> &[u8] {
-        self.lines.as_slice().as_bytes()
+        self.cache_lines.as_slice().as_bytes()
     }
 
     /// Returns the line index of a fingerprint. It increases with the fingerprint, so a run, which is written
@@ -78,7 +78,7 @@ impl RunBloomFilter {
     #[inline]
     fn cache_line_index(&self, fingerprint: u64) -> usize {
         let choice = fingerprint << (64 - FINGERPRINT_BITS);
-        let count = u64::from(usize_to_u32(self.lines.len()));
+        let count = u64::from(usize_to_u32(self.cache_lines.len()));
         usize::try_from(high_half(u128::from(choice) * u128::from(count))).unwrap_or(0)
     }
 
@@ -87,7 +87,7 @@ impl RunBloomFilter {
     pub(crate) fn insert(&mut self, fingerprint: u64) {
         let cache_line_index = self.cache_line_index(fingerprint);
         for (word, bit) in
-            self.lines[cache_line_index].words.iter_mut().zip(cache_line_mask(fingerprint).words)
+            self.cache_lines[cache_line_index].words.iter_mut().zip(cache_line_mask(fingerprint).words)
         {
             *word |= bit;
         }
@@ -96,7 +96,7 @@ impl RunBloomFilter {
     /// Returns whether a fingerprint may have been added. `false` is definitive.
     #[inline]
     pub(crate) fn may_contain(&self, fingerprint: u64) -> bool {
-        let line = &self.lines[self.cache_line_index(fingerprint)];
+        let line = &self.cache_lines[self.cache_line_index(fingerprint)];
         // Test all eight words without branching, since most probes fail at an unpredictable word.
         let missing = line
             .words
@@ -114,8 +114,9 @@ impl RunBloomFilter {
         for begin in (0..indices.len()).step_by(CACHE_LINES_PER_PREFETCH) {
             let end = indices.len().min(begin + CACHE_LINES_PER_PREFETCH);
             let group = indices[begin..end].iter();
-            let lines = group
-                .map(|key_index| self.lines[self.cache_line_index(keys[*key_index].fingerprint())].words[0]);
+            let lines = group.map(|key_index| {
+                self.cache_lines[self.cache_line_index(keys[*key_index].fingerprint())].words[0]
+            });
             core::hint::black_box(lines.fold(0, |seen, word| seen ^ word));
             for position in begin..end {
                 // Avoid a branch, since it is unpredictable whether a key passes.

@@ -64,47 +64,56 @@ struct RunReader<'a> {
     run: &'a JournalIndexRun,
     /// The entries of the current block, with record numbers relative to the start of the merged run.
     entries: Vec<RunEntry>,
-    row: usize,
+    next_entry_index: usize,
     next_block: u32,
     /// The offset of this run's first record within the merged run.
-    base: u64,
+    first_record_offset: u64,
     /// The offset of the next run's first record.
-    end: u64,
+    end_record_offset: u64,
 }
 
 impl<'a> RunReader<'a> {
     fn open(run: &'a JournalIndexRun, first: u32) -> Result<Self, JournalError> {
         let records =
             |segments: u32| u64::from(segments) * u64::from(crate::segment::usize_to_u32(CHUNK_RECORDS));
-        let base = records(run.segment_range().start() - first);
-        let end = base + records(run.segment_count());
-        let mut reader = Self { run, entries: Vec::new(), row: 0, next_block: 0, base, end };
+        let first_record_offset = records(run.segment_range().start() - first);
+        let end_record_offset = first_record_offset + records(run.segment_count());
+        let mut reader = Self {
+            run,
+            entries: Vec::new(),
+            next_entry_index: 0,
+            next_block: 0,
+            first_record_offset,
+            end_record_offset,
+        };
         reader.read_block()?;
         Ok(reader)
     }
 
     /// Returns the smallest remaining entry, or `None` at the end.
     fn peek_entry(&self) -> Option<RunEntry> {
-        self.entries.get(self.row).copied()
+        self.entries.get(self.next_entry_index).copied()
     }
 
     #[inline]
     fn advance(&mut self) -> Result<(), JournalError> {
-        self.row += 1;
-        if self.row < self.entries.len() { Ok(()) } else { self.read_block() }
+        self.next_entry_index += 1;
+        if self.next_entry_index < self.entries.len() { Ok(()) } else { self.read_block() }
     }
 
     /// Reads the next non-empty block. After the last block, `entries` is empty.
     fn read_block(&mut self) -> Result<(), JournalError> {
         let previous = self.entries.last().copied();
         self.entries.clear();
-        self.row = 0;
+        self.next_entry_index = 0;
         while self.entries.is_empty() && self.next_block < self.run.block_count() {
-            self.run.read_block(self.next_block)?.append_entries_to(self.base, &mut self.entries);
+            self.run
+                .read_block(self.next_block)?
+                .append_entries_to(self.first_record_offset, &mut self.entries);
             self.next_block += 1;
         }
         let is_out_of_order = self.entries.first().is_some_and(|first| Some(*first) < previous);
-        let exceeds_run = self.entries.iter().any(|(_, number)| *number >= self.end);
+        let exceeds_run = self.entries.iter().any(|(_, number)| *number >= self.end_record_offset);
         if is_out_of_order || exceeds_run || !self.entries.is_sorted() {
             return Err(self.run.out_of_order_error(self.next_block - 1));
         }

@@ -112,7 +112,7 @@ impl IdRanges {
 #[derive(Default)]
 pub(crate) struct IdRangeFilterCache {
     filters: BTreeMap<IdRange, Arc<IdRangeFilter>>,
-    order: VecDeque<IdRange>,
+    eviction_order: VecDeque<IdRange>,
 }
 
 /// A filter of the ids in one range.
@@ -139,10 +139,10 @@ impl IdRangeFilterCache {
 
     pub(crate) fn insert(&mut self, range: IdRange, filter: IdRangeFilter) {
         if self.filters.insert(range, Arc::new(filter)).is_none() {
-            self.order.push_back(range);
+            self.eviction_order.push_back(range);
         }
-        if self.order.len() > CACHED_FILTERS_MAX
-            && let Some(oldest) = self.order.pop_front()
+        if self.eviction_order.len() > CACHED_FILTERS_MAX
+            && let Some(oldest) = self.eviction_order.pop_front()
         {
             self.filters.remove(&oldest);
         }

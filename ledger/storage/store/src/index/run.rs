@@ -57,9 +57,9 @@ pub(crate) type RunEntry = (u64, u64);
 #[derive(Clone, Debug)]
 pub(crate) struct RunMetadata {
     pub(crate) segments: RangeInclusive<u32>,
-    pub(crate) entries: u64,
-    pub(crate) spans: IdSpansByRole,
-    pub(crate) ranges: IdRanges,
+    pub(crate) entry_count: u64,
+    pub(crate) id_bounds_by_role: IdSpansByRole,
+    pub(crate) ascending_id_ranges: IdRanges,
 }
 
 impl RunMetadata {
@@ -67,11 +67,16 @@ impl RunMetadata {
     pub(crate) fn for_merged_runs(runs: &[Arc<JournalIndexRun>]) -> Option<Self> {
         let (first, last) = (runs.first()?, runs.last()?);
         let segments = *first.segment_range().start()..=*last.segment_range().end();
-        let ranges = IdRanges::merged(runs.iter().map(|run| run.id_ranges()));
-        let mut metadata = Self { segments, entries: 0, spans: IdSpansByRole::default(), ranges };
+        let ascending_id_ranges = IdRanges::merged(runs.iter().map(|run| run.id_ranges()));
+        let mut metadata = Self {
+            segments,
+            entry_count: 0,
+            id_bounds_by_role: IdSpansByRole::default(),
+            ascending_id_ranges,
+        };
         for run in runs {
-            metadata.entries += run.metadata.entries;
-            metadata.spans.merge_from(&run.metadata.spans);
+            metadata.entry_count += run.metadata.entry_count;
+            metadata.id_bounds_by_role.merge_from(&run.metadata.id_bounds_by_role);
         }
         Some(metadata)
     }
@@ -81,9 +86,9 @@ impl RunMetadata {
 pub(crate) struct RunWriter<W> {
     metadata: RunMetadata,
     /// The sink for the file's bytes.
-    write: W,
+    sink: W,
     buffer: Vec<u8>,
-    written: u64,
+    bytes_written: u64,
     pending_entries: Vec<RunEntry>,
     first_fingerprints: Vec<u64>,
     block_ends: Vec<u64>,
@@ -91,9 +96,9 @@ pub(crate) struct RunWriter<W> {
 }
 
 impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
-    pub(crate) fn new(metadata: RunMetadata, write: W) -> Self {
+    pub(crate) fn new(metadata: RunMetadata, sink: W) -> Self {
         let first = *metadata.segments.start();
-        let filter = RunBloomFilter::sized_for_keys(metadata.entries);
+        let filter = RunBloomFilter::sized_for_keys(metadata.entry_count);
         let mut buffer = Vec::with_capacity(2 * WRITE_BUFFER_BYTES);
         buffer.extend_from_slice(&MAGIC);
         buffer.extend_from_slice(&FORMAT_VERSION.to_le_bytes());
@@ -101,9 +106,9 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
         let pending_entries = Vec::with_capacity(ENTRIES_PER_BLOCK);
         Self {
             metadata,
-            write,
+            sink,
             buffer,
-            written: 0,
+            bytes_written: 0,
             pending_entries,
             first_fingerprints: Vec::new(),
             block_ends: Vec::new(),
@@ -116,12 +121,12 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
     }
 
     fn end_offset(&self) -> u64 {
-        self.written + u64::from(usize_to_u32(self.buffer.len()))
+        self.bytes_written + u64::from(usize_to_u32(self.buffer.len()))
     }
 
     fn flush(&mut self) -> Result<(), E> {
-        (self.write)(&self.buffer)?;
-        self.written = self.end_offset();
+        (self.sink)(&self.buffer)?;
+        self.bytes_written = self.end_offset();
         self.buffer.clear();
         Ok(())
     }
@@ -158,26 +163,27 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
         self.flush()?;
         let first = self.first_segment();
         self.buffer.extend_from_slice(self.filter.bytes());
-        seal(FileSection::Filter, first, 0, &mut self.buffer);
+        seal(FileSection::BloomFilter, first, 0, &mut self.buffer);
         self.flush()?;
-        let start = self.written;
+        let start = self.bytes_written;
         put_varint(u128::from(*self.metadata.segments.end()), &mut self.buffer);
-        put_varint(u128::from(self.metadata.entries), &mut self.buffer);
-        self.metadata.spans.encode_overall_spans(&mut self.buffer);
+        put_varint(u128::from(self.metadata.entry_count), &mut self.buffer);
+        self.metadata.id_bounds_by_role.encode_overall_spans(&mut self.buffer);
         for (block_ends, first_fingerprints) in
             self.block_ends.chunks(ENTRIES_PER_BLOCK).zip(self.first_fingerprints.chunks(ENTRIES_PER_BLOCK))
         {
             encode_columns(&[block_ends, first_fingerprints], &mut self.buffer);
         }
-        self.metadata.spans.encode_id_ranges_by_bit_length(&mut self.buffer);
-        self.metadata.ranges.encode(&mut self.buffer);
+        self.metadata.id_bounds_by_role.encode_id_ranges_by_bit_length(&mut self.buffer);
+        self.metadata.ascending_id_ranges.encode(&mut self.buffer);
         seal(FileSection::Directory, first, 0, &mut self.buffer);
         let length = u64::from(usize_to_u32(self.buffer.len()));
         let begin = self.buffer.len();
         self.buffer.extend_from_slice(&start.to_le_bytes());
         self.buffer.extend_from_slice(&length.to_le_bytes());
         self.buffer.extend_from_slice(&first.to_le_bytes());
-        let reader_format = if self.metadata.ranges.is_empty() { READER_FORMAT_MIN } else { FORMAT_VERSION };
+        let reader_format =
+            if self.metadata.ascending_id_ranges.is_empty() { READER_FORMAT_MIN } else { FORMAT_VERSION };
         self.buffer.extend_from_slice(&reader_format.to_le_bytes());
         let checksum = crc32c::crc32c(&self.buffer[begin..]);
         self.buffer.extend_from_slice(&checksum.to_le_bytes());
@@ -195,9 +201,9 @@ pub(crate) struct JournalIndexRun {
     first_fingerprints: Vec<u64>,
     pub(super) block_ends: Vec<u64>,
     /// The byte range of the filter: a whole number of lines plus a checksum.
-    pub(super) filter_range: Range<u64>,
+    pub(super) filter_byte_range: Range<u64>,
     filter: Mutex<Option<Arc<RunBloomFilter>>>,
-    shared: OnceLock<Arc<RunBloomFilter>>,
+    shared_filter: OnceLock<Arc<RunBloomFilter>>,
 }
 
 impl std::fmt::Debug for JournalIndexRun {
@@ -215,9 +221,9 @@ impl JournalIndexRun {
     /// Opens a run, reading and validating its trailer and directory.
     pub(crate) fn open(file: Arc<dyn File>, path: &Path) -> Result<Self, JournalError> {
         let size = file.size().map_err(|source| JournalError::from_io(path, "reading its size", source))?;
-        let source = SectionReadContext { file: &*file, path, number: 0 };
+        let source = SectionReadContext { file: &*file, path, segment_number: 0 };
         let (range, first) = read_trailer(&source, size)?;
-        let source = SectionReadContext { number: first, ..source };
+        let source = SectionReadContext { segment_number: first, ..source };
         let body = source.read(FileSection::Directory, &range)?;
         let mut cursor = ByteCursor::new(body.bytes(), body.unpadded_length());
         let (metadata, block_ends, first_fingerprints) = parse_directory(&mut cursor, body.bytes(), first)
@@ -234,15 +240,15 @@ impl JournalIndexRun {
                 "its sections are not contiguous and in order",
             ));
         }
-        let filter_range = blocks_end..range.start;
+        let filter_byte_range = blocks_end..range.start;
         Ok(Self {
             path: path.to_path_buf(),
             metadata,
             first_fingerprints,
             block_ends,
-            filter_range,
+            filter_byte_range,
             filter: Mutex::default(),
-            shared: OnceLock::new(),
+            shared_filter: OnceLock::new(),
             file,
         })
     }
@@ -264,11 +270,11 @@ impl JournalIndexRun {
 
     /// Returns the number of entries.
     pub(crate) fn entry_count(&self) -> u64 {
-        self.metadata.entries
+        self.metadata.entry_count
     }
 
     pub(crate) fn id_ranges(&self) -> &IdRanges {
-        &self.metadata.ranges
+        &self.metadata.ascending_id_ranges
     }
 
     pub(crate) fn block_count(&self) -> u32 {
@@ -277,12 +283,12 @@ impl JournalIndexRun {
 
     /// Returns whether the run may contain, in this role, an id within these ranges.
     pub(crate) fn may_contain_ids(&self, kind: KeyKind, ids: &IdSpans) -> bool {
-        self.metadata.spans.for_role(kind).intersects(ids)
+        self.metadata.id_bounds_by_role.for_role(kind).intersects(ids)
     }
 
     /// Returns whether the id ranges of the two runs overlap in either role.
     pub(super) fn has_overlapping_ids(&self, other: &Self) -> bool {
-        self.metadata.spans.intersects(&other.metadata.spans)
+        self.metadata.id_bounds_by_role.intersects(&other.metadata.id_bounds_by_role)
     }
 
     /// Reads and verifies all blocks and the filter.
@@ -294,22 +300,27 @@ impl JournalIndexRun {
     /// Returns whether the key is within the run's id range for its role.
     #[inline]
     pub(crate) fn may_contain(&self, key: IndexKey) -> bool {
-        self.metadata.spans.for_role(key.kind()).contains(key.id())
+        self.metadata.id_bounds_by_role.for_role(key.kind()).contains(key.id())
     }
 
     fn section_read_context(&self) -> SectionReadContext<'_> {
-        SectionReadContext { file: &*self.file, path: &self.path, number: *self.metadata.segments.start() }
+        SectionReadContext {
+            file: &*self.file,
+            path: &self.path,
+            segment_number: *self.metadata.segments.start(),
+        }
     }
 
     /// Returns the size of the filter in bytes.
     pub(super) fn filter_bytes(&self) -> u64 {
-        self.filter_range.end - self.filter_range.start - 4
+        self.filter_byte_range.end - self.filter_byte_range.start - 4
     }
 
     fn read_filter(&self) -> Result<RunBloomFilter, JournalError> {
         let bytes = usize::try_from(self.filter_bytes()).unwrap_or(0);
         let source = self.section_read_context();
-        let read = |out: &mut [u8]| source.read_into(FileSection::Filter, self.filter_range.start, out);
+        let read =
+            |out: &mut [u8]| source.read_into(FileSection::BloomFilter, self.filter_byte_range.start, out);
         RunBloomFilter::read_with(bytes / CACHE_LINE_BYTES * CACHE_LINE_BYTES, read)
     }
 
@@ -329,12 +340,12 @@ impl JournalIndexRun {
 
     /// Returns the filter shared with adjacent runs, if any. A key that fails it is in none of them.
     pub(crate) fn shared_filter(&self) -> Option<&Arc<RunBloomFilter>> {
-        self.shared.get()
+        self.shared_filter.get()
     }
 
     /// Sets a filter that covers this run and its neighbours. Has no effect if one is already set.
     pub(super) fn set_shared_filter(&self, filter: &Arc<RunBloomFilter>) {
-        let _already_set = self.shared.set(Arc::clone(filter));
+        let _already_set = self.shared_filter.set(Arc::clone(filter));
     }
 
     /// Reads a block of entries.
@@ -346,18 +357,18 @@ impl JournalIndexRun {
         let source = self.section_read_context();
         let body = source.read(section, &range)?;
         let capacity = self.block_ends.len() * ENTRIES_PER_BLOCK;
-        let entries = usize::try_from(self.metadata.entries).unwrap_or(capacity);
-        let count = entries.saturating_sub(index * ENTRIES_PER_BLOCK).min(ENTRIES_PER_BLOCK);
+        let entries = usize::try_from(self.metadata.entry_count).unwrap_or(capacity);
+        let entry_count = entries.saturating_sub(index * ENTRIES_PER_BLOCK).min(ENTRIES_PER_BLOCK);
         let columns =
-            SectionColumns::parse(&mut ByteCursor::new(body.bytes(), body.unpadded_length()), count)
+            SectionColumns::parse(&mut ByteCursor::new(body.bytes(), body.unpadded_length()), entry_count)
                 .map_err(|malformed| source.malformed_error(section, range.start, malformed))?;
-        Ok(RunBlock { body, columns, count })
+        Ok(RunBlock { body, columns, entry_count })
     }
 
     /// Returns the error for a file whose segments do not match its name.
     pub(crate) fn name_mismatch_error(&self) -> JournalError {
         self.section_read_context().corruption_error(
-            FileSection::Frame,
+            FileSection::HeaderOrTrailer,
             0,
             "its segments do not match its name",
         )
@@ -388,7 +399,7 @@ impl JournalIndexRun {
                 break;
             }
             let block = self.read_block(usize_to_u32(index))?;
-            for row in block.lower_bound(target)..block.count {
+            for row in block.lower_bound(target)..block.entry_count {
                 let (fingerprint, number) = block.entry(row);
                 if fingerprint != target {
                     break;
@@ -404,12 +415,12 @@ impl JournalIndexRun {
 pub(crate) struct RunBlock {
     body: crate::segment::SectionBody,
     columns: SectionColumns<2>,
-    count: usize,
+    entry_count: usize,
 }
 
 impl RunBlock {
     pub(crate) fn count(&self) -> usize {
-        self.count
+        self.entry_count
     }
 
     #[inline]
@@ -421,7 +432,8 @@ impl RunBlock {
     /// Appends all entries, adding `base` to each record number.
     pub(super) fn append_entries_to(&self, base: u64, entries: &mut Vec<RunEntry>) {
         let (mut fingerprints, mut numbers) = ([0; ENTRIES_PER_BLOCK], [0; ENTRIES_PER_BLOCK]);
-        let (fingerprints, numbers) = (&mut fingerprints[..self.count], &mut numbers[..self.count]);
+        let (fingerprints, numbers) =
+            (&mut fingerprints[..self.entry_count], &mut numbers[..self.entry_count]);
         self.columns.column(0).fill(self.body.bytes(), fingerprints);
         self.columns.column(1).fill(self.body.bytes(), numbers);
         let rows = fingerprints.iter().zip(&*numbers);
@@ -430,7 +442,7 @@ impl RunBlock {
 
     /// Returns the first row whose fingerprint is at least the given one.
     fn lower_bound(&self, target: u64) -> usize {
-        let (mut low, mut high) = (0, self.count);
+        let (mut low, mut high) = (0, self.entry_count);
         while low < high {
             let middle = low.midpoint(high);
             if self.columns.get(self.body.bytes(), 0, middle) < target {
@@ -450,15 +462,15 @@ fn parse_directory(
 ) -> Result<(RunMetadata, Vec<u64>, Vec<u64>), MalformedError> {
     let begin = cursor.malformed_error();
     let last = u32::try_from(cursor.read_varint()?).map_err(|_| begin)?;
-    let entries = cursor.read_varint()?;
+    let entry_count = cursor.read_varint()?;
     let overall = IdSpansByRole::decode_overall_spans(cursor)?;
     // A record has at most two entries.
     let records = u64::from(last.checked_sub(first).ok_or(begin)?).saturating_add(1) << 16;
-    if entries > 2 * records {
+    if entry_count > 2 * records {
         return Err(begin);
     }
-    let blocks =
-        usize::try_from(entries.div_ceil(u64::from(usize_to_u32(ENTRIES_PER_BLOCK)))).map_err(|_| begin)?;
+    let blocks = usize::try_from(entry_count.div_ceil(u64::from(usize_to_u32(ENTRIES_PER_BLOCK))))
+        .map_err(|_| begin)?;
     let (mut block_ends, mut first_fingerprints) = (Vec::new(), Vec::new());
     for group in (0..blocks).step_by(ENTRIES_PER_BLOCK) {
         let rows = (blocks - group).min(ENTRIES_PER_BLOCK);
@@ -466,17 +478,21 @@ fn parse_directory(
         block_ends.extend((0..rows).map(|row| columns.get(bytes, 0, row)));
         first_fingerprints.extend((0..rows).map(|row| columns.get(bytes, 1, row)));
     }
-    let spans =
+    let id_bounds_by_role =
         if cursor.is_at_end() { overall } else { IdSpansByRole::decode_id_ranges_by_bit_length(cursor)? };
-    let ranges = IdRanges::decode(cursor, &(first..=last))?;
-    Ok((RunMetadata { segments: first..=last, entries, spans, ranges }, block_ends, first_fingerprints))
+    let ascending_id_ranges = IdRanges::decode(cursor, &(first..=last))?;
+    Ok((
+        RunMetadata { segments: first..=last, entry_count, id_bounds_by_role, ascending_id_ranges },
+        block_ends,
+        first_fingerprints,
+    ))
 }
 
 /// Reads the trailer and returns the directory's byte range and the first segment.
 fn read_trailer(source_file: &SectionReadContext<'_>, size: u64) -> Result<(Range<u64>, u32), JournalError> {
     let Some(offset) = size.checked_sub(u64::from(usize_to_u32(TRAILER_BYTES))) else {
         return Err(source_file.corruption_error(
-            FileSection::Frame,
+            FileSection::HeaderOrTrailer,
             0,
             "the file is too short for an index run",
         ));
@@ -490,13 +506,17 @@ fn read_trailer(source_file: &SectionReadContext<'_>, size: u64) -> Result<(Rang
     let word = |offset: usize| bytes[offset..].first_chunk().map_or(0, |bytes| u32::from_le_bytes(*bytes));
     if bytes[32..] != MAGIC {
         return Err(source_file.corruption_error(
-            FileSection::Frame,
+            FileSection::HeaderOrTrailer,
             offset,
             "it does not end with the magic number of an index run",
         ));
     }
     if word(24) != crc32c::crc32c(&bytes[..24]) {
-        return Err(source_file.corruption_error(FileSection::Frame, offset, "its checksum differs"));
+        return Err(source_file.corruption_error(
+            FileSection::HeaderOrTrailer,
+            offset,
+            "its checksum differs",
+        ));
     }
     if word(20) > FORMAT_VERSION {
         return Err(JournalError::UnsupportedFormat {
@@ -508,7 +528,7 @@ fn read_trailer(source_file: &SectionReadContext<'_>, size: u64) -> Result<(Rang
     let (start, length) = (number(0), number(8));
     if start.checked_add(length) != Some(offset) {
         return Err(source_file.corruption_error(
-            FileSection::Frame,
+            FileSection::HeaderOrTrailer,
             offset,
             "its directory offset is invalid",
         ));

@@ -18,16 +18,22 @@ const _: () = assert!(CHUNK_RECORDS <= 1 << POSITION_BITS, "a position in a chun
 pub(crate) struct SegmentEntries {
     segment: u32,
     entries: Vec<u64>,
-    spans: IdSpansByRole,
-    ranges: IdRanges,
-    /// The range that the next block may extend. It is not in `ranges` yet.
+    id_bounds_by_role: IdSpansByRole,
+    ascending_id_ranges: IdRanges,
+    /// The range that the next block may extend. It is not in `ascending_id_ranges` yet.
     open_range: Option<IdRange>,
 }
 
 impl SegmentEntries {
     pub(crate) fn for_segment(segment: u32) -> Self {
-        let (spans, ranges) = Default::default();
-        Self { segment, entries: Vec::with_capacity(CHUNK_RECORDS), spans, ranges, open_range: None }
+        let (id_bounds_by_role, ascending_id_ranges) = Default::default();
+        Self {
+            segment,
+            entries: Vec::with_capacity(CHUNK_RECORDS),
+            id_bounds_by_role,
+            ascending_id_ranges,
+            open_range: None,
+        }
     }
 
     /// Adds the keys of the record at a position.
@@ -35,7 +41,7 @@ impl SegmentEntries {
     pub(crate) fn add_record_keys(&mut self, position: u32, id: TransferId, pending_id: TransferId) {
         for (kind, id) in [(KeyKind::Id, id), (KeyKind::PendingId, pending_id)] {
             if !id.is_zero() {
-                self.spans.add(kind, id);
+                self.id_bounds_by_role.add(kind, id);
                 self.entries
                     .push(IndexKey::new(kind, id).fingerprint() << POSITION_BITS | u64::from(position));
             }
@@ -74,25 +80,25 @@ impl SegmentEntries {
             open.blocks().end == block
                 && open.block_count < BLOCKS_PER_ID_RANGE_MAX
                 && open.last < first
-                && is_free(&self.ranges, open.last)
+                && is_free(&self.ascending_id_ranges, open.last)
         };
         if let Some(open) = self.open_range.as_mut().filter(extends) {
             (open.last, open.block_count) = (last, open.block_count + 1);
         } else {
             self.close_range();
-            if !is_free(&self.ranges, first) {
+            if !is_free(&self.ascending_id_ranges, first) {
                 return false;
             }
             let segment = self.segment;
             self.open_range = Some(IdRange { first, last, segment, first_block: block, block_count: 1 });
         }
-        self.spans.add_ids_between(first, last);
+        self.id_bounds_by_role.add_ids_between(first, last);
         true
     }
 
     fn close_range(&mut self) {
         if let Some(range) = self.open_range.take() {
-            self.ranges.insert(range);
+            self.ascending_id_ranges.insert(range);
         }
     }
 
@@ -102,9 +108,9 @@ impl SegmentEntries {
         sort_hashes(&mut self.entries);
         let metadata = RunMetadata {
             segments: self.segment..=self.segment,
-            entries: u64::from(usize_to_u32(self.entries.len())),
-            spans: self.spans,
-            ranges: self.ranges,
+            entry_count: u64::from(usize_to_u32(self.entries.len())),
+            id_bounds_by_role: self.id_bounds_by_role,
+            ascending_id_ranges: self.ascending_id_ranges,
         };
         let mut bytes = Vec::with_capacity(size_of_val(&*self.entries));
         let mut writer = RunWriter::new(metadata, |chunk: &[u8]| {

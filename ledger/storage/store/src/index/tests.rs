@@ -198,7 +198,7 @@ fn flipped_bit_gives_an_error_and_never_a_wrong_result() {
         }
     }
     assert!(
-        sections.contains(&FileSection::Filter)
+        sections.contains(&FileSection::BloomFilter)
             && sections.iter().any(|section| matches!(section, FileSection::Block(_)))
     );
 }
@@ -208,11 +208,11 @@ fn forged_sections_never_cause_a_panic() {
     let good = encode_sample_run(4);
     let intact = write_run(&MemoryDisk::new(), "sound.run", &good);
     let to_usize = |at: u64| usize::try_from(at).unwrap();
-    let (filter, ends) = (&intact.filter_range, &intact.block_ends);
+    let (filter, ends) = (&intact.filter_byte_range, &intact.block_ends);
     let targets = [
         (FileSection::Block(0), 16..to_usize(ends[0])),
         (FileSection::Block(3), to_usize(ends[2])..to_usize(ends[3])),
-        (FileSection::Filter, to_usize(filter.start)..to_usize(filter.end)),
+        (FileSection::BloomFilter, to_usize(filter.start)..to_usize(filter.end)),
         (FileSection::Directory, to_usize(filter.end)..good.len() - run::TRAILER_BYTES),
     ];
     let ids: Vec<TransferId> = (0..KEYS_PER_SEGMENT).step_by(29).map(|position| id(4, position)).collect();

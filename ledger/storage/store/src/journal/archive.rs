@@ -25,10 +25,10 @@ pub enum ArchiveOutcome {
 impl Journal {
     /// Moves a segment to the archive if all its records have timestamps before `before`.
     pub fn archive_segment(&self, number: u32, before: Timestamp) -> Result<ArchiveOutcome, JournalError> {
-        let _guard = lock_ignoring_poison(&self.sealing);
+        let _guard = lock_ignoring_poison(&self.seal_lock);
         let view = self.sealed_snapshot();
         let meta = self.segment_meta(&view, number)?;
-        if meta.zone.timestamps.max >= before {
+        if meta.zone_map.timestamps.max >= before {
             return Ok(ArchiveOutcome::TooNew);
         }
         let (is_local, is_archived) = self.files.segment_file_presence(number, &meta.hash)?;
@@ -39,7 +39,7 @@ impl Journal {
         // since.
         let bytes = self.segment_in_snapshot(&view, number)?.read_verified_bytes(&meta.hash)?;
         self.files.move_to_archive(number, &meta.hash, &bytes)?;
-        self.open.evict(number);
+        self.open_segments.evict(number);
         Ok(ArchiveOutcome::Moved)
     }
 }

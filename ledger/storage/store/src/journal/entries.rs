@@ -41,78 +41,85 @@ const PARALLEL_SEGMENTS_MAX: usize = 64;
 /// The strategy for finding the next segment.
 enum SegmentSearchStrategy {
     /// Newest first, not started yet: begin at the newest requested segment.
-    Start,
+    StartAtNewest,
     /// Newest first: follow the chain from this segment.
-    Chain(Option<u32>),
+    FollowBackLinks(Option<u32>),
     /// Oldest first: probe this segment, after the given number of consecutive misses.
-    Probe(u32, u32),
+    ProbeForward(u32, u32),
     /// Oldest first: visit these segments. The next one is last.
-    Collected(Vec<Result<u32, JournalError>>),
+    VisitCollected(Vec<Result<u32, JournalError>>),
 }
 
 /// A query for an account's entries.
 #[derive(Clone, Debug)]
 pub struct EntriesQuery {
     /// The account's slot. The filter's `account_id` is ignored.
-    pub slot: AccountSlot,
+    pub account_slot: AccountSlot,
     /// The last sealed chunk that references the account, or `None` if there is none. A later chunk also works
     /// but is slower.
     pub newest_chunk: Option<u32>,
     /// The selection, order and limit of transfers.
     pub filter: AccountFilter,
     /// The range of records to search.
-    pub numbers: Range<RecordNumber>,
+    pub record_range: Range<RecordNumber>,
     /// The account's balances after its last sealed entry, if known. If a section is corrupt, the balances
     /// after it are calculated backwards from these.
-    pub closing: Option<Balances>,
+    pub closing_balances: Option<Balances>,
     /// The number of entries that the caller is likely to consume. Limits read-ahead.
-    pub expected_count: u32,
+    pub read_ahead_count: u32,
 }
 
 impl EntriesQuery {
     /// Creates a query over all records.
     pub(super) fn over_all_records(
-        slot: AccountSlot,
+        account_slot: AccountSlot,
         newest_chunk: Option<u32>,
         filter: &AccountFilter,
     ) -> Self {
-        let numbers = RecordNumber::ZERO..RecordNumber::MAX;
-        Self { slot, newest_chunk, filter: *filter, numbers, closing: None, expected_count: filter.limit }
+        let record_range = RecordNumber::ZERO..RecordNumber::MAX;
+        Self {
+            account_slot,
+            newest_chunk,
+            filter: *filter,
+            record_range,
+            closing_balances: None,
+            read_ahead_count: filter.limit,
+        }
     }
 }
 
 struct AccountEntryIter<'a> {
     context: EntryScanContext<'a>,
     remaining: u32,
-    expected_count: u32,
-    route: SegmentSearchStrategy,
+    read_ahead_count: u32,
+    search_strategy: SegmentSearchStrategy,
     /// The segments reached so far, next one first, or the error to return in place of one.
-    visits: VecDeque<Result<SegmentEntryCursor, JournalError>>,
+    segment_cursors: VecDeque<Result<SegmentEntryCursor, JournalError>>,
     /// Entries returned from the current segment.
-    returned: u32,
+    returned_from_segment: u32,
     /// Entries returned from the previous segment. Initially larger than any request.
-    previous_yield: u32,
+    returned_from_previous: u32,
     /// Newest first: the account's balances before the most recently reached segment.
     carried_balances: Option<Balances>,
 }
 
 impl<'a> AccountEntryIter<'a> {
     fn new(journal: &'a Journal, query: EntriesQuery, tracking: BalanceTracking) -> Self {
-        let (remaining, expected_count) = (query.filter.limit, query.expected_count);
+        let (remaining, read_ahead_count) = (query.filter.limit, query.read_ahead_count);
         let context = EntryScanContext::new(journal, query, tracking);
-        let route = if context.query.filter.reversed {
-            SegmentSearchStrategy::Start
+        let search_strategy = if context.query.filter.reversed {
+            SegmentSearchStrategy::StartAtNewest
         } else {
-            SegmentSearchStrategy::Probe(context.segments.start, 0)
+            SegmentSearchStrategy::ProbeForward(context.segments.start, 0)
         };
         Self {
             context,
             remaining,
-            expected_count,
-            route,
-            visits: VecDeque::new(),
-            returned: 0,
-            previous_yield: u32::MAX,
+            read_ahead_count,
+            search_strategy,
+            segment_cursors: VecDeque::new(),
+            returned_from_segment: 0,
+            returned_from_previous: u32::MAX,
             carried_balances: None,
         }
     }
@@ -120,35 +127,36 @@ impl<'a> AccountEntryIter<'a> {
     /// Returns the next segment to visit, or the error in its place.
     fn next_segment(&mut self) -> Option<SegmentWithAccount> {
         loop {
-            match &mut self.route {
-                SegmentSearchStrategy::Start => {
-                    self.route = SegmentSearchStrategy::Chain(self.context.segment_chain_start());
+            match &mut self.search_strategy {
+                SegmentSearchStrategy::StartAtNewest => {
+                    self.search_strategy =
+                        SegmentSearchStrategy::FollowBackLinks(self.context.segment_chain_start());
                 }
-                SegmentSearchStrategy::Chain(segment) => {
+                SegmentSearchStrategy::FollowBackLinks(segment) => {
                     let from = segment.take();
                     let (next, found) =
                         self.context.follow_segment_chain(from, self.context.segments.start)?;
-                    self.route = SegmentSearchStrategy::Chain(next);
+                    self.search_strategy = SegmentSearchStrategy::FollowBackLinks(next);
                     return Some(found);
                 }
-                SegmentSearchStrategy::Probe(segment, misses) => {
+                SegmentSearchStrategy::ProbeForward(segment, misses) => {
                     let (number, misses) = (*segment, *misses);
                     if number >= self.context.segments.end {
                         return None;
                     }
                     if misses == SEGMENT_PROBES_MAX {
-                        self.route =
-                            SegmentSearchStrategy::Collected(self.context.collect_segment_chain(number));
+                        self.search_strategy =
+                            SegmentSearchStrategy::VisitCollected(self.context.collect_segment_chain(number));
                         continue;
                     }
                     let found = self.context.probe_segment(number).transpose();
                     let missed = if found.is_none() { misses + 1 } else { 0 };
-                    self.route = SegmentSearchStrategy::Probe(number + 1, missed);
+                    self.search_strategy = SegmentSearchStrategy::ProbeForward(number + 1, missed);
                     if found.is_some() {
                         return found;
                     }
                 }
-                SegmentSearchStrategy::Collected(numbers) => {
+                SegmentSearchStrategy::VisitCollected(numbers) => {
                     let number = match numbers.pop()? {
                         Ok(number) => number,
                         Err(error) => return Some(Err(error)),
@@ -177,27 +185,28 @@ impl<'a> AccountEntryIter<'a> {
                 Err(error)
             }
         };
-        self.visits.push_back(visit);
+        self.segment_cursors.push_back(visit);
         true
     }
 
     /// Queues as many segments as the page is likely to need.
     fn queue_needed_segments(&mut self) -> bool {
-        let needed = usize::try_from(self.remaining.min(self.expected_count) / self.previous_yield.max(1))
-            .unwrap_or(usize::MAX)
-            .min(PARALLEL_SEGMENTS_MAX);
+        let needed =
+            usize::try_from(self.remaining.min(self.read_ahead_count) / self.returned_from_previous.max(1))
+                .unwrap_or(usize::MAX)
+                .min(PARALLEL_SEGMENTS_MAX);
         if needed < PARALLEL_SEGMENTS_MIN {
             return self.queue_next_segment();
         }
-        while self.visits.len() < needed && self.queue_next_segment() {}
-        let (context, visits) = (&self.context, self.visits.make_contiguous());
+        while self.segment_cursors.len() < needed && self.queue_next_segment() {}
+        let (context, visits) = (&self.context, self.segment_cursors.make_contiguous());
         let per_thread = visits.len().div_ceil(READER_THREADS_PER_PAGE).max(1);
         std::thread::scope(|scope| {
             for visits in visits.chunks_mut(per_thread) {
                 scope.spawn(|| visits.iter_mut().flatten().for_each(|visit| visit.read_ahead(context)));
             }
         });
-        !self.visits.is_empty()
+        !self.segment_cursors.is_empty()
     }
 }
 
@@ -206,14 +215,21 @@ impl Journal {
     /// number. Zero if it has no such entry. `newest_chunk` is as in [`EntriesQuery`].
     pub fn balances_before(
         &self,
-        slot: AccountSlot,
+        account_slot: AccountSlot,
         newest_chunk: Option<u32>,
         number: RecordNumber,
     ) -> Result<Balances, JournalError> {
         let filter = AccountFilter { reversed: true, ..AccountFilter::default() };
-        let numbers = RecordNumber::ZERO..number;
-        let query = EntriesQuery { slot, newest_chunk, filter, numbers, closing: None, expected_count: 0 };
-        let context = EntryScanContext::new(self, query, BalanceTracking::Balances);
+        let record_range = RecordNumber::ZERO..number;
+        let query = EntriesQuery {
+            account_slot,
+            newest_chunk,
+            filter,
+            record_range,
+            closing_balances: None,
+            read_ahead_count: 0,
+        };
+        let context = EntryScanContext::new(self, query, BalanceTracking::Enabled);
         let Some((_, found)) = context.follow_segment_chain(context.segment_chain_start(), 0) else {
             return Ok(Balances::default());
         };
@@ -227,7 +243,7 @@ impl Journal {
             return Err(error);
         }
         if let Some(last) = u8::try_from(full_blocks).ok().filter(|last| account.blocks.contains(*last)) {
-            apply_leading_rows(&mut balances, &mut reader, last, account.reference, rest)?;
+            apply_leading_rows(&mut balances, &mut reader, last, account.dictionary_index, rest)?;
         }
         Ok(balances)
     }
@@ -241,14 +257,14 @@ impl Iterator for AccountEntryIter<'_> {
             return None;
         }
         loop {
-            let Some(visit) = self.visits.front_mut() else {
+            let Some(visit) = self.segment_cursors.front_mut() else {
                 if !self.queue_needed_segments() {
                     return None;
                 }
                 continue;
             };
             let ready = match visit {
-                Ok(visit) => match visit.ready.pop_front() {
+                Ok(visit) => match visit.buffered_entries.pop_front() {
                     None if visit.read_next_block(&self.context) => continue,
                     ready => ready,
                 },
@@ -257,13 +273,13 @@ impl Iterator for AccountEntryIter<'_> {
             if let Some(ready) = ready {
                 if ready.is_ok() {
                     self.remaining -= 1;
-                    self.expected_count = self.expected_count.saturating_sub(1);
-                    self.returned += 1;
+                    self.read_ahead_count = self.read_ahead_count.saturating_sub(1);
+                    self.returned_from_segment += 1;
                 }
                 return Some(ready);
             }
-            self.previous_yield = std::mem::take(&mut self.returned);
-            if let Some(Err(error)) = self.visits.pop_front() {
+            self.returned_from_previous = std::mem::take(&mut self.returned_from_segment);
+            if let Some(Err(error)) = self.segment_cursors.pop_front() {
                 return Some(Err(error));
             }
         }
@@ -272,12 +288,12 @@ impl Iterator for AccountEntryIter<'_> {
 
 /// See [`Journal::account_transfers`]. After an error, iteration continues after the corrupt section.
 pub struct AccountTransfers<'a> {
-    walk: AccountEntryIter<'a>,
+    entry_iter: AccountEntryIter<'a>,
 }
 
 impl<'a> AccountTransfers<'a> {
     pub(super) fn new(journal: &'a Journal, query: EntriesQuery) -> Self {
-        Self { walk: AccountEntryIter::new(journal, query, BalanceTracking::Nothing) }
+        Self { entry_iter: AccountEntryIter::new(journal, query, BalanceTracking::Disabled) }
     }
 }
 
@@ -285,18 +301,18 @@ impl Iterator for AccountTransfers<'_> {
     type Item = Result<FoundRecord, JournalError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        self.walk.next().map(|entry| entry.map(|entry| entry.found))
+        self.entry_iter.next().map(|entry| entry.map(|entry| entry.record))
     }
 }
 
 /// See [`Journal::account_balances`]. After an error, iteration continues where the balances are known again.
 pub struct AccountBalances<'a> {
-    walk: AccountEntryIter<'a>,
+    entry_iter: AccountEntryIter<'a>,
 }
 
 impl<'a> AccountBalances<'a> {
     pub(super) fn new(journal: &'a Journal, query: EntriesQuery) -> Self {
-        Self { walk: AccountEntryIter::new(journal, query, BalanceTracking::Balances) }
+        Self { entry_iter: AccountEntryIter::new(journal, query, BalanceTracking::Enabled) }
     }
 }
 
@@ -304,6 +320,6 @@ impl Iterator for AccountBalances<'_> {
     type Item = Result<(FoundRecord, Balances), JournalError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        self.walk.next().map(|entry| entry.map(|entry| (entry.found, entry.balances)))
+        self.entry_iter.next().map(|entry| entry.map(|entry| (entry.record, entry.balances)))
     }
 }

@@ -30,7 +30,7 @@ pub(super) struct JournalFiles {
 pub(super) struct JournalListing {
     segments: BTreeMap<u32, Vec<(SegmentHash, PathBuf)>>,
     /// The runs in order of first segment. None is contained in another's range.
-    pub(super) runs: Vec<RangeInclusive<u32>>,
+    pub(super) index_runs: Vec<RangeInclusive<u32>>,
 }
 
 impl JournalFiles {
@@ -50,30 +50,30 @@ impl JournalFiles {
 
     /// Removes temporary files and runs that a longer run has replaced. Returns the remaining files.
     pub(super) fn clean_up_and_list(&self) -> Result<JournalListing, JournalError> {
-        let mut listing = JournalListing { segments: BTreeMap::new(), runs: Vec::new() };
+        let mut listing = JournalListing { segments: BTreeMap::new(), index_runs: Vec::new() };
         for directory in [self.directory.clone(), self.directory.join(ARCHIVE_DIRECTORY)] {
             for name in self.list_file_names(&directory)? {
                 let path = directory.join(&name);
                 if let Some((number, hash)) = parse_file_name(&name) {
                     listing.add_segment(number, hash, path);
                 } else if let Some(segments) = parse_run_name(&name) {
-                    listing.runs.push(segments);
+                    listing.index_runs.push(segments);
                 } else if name.ends_with(TEMP_SUFFIX) {
                     self.remove(&path)?;
                 }
             }
         }
         // Sort longest first, so that a contained run comes after the run that contains it.
-        listing.runs.sort_by_key(|run| (*run.start(), std::cmp::Reverse(*run.end())));
+        listing.index_runs.sort_by_key(|run| (*run.start(), std::cmp::Reverse(*run.end())));
         let mut retained: Vec<RangeInclusive<u32>> = Vec::new();
-        for run in std::mem::take(&mut listing.runs) {
+        for run in std::mem::take(&mut listing.index_runs) {
             if retained.last().is_some_and(|longer| longer.contains(run.start())) {
                 self.remove(&self.directory.join(run_name(&run)))?;
             } else {
                 retained.push(run);
             }
         }
-        listing.runs = retained;
+        listing.index_runs = retained;
         Ok(listing)
     }
 
@@ -248,7 +248,7 @@ impl JournalFiles {
                 Err(source) => return Err(JournalError::from_io(path, "opening", source)),
             }
         }
-        Err(JournalError::Missing { directory: self.directory.clone(), number })
+        Err(JournalError::Missing { directory: self.directory.clone(), segment_number: number })
     }
 }
 
@@ -267,7 +267,7 @@ impl JournalListing {
         files: &JournalFiles,
     ) -> Vec<Result<Arc<SegmentMeta>, JournalError>> {
         let last_segment = self.segments.last_key_value().map(|(number, _)| *number);
-        let last = last_segment.max(self.runs.last().map(|run| *run.end()));
+        let last = last_segment.max(self.index_runs.last().map(|run| *run.end()));
         let count = last.map_or(0, |last| u32_to_usize(last) + 1);
         (0u32..).take(count).map(|number| self.segment_meta(files, number)).collect()
     }
@@ -276,12 +276,16 @@ impl JournalListing {
         match self.segments.get(&number).map(Vec::as_slice) {
             Some([(hash, _)]) => {
                 let segment = files.open_segment(number, hash)?;
-                Ok(Arc::new(SegmentMeta { hash: *hash, zone: segment.zone_map().clone() }))
+                Ok(Arc::new(SegmentMeta { hash: *hash, zone_map: segment.zone_map().clone() }))
             }
-            Some([(_, first), (_, second), ..]) => {
-                Err(JournalError::DuplicateSegment { first: first.clone(), second: second.clone(), number })
+            Some([(_, first), (_, second), ..]) => Err(JournalError::DuplicateSegment {
+                first_path: first.clone(),
+                second_path: second.clone(),
+                segment_number: number,
+            }),
+            Some([]) | None => {
+                Err(JournalError::Missing { directory: files.directory.clone(), segment_number: number })
             }
-            Some([]) | None => Err(JournalError::Missing { directory: files.directory.clone(), number }),
         }
     }
 }
@@ -295,7 +299,7 @@ pub(super) struct OpenSegments {
 #[derive(Default)]
 struct SegmentCache {
     /// The access counter.
-    uses: u64,
+    access_counter: u64,
     /// Each segment with the counter value of its last access.
     segments: BTreeMap<u32, (u64, Arc<Segment>)>,
 }
@@ -323,14 +327,14 @@ impl OpenSegments {
 
 impl SegmentCache {
     fn find(&mut self, number: u32) -> Option<Arc<Segment>> {
-        self.uses += 1;
+        self.access_counter += 1;
         let (last_used, segment) = self.segments.get_mut(&number)?;
-        *last_used = self.uses;
+        *last_used = self.access_counter;
         Some(Arc::clone(segment))
     }
 
     fn insert(&mut self, number: u32, segment: Arc<Segment>) {
-        self.segments.insert(number, (self.uses, segment));
+        self.segments.insert(number, (self.access_counter, segment));
         if self.segments.len() > OPEN_SEGMENTS_MAX {
             let oldest =
                 self.segments.iter().min_by_key(|(_, (last_used, _))| *last_used).map(|(number, _)| *number);

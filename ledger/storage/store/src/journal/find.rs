@@ -59,15 +59,18 @@ impl Journal {
     ) -> Result<Vec<(usize, FoundRecord)>, JournalError> {
         let mut view = self.sealed_snapshot();
         let mut hits: Vec<(RecordNumber, usize)> = Vec::new();
-        let result =
-            for_each_candidate(&view.runs, kind, ids, below, |index, number| hits.push((number, index)));
+        let result = for_each_candidate(&view.index_runs, kind, ids, below, |index, number| {
+            hits.push((number, index));
+        });
         if let Err(error) = result {
             if !error.is_corruption() || self.repair_index()? == 0 {
                 return Err(error);
             }
             view = self.sealed_snapshot();
             hits.clear();
-            for_each_candidate(&view.runs, kind, ids, below, |index, number| hits.push((number, index)))?;
+            for_each_candidate(&view.index_runs, kind, ids, below, |index, number| {
+                hits.push((number, index));
+            })?;
         }
         if kind == KeyKind::Id {
             self.search_id_ranges(&view, ids, below, &mut hits)?;
@@ -93,7 +96,7 @@ impl Journal {
             found.extend(record.map(|record| (index, FoundRecord { number, record })));
         }
         found.sort_unstable_by_key(|(index, found)| (*index, found.number));
-        match &view.unindexed {
+        match &view.missing_index_error {
             Some(error) if found.len() < ids.len() => Err(error.clone()),
             Some(_) | None => Ok(found),
         }
@@ -107,7 +110,7 @@ impl Journal {
         below: RecordNumber,
         hits: &mut Vec<(RecordNumber, usize)>,
     ) -> Result<(), JournalError> {
-        for group in candidate_ranges(&view.runs, ids, below).chunk_by(|one, other| one.0 == other.0) {
+        for group in candidate_ranges(&view.index_runs, ids, below).chunk_by(|one, other| one.0 == other.0) {
             let range = group[0].0;
             let filter = lock_ignoring_poison(&self.range_filters).get(range);
             let passes = |id| filter.as_ref().is_none_or(|filter| filter.may_contain(id));

@@ -17,33 +17,34 @@ use std::sync::Arc;
 /// See [`Journal::query_transfers`]. After an error, iteration continues after the corrupt section.
 pub struct QueryTransfers<'a> {
     journal: &'a Journal,
-    view: Arc<SealedSnapshot>,
+    snapshot: Arc<SealedSnapshot>,
     filter: QueryFilter,
-    numbers: Range<RecordNumber>,
+    record_range: Range<RecordNumber>,
     remaining: u32,
     /// The remaining blocks, numbered across all segments.
-    blocks: Range<u64>,
+    remaining_blocks: Range<u64>,
     reader: Option<SegmentReader>,
-    ready: VecDeque<FoundRecord>,
+    buffered_records: VecDeque<FoundRecord>,
 }
 
 impl<'a> QueryTransfers<'a> {
-    pub(super) fn new(journal: &'a Journal, filter: &QueryFilter, numbers: Range<RecordNumber>) -> Self {
-        let view = journal.sealed_snapshot();
-        let all = u64::from(usize_to_u32(view.segments.len())) * u64::from(usize_to_u32(BLOCKS_PER_SEGMENT));
+    pub(super) fn new(journal: &'a Journal, filter: &QueryFilter, record_range: Range<RecordNumber>) -> Self {
+        let snapshot = journal.sealed_snapshot();
+        let all =
+            u64::from(usize_to_u32(snapshot.segments.len())) * u64::from(usize_to_u32(BLOCKS_PER_SEGMENT));
         let records = u64::from(usize_to_u32(RECORDS_PER_BLOCK));
-        let end = all.min(numbers.end.get().div_ceil(records));
-        let blocks = (numbers.start.get() / records).min(end)..end;
+        let end = all.min(record_range.end.get().div_ceil(records));
+        let remaining_blocks = (record_range.start.get() / records).min(end)..end;
         let filter = *filter;
         Self {
             journal,
-            view,
+            snapshot,
             filter,
-            numbers,
+            record_range,
             remaining: filter.limit,
-            blocks,
+            remaining_blocks,
             reader: None,
-            ready: VecDeque::new(),
+            buffered_records: VecDeque::new(),
         }
     }
 
@@ -51,10 +52,14 @@ impl<'a> QueryTransfers<'a> {
     fn next_block(&mut self) -> Option<(u32, u32)> {
         let segment_blocks = u64::from(usize_to_u32(BLOCKS_PER_SEGMENT));
         loop {
-            let block = if self.filter.reversed { self.blocks.next_back()? } else { self.blocks.next()? };
+            let block = if self.filter.reversed {
+                self.remaining_blocks.next_back()?
+            } else {
+                self.remaining_blocks.next()?
+            };
             let segment = u32::try_from(block / segment_blocks).ok()?;
-            let meta = self.view.segments.get(u32_to_usize(segment)).and_then(|meta| meta.as_ref().ok());
-            if meta.is_some_and(|meta| !meta.zone.may_match(&self.filter)) {
+            let meta = self.snapshot.segments.get(u32_to_usize(segment)).and_then(|meta| meta.as_ref().ok());
+            if meta.is_some_and(|meta| !meta.zone_map.may_match(&self.filter)) {
                 self.skip_segment(segment);
                 continue;
             }
@@ -66,10 +71,10 @@ impl<'a> QueryTransfers<'a> {
     fn skip_segment(&mut self, segment: u32) {
         let first = u64::from(segment) * u64::from(usize_to_u32(BLOCKS_PER_SEGMENT));
         let end = first + u64::from(usize_to_u32(BLOCKS_PER_SEGMENT));
-        self.blocks = if self.filter.reversed {
-            self.blocks.start..self.blocks.end.min(first).max(self.blocks.start)
+        self.remaining_blocks = if self.filter.reversed {
+            self.remaining_blocks.start..self.remaining_blocks.end.min(first).max(self.remaining_blocks.start)
         } else {
-            self.blocks.start.max(end.min(self.blocks.end))..self.blocks.end
+            self.remaining_blocks.start.max(end.min(self.remaining_blocks.end))..self.remaining_blocks.end
         };
     }
 
@@ -79,7 +84,7 @@ impl<'a> QueryTransfers<'a> {
         }
         let reader = match &mut self.reader {
             Some(reader) => reader,
-            None => match self.journal.segment_in_snapshot(&self.view, segment) {
+            None => match self.journal.segment_in_snapshot(&self.snapshot, segment) {
                 Ok(opened) => self.reader.insert(SegmentReader::new(opened)),
                 Err(error) => {
                     self.skip_segment(segment);
@@ -105,9 +110,9 @@ impl<'a> QueryTransfers<'a> {
             first_record(segment).get() + u64::from(number) * u64::from(usize_to_u32(RECORDS_PER_BLOCK));
         for row in rows {
             let record_number = RecordNumber::new(first + u64::from(usize_to_u32(row)));
-            if self.numbers.contains(&record_number) {
+            if self.record_range.contains(&record_number) {
                 let record = reader.read_record(number, row)?;
-                self.ready.push_back(FoundRecord { number: record_number, record });
+                self.buffered_records.push_back(FoundRecord { number: record_number, record });
             }
         }
         Ok(())
@@ -154,7 +159,7 @@ impl Iterator for QueryTransfers<'_> {
             return None;
         }
         loop {
-            if let Some(found) = self.ready.pop_front() {
+            if let Some(found) = self.buffered_records.pop_front() {
                 self.remaining -= 1;
                 return Some(Ok(found));
             }
@@ -170,23 +175,23 @@ impl Iterator for QueryTransfers<'_> {
 /// the next block, or with the next segment if the whole segment is unavailable.
 pub struct SealedRecords<'a> {
     journal: &'a Journal,
-    view: Arc<SealedSnapshot>,
-    next: u64,
-    end: u64,
+    snapshot: Arc<SealedSnapshot>,
+    next_record: u64,
+    end_record: u64,
     reader: Option<SegmentReader>,
 }
 
 impl<'a> SealedRecords<'a> {
     pub(super) fn new(journal: &'a Journal, from: RecordNumber) -> Self {
-        let view = journal.sealed_snapshot();
-        let end = first_record(usize_to_u32(view.segments.len())).get();
-        Self { journal, view, next: from.get().min(end), end, reader: None }
+        let snapshot = journal.sealed_snapshot();
+        let end_record = first_record(usize_to_u32(snapshot.segments.len())).get();
+        Self { journal, snapshot, next_record: from.get().min(end_record), end_record, reader: None }
     }
 
     /// Limits the iteration to records below a number.
     #[must_use]
     pub fn ending_before(mut self, end: RecordNumber) -> Self {
-        self.end = self.end.min(end.get());
+        self.end_record = self.end_record.min(end.get());
         self
     }
 
@@ -204,7 +209,7 @@ impl<'a> SealedRecords<'a> {
         }
         let reader = match &mut self.reader {
             Some(reader) => reader,
-            None => match self.journal.segment_in_snapshot(&self.view, segment) {
+            None => match self.journal.segment_in_snapshot(&self.snapshot, segment) {
                 Ok(opened) => self.reader.insert(SegmentReader::new(opened)),
                 Err(error) => return Err((error, enclosing_range(BLOCKS_PER_SEGMENT * RECORDS_PER_BLOCK))),
             },
@@ -231,12 +236,12 @@ impl Journal {
     /// position. A segment with no references is not read.
     pub fn external_references(&self, number: u32) -> Result<Vec<(u128, u32)>, JournalError> {
         let view = self.sealed_snapshot();
-        let zone = &self.segment_meta(&view, number)?.zone;
-        if zone.fields.as_ref().is_none_or(|fields| fields.user_data_128.max == 0) {
+        let zone = &self.segment_meta(&view, number)?.zone_map;
+        if zone.field_ranges.as_ref().is_none_or(|fields| fields.user_data_128.max == 0) {
             return Ok(Vec::new());
         }
-        let are_all_transfers = u32_to_usize(zone.transfers) == BLOCKS_PER_SEGMENT * RECORDS_PER_BLOCK;
-        let mut found = Vec::with_capacity(u32_to_usize(zone.transfers));
+        let are_all_transfers = u32_to_usize(zone.transfer_count) == BLOCKS_PER_SEGMENT * RECORDS_PER_BLOCK;
+        let mut found = Vec::with_capacity(u32_to_usize(zone.transfer_count));
         let mut reader = SegmentReader::new(self.segment_in_snapshot(&view, number)?);
         for block_number in 0..usize_to_u32(BLOCKS_PER_SEGMENT) {
             let block = reader.load_block(block_number)?;
@@ -262,17 +267,17 @@ impl Iterator for SealedRecords<'_> {
     type Item = Result<FoundRecord, JournalError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        let number = self.next;
-        if number == self.end {
+        let number = self.next_record;
+        if number == self.end_record {
             return None;
         }
         Some(match self.read(number) {
             Ok(found) => {
-                self.next += 1;
+                self.next_record += 1;
                 Ok(found)
             }
             Err((error, unreadable)) => {
-                self.next = unreadable.end.min(self.end);
+                self.next_record = unreadable.end.min(self.end_record);
                 Err(error)
             }
         })
@@ -281,16 +286,16 @@ impl Iterator for SealedRecords<'_> {
 
 impl DoubleEndedIterator for SealedRecords<'_> {
     fn next_back(&mut self) -> Option<Self::Item> {
-        if self.next == self.end {
+        if self.next_record == self.end_record {
             return None;
         }
-        Some(match self.read(self.end - 1) {
+        Some(match self.read(self.end_record - 1) {
             Ok(found) => {
-                self.end -= 1;
+                self.end_record -= 1;
                 Ok(found)
             }
             Err((error, unreadable)) => {
-                self.end = unreadable.start.max(self.next);
+                self.end_record = unreadable.start.max(self.next_record);
                 Err(error)
             }
         })

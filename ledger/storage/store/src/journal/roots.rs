@@ -82,7 +82,7 @@ impl Journal {
     /// Returns the Merkle root of one segment's records. It is computed once per segment.
     pub fn record_root(&self, number: u32) -> Result<TreeHash, JournalError> {
         let hash = self.segment_meta(&self.sealed_snapshot(), number)?.hash;
-        let mut roots = lock_ignoring_poison(&self.roots);
+        let mut roots = lock_ignoring_poison(&self.merkle_root_cache);
         if !roots.is_loaded {
             let bytes = self.files.read(ROOTS_FILE_NAME)?;
             roots.by_segment =
@@ -102,7 +102,7 @@ impl Journal {
 
     /// Persists the computed roots, so that later callers need not recompute them.
     pub fn persist_record_roots(&self) -> Result<(), JournalError> {
-        let mut roots = lock_ignoring_poison(&self.roots);
+        let mut roots = lock_ignoring_poison(&self.merkle_root_cache);
         if roots.is_dirty {
             let bytes = roots.to_bytes();
             self.files.write(ROOTS_FILE_NAME, |write| write(&bytes))?;
@@ -123,7 +123,7 @@ impl Journal {
             let Ok(meta) = self.segment_meta(&view, number) else { return None };
             match self.record_tree(number) {
                 Ok(tree) if meta.hash == hash && tree.root() == root => None,
-                Ok(_) => Some(JournalError::HistoryMismatch { number }),
+                Ok(_) => Some(JournalError::HistoryMismatch { segment_number: number }),
                 Err(error) => Some(error),
             }
         };

@@ -64,7 +64,7 @@ impl Journal {
             let segment_end = first_record(segment.saturating_add(1)).get();
             let covers_segment = next == first_record(segment).get() && segment_end <= end;
             match view.segments.get(u32_to_usize(segment)) {
-                Some(Ok(meta)) => match meta.zone.sums.as_ref().filter(|_| covers_segment) {
+                Some(Ok(meta)) => match meta.zone_map.turnover_by_code.as_ref().filter(|_| covers_segment) {
                     Some(sums) => sums.iter().for_each(&mut each),
                     None => match self.segment_in_snapshot(&view, segment) {
                         Ok(open) => {

@@ -15,7 +15,7 @@ struct JournalFixture {
     disk: MemoryDisk,
     journal: Journal,
     chunks: Vec<(Chunk, Vec<AccountId>)>,
-    bank: TestChunkGenerator,
+    chunk_generator: TestChunkGenerator,
 }
 
 const JOURNAL_DIRECTORY: &str = "journal";
@@ -27,12 +27,12 @@ fn open(disk: &MemoryDisk) -> Journal {
 fn build_fixture(chunks: u32, accounts: u32, ids: TransferIdOrder) -> JournalFixture {
     let disk = MemoryDisk::new();
     let journal = open(&disk);
-    let mut bank = TestChunkGenerator::new(3, accounts, ids, 40);
-    let chunks: Vec<_> = (0..chunks).map(|_| bank.generate_chunk()).collect();
+    let mut chunk_generator = TestChunkGenerator::new(3, accounts, ids, 40);
+    let chunks: Vec<_> = (0..chunks).map(|_| chunk_generator.generate_chunk()).collect();
     for (chunk, ids) in &chunks {
         journal.seal(chunk, ids).unwrap();
     }
-    JournalFixture { disk, journal, chunks, bank }
+    JournalFixture { disk, journal, chunks, chunk_generator }
 }
 
 impl JournalFixture {
@@ -82,7 +82,7 @@ impl JournalFixture {
         let mut expected = self.expected_statement(slot);
         expected.retain(|(found, _)| {
             let record = &found.record;
-            let debited = record.debit_account_id == self.bank.account(slot).id;
+            let debited = record.debit_account_id == self.chunk_generator.account(slot).id;
             (if debited { filter.debits } else { filter.credits })
                 && (filter.code == 0 || record.code.get() == filter.code)
                 && (filter.user_data_64 == 0 || record.user_data_64 == filter.user_data_64)
@@ -146,7 +146,7 @@ fn lookups_find_exactly_the_stored_ids_and_resolutions() {
             if !record.pending_id.is_zero() {
                 resolutions.push((record.pending_id, FoundRecord { number, record }));
             }
-            requested_ids.push(TransferId::new(u128::from(fixture.bank.next_random()) << 32));
+            requested_ids.push(TransferId::new(u128::from(fixture.chunk_generator.next_random()) << 32));
         }
         assert_eq!(fixture.journal.find_transfers(&requested_ids).unwrap(), expected);
         assert!(resolutions.len() > 500);
@@ -237,12 +237,15 @@ fn sealing_is_idempotent_and_must_be_in_order() {
     assert_eq!(fixture.journal.sealed_chunk_count(), 1);
     let mut other = chunk.clone();
     other.records[5].amount = Amount::new(1);
-    assert!(matches!(fixture.journal.seal(&other, &ids), Err(JournalError::OutOfOrder { number: 0, .. })));
-    fixture.bank.generate_chunk();
-    let (late, late_ids) = fixture.bank.generate_chunk();
+    assert!(matches!(
+        fixture.journal.seal(&other, &ids),
+        Err(JournalError::OutOfOrder { chunk_number: 0, .. })
+    ));
+    fixture.chunk_generator.generate_chunk();
+    let (late, late_ids) = fixture.chunk_generator.generate_chunk();
     assert!(matches!(
         fixture.journal.seal(&late, &late_ids),
-        Err(JournalError::OutOfOrder { number: 2, .. })
+        Err(JournalError::OutOfOrder { chunk_number: 2, .. })
     ));
     assert!(late.slots.iter().any(|slots| slots[0] == NO_SLOT));
 }
@@ -316,7 +319,7 @@ fn missing_segment_is_reported_and_others_remain_readable() {
     let fixture = build_fixture(3, 40, TransferIdOrder::Sequential);
     fixture.disk.remove(&Path::new(JOURNAL_DIRECTORY).join(segment_file_name(&fixture.journal, 1))).unwrap();
     let journal = open(&fixture.disk);
-    assert!(matches!(journal.corruption_errors()[..], [JournalError::Missing { number: 1, .. }]));
+    assert!(matches!(journal.corruption_errors()[..], [JournalError::Missing { segment_number: 1, .. }]));
     let statement = fixture.expected_statement(5);
     let filter = AccountFilter { debits: true, credits: true, limit: u32::MAX, ..AccountFilter::default() };
     for reversed in [false, true] {
@@ -455,7 +458,7 @@ fn corrupt_block_is_repaired_from_a_replica() {
 #[test]
 fn full_disk_leaves_no_temp_file_and_sealing_resumes() {
     let fixture = build_fixture(1, 40, TransferIdOrder::Sequential);
-    let mut bank = fixture.bank;
+    let mut bank = fixture.chunk_generator;
     let (chunk, ids) = bank.generate_chunk();
     fixture.disk.set_capacity(Some(fixture.disk.used_bytes() + 100_000));
     let error = fixture.journal.seal(&chunk, &ids).unwrap_err();
@@ -515,7 +518,10 @@ fn record_roots_are_persisted_rebuilt_and_verified() {
     let bytes = encode(&chunk, &fixture.chunks[1].1);
     journal.install_segment(1, &SegmentHash::compute(&bytes), &bytes).unwrap();
     assert_ne!(journal.record_root(1).unwrap(), expected[1]);
-    assert!(matches!(journal.verify_record_roots()[..], [JournalError::HistoryMismatch { number: 1 }]));
+    assert!(matches!(
+        journal.verify_record_roots()[..],
+        [JournalError::HistoryMismatch { segment_number: 1 }]
+    ));
 }
 
 #[test]
@@ -538,7 +544,7 @@ fn only_old_and_intact_segments_are_archived() {
         .remove(&Path::new(JOURNAL_DIRECTORY).join("archive").join(segment_file_name(&journal, 0)))
         .unwrap();
     let journal = open(&fixture.disk);
-    let [JournalError::Missing { number: 0, .. }] = &journal.corruption_errors()[..] else {
+    let [JournalError::Missing { segment_number: 0, .. }] = &journal.corruption_errors()[..] else {
         panic!("expected segment 0 to be missing")
     };
     assert!(journal.corruption_errors()[0].to_string().contains("archive"));

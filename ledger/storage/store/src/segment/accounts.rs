@@ -12,7 +12,7 @@ use std::ops::Range;
 /// A set of blocks of one segment.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct BlockSet {
-    words: [u64; 4],
+    bitmap_words: [u64; 4],
 }
 
 /// A set with fewer blocks than this is stored as a list of one-byte block numbers; a larger set as a bitmap.
@@ -21,28 +21,28 @@ const BLOCK_LIST_LENGTH_MAX: usize = 32;
 impl BlockSet {
     /// Adds a block.
     pub(crate) fn insert(&mut self, block: u8) {
-        self.words[usize::from(block) / 64] |= 1 << (block % 64);
+        self.bitmap_words[usize::from(block) / 64] |= 1 << (block % 64);
     }
 
     /// Returns the number of blocks.
     pub fn len(&self) -> u32 {
-        self.words.iter().map(|word| word.count_ones()).sum()
+        self.bitmap_words.iter().map(|word| word.count_ones()).sum()
     }
 
     /// Returns whether the set is empty.
     pub fn is_empty(&self) -> bool {
-        self.words == [0; 4]
+        self.bitmap_words == [0; 4]
     }
 
     /// Returns whether the set contains the block.
     pub fn contains(&self, block: u8) -> bool {
-        self.words[usize::from(block) / 64] >> (block % 64) & 1 == 1
+        self.bitmap_words[usize::from(block) / 64] >> (block % 64) & 1 == 1
     }
 
     /// Iterates over the blocks in ascending order.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = u8> + use<> {
         let mut blocks = Vec::new();
-        for (base, word) in [0u8, 64, 128, 192].into_iter().zip(self.words) {
+        for (base, word) in [0u8, 64, 128, 192].into_iter().zip(self.bitmap_words) {
             let mut rest = word;
             while rest != 0 {
                 blocks.push(base + u8::try_from(rest.trailing_zeros()).unwrap_or(0));
@@ -61,7 +61,7 @@ impl BlockSet {
             for block in blocks {
                 set.insert(*block);
             }
-            for word in set.words {
+            for word in set.bitmap_words {
                 out.extend_from_slice(&word.to_le_bytes());
             }
         }
@@ -78,7 +78,7 @@ impl BlockSet {
                 set.insert(*block);
             }
         } else {
-            for (word, bytes) in set.words.iter_mut().zip(bytes.chunks_exact(8)) {
+            for (word, bytes) in set.bitmap_words.iter_mut().zip(bytes.chunks_exact(8)) {
                 *word = bytes.first_chunk::<8>().map_or(0, |bytes| u64::from_le_bytes(*bytes));
             }
         }
@@ -94,11 +94,11 @@ pub struct SegmentAccount {
     /// The account's slot in the book.
     pub slot: AccountSlot,
     /// The account's index in the segment's dictionary.
-    pub reference: u32,
+    pub dictionary_index: u32,
     /// The account's balances before the segment's first record.
-    pub opening: Balances,
+    pub opening_balances: Balances,
     /// The nearest older segment that references the account.
-    pub previous: Option<u32>,
+    pub previous_segment: Option<u32>,
     /// The blocks that contain the account's entries.
     pub blocks: BlockSet,
 }
@@ -108,7 +108,7 @@ pub(crate) struct AccountRow<'a> {
     pub(crate) id: AccountId,
     pub(crate) opening_balance: OpeningBalance,
     /// The block numbers, ascending and distinct.
-    pub(crate) blocks: &'a [u8],
+    pub(crate) block_numbers: &'a [u8],
 }
 
 const SLOT_COLUMN: usize = 0;
@@ -170,13 +170,13 @@ impl OpeningBalanceRows {
                 self.values[FIRST_BALANCE_COLUMN + 2 * index][row] = low_half(balance.get());
                 self.values[FIRST_BALANCE_COLUMN + 2 * index + 1][row] = high_half(balance.get());
             }
-            self.values[BLOCK_COUNT_COLUMN][row] = u64::from(usize_to_u32(account.blocks.len()));
+            self.values[BLOCK_COUNT_COLUMN][row] = u64::from(usize_to_u32(account.block_numbers.len()));
         }
         let columns: [&[u64]; OPENING_BALANCE_COLUMN_COUNT] =
             std::array::from_fn(|column| &self.values[column][..accounts.len()]);
         encode_columns(&columns, out);
         for account in accounts {
-            BlockSet::encode(account.blocks, out);
+            BlockSet::encode(account.block_numbers, out);
         }
         seal(FileSection::OpeningBalancePage(number), segment, start, out);
     }
@@ -198,22 +198,22 @@ fn distance_to_previous_segment(segment: u32, previous: u32) -> u64 {
 pub(crate) struct AccountPage {
     body: SectionBody,
     columns: SectionColumns<3>,
-    count: usize,
+    account_count: usize,
 }
 
 impl AccountPage {
     pub(crate) fn read(
         source: &SectionReadContext<'_>,
         number: u32,
-        count: usize,
+        account_count: usize,
         range: &Range<u64>,
     ) -> Result<Self, JournalError> {
         let part = FileSection::AccountPage(number);
         let body = source.read(part, range)?;
         let columns =
-            SectionColumns::parse(&mut ByteCursor::new(body.bytes(), body.unpadded_length()), count)
+            SectionColumns::parse(&mut ByteCursor::new(body.bytes(), body.unpadded_length()), account_count)
                 .map_err(|malformed| source.malformed_error(part, range.start, malformed))?;
-        Ok(Self { body, columns, count })
+        Ok(Self { body, columns, account_count })
     }
 
     fn slot_value(&self, row: usize) -> u64 {
@@ -234,7 +234,7 @@ impl AccountPage {
     /// Returns the row of an account.
     pub(crate) fn row_with_slot(&self, slot: AccountSlot) -> Option<usize> {
         let target = u64::from(slot.get());
-        let (mut low, mut high) = (0, self.count);
+        let (mut low, mut high) = (0, self.account_count);
         while low < high {
             let middle = low.midpoint(high);
             if self.slot_value(middle) < target {
@@ -243,12 +243,12 @@ impl AccountPage {
                 high = middle;
             }
         }
-        (low < self.count && self.slot_value(low) == target).then_some(low)
+        (low < self.account_count && self.slot_value(low) == target).then_some(low)
     }
 
     /// Finds the row of the account with this id by a linear scan.
     pub(crate) fn row_with_id(&self, id: AccountId) -> Option<usize> {
-        (0..self.count).find(|row| self.id(*row) == id)
+        (0..self.account_count).find(|row| self.id(*row) == id)
     }
 }
 
@@ -256,8 +256,8 @@ impl AccountPage {
 pub(crate) struct OpeningBalancePage {
     body: SectionBody,
     columns: SectionColumns<OPENING_BALANCE_COLUMN_COUNT>,
-    blocks_offset: usize,
-    count: usize,
+    block_lists_offset: usize,
+    account_count: usize,
 }
 
 impl OpeningBalancePage {
@@ -272,16 +272,16 @@ impl OpeningBalancePage {
         Self::parse(body, count).map_err(|malformed| source.malformed_error(part, range.start, malformed))
     }
 
-    fn parse(body: SectionBody, count: usize) -> Result<Self, MalformedError> {
+    fn parse(body: SectionBody, account_count: usize) -> Result<Self, MalformedError> {
         let mut cursor = ByteCursor::new(body.bytes(), body.unpadded_length());
-        let columns = SectionColumns::parse(&mut cursor, count)?;
-        let blocks_offset = cursor.offset();
-        let page = Self { body, columns, blocks_offset, count };
-        let end = page.block_set_offset(count);
+        let columns = SectionColumns::parse(&mut cursor, account_count)?;
+        let block_lists_offset = cursor.offset();
+        let page = Self { body, columns, block_lists_offset, account_count };
+        let end = page.block_set_offset(account_count);
         if end == page.body.unpadded_length() {
             Ok(page)
         } else {
-            Err(MalformedError { offset: blocks_offset })
+            Err(MalformedError { offset: block_lists_offset })
         }
     }
 
@@ -291,9 +291,9 @@ impl OpeningBalancePage {
 
     fn block_set_offset(&self, row: usize) -> usize {
         let mut counts = [0u64; ACCOUNTS_PER_PAGE];
-        let counts = &mut counts[..row.min(self.count)];
+        let counts = &mut counts[..row.min(self.account_count)];
         self.columns.column(BLOCK_COUNT_COLUMN).fill(self.body.bytes(), counts);
-        self.blocks_offset + counts.iter().map(|count| BlockSet::encoded_len(*count)).sum::<usize>()
+        self.block_lists_offset + counts.iter().map(|count| BlockSet::encoded_len(*count)).sum::<usize>()
     }
 
     /// Returns the account's balances before the segment.

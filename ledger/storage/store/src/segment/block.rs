@@ -107,7 +107,7 @@ impl BlockRows {
                         *word = value.to_le_bytes();
                     }
                 }
-                seal(FileSection::Rows(group), segment, start, out);
+                seal(FileSection::RowGroup(group), segment, start, out);
             }
         }
         head
@@ -124,15 +124,15 @@ fn first_row_group(block: u32) -> u32 {
 /// The location of a block in its file.
 #[derive(Clone, Debug)]
 pub(crate) struct BlockExtent {
-    pub(crate) number: u32,
-    pub(crate) bytes: Range<u64>,
+    pub(crate) block_number: u32,
+    pub(crate) byte_range: Range<u64>,
     /// The size of the block's head in bytes.
-    pub(crate) head: u32,
+    pub(crate) head_bytes: u32,
 }
 
 impl BlockExtent {
     fn length(&self) -> usize {
-        usize::try_from(self.bytes.end.saturating_sub(self.bytes.start)).unwrap_or(0)
+        usize::try_from(self.byte_range.end.saturating_sub(self.byte_range.start)).unwrap_or(0)
     }
 }
 
@@ -142,9 +142,9 @@ pub(crate) struct RecordBlock {
     bytes: Vec<u8>,
     columns: Box<SectionColumns<{ field::COLUMN_COUNT }>>,
     /// The size of a row group in bytes; zero if every column is packed.
-    group_bytes: usize,
+    row_group_bytes: usize,
     /// A bitmap of the groups that were read.
-    groups: u8,
+    loaded_row_groups: u8,
 }
 
 const ALL_ROW_GROUPS_MASK: u8 = u8::MAX;
@@ -180,16 +180,16 @@ impl RecordBlock {
         reference: u32,
         recycled: Option<Self>,
     ) -> Result<(Self, Vec<usize>), JournalError> {
-        let mut block = Self::read_prefix(source, extent, u32_to_usize(extent.head), recycled)?;
+        let mut block = Self::read_prefix(source, extent, u32_to_usize(extent.head_bytes), recycled)?;
         let rows = block.account_rows(reference);
         if let (Some(first), Some(last)) = (rows.first(), rows.last()) {
             let groups = first / ROWS_PER_GROUP..last / ROWS_PER_GROUP + 1;
-            if block.group_bytes > 0 {
-                let begin = u32_to_usize(extent.head) + groups.start * block.group_bytes;
-                let end = u32_to_usize(extent.head) + groups.end * block.group_bytes;
+            if block.row_group_bytes > 0 {
+                let begin = u32_to_usize(extent.head_bytes) + groups.start * block.row_group_bytes;
+                let end = u32_to_usize(extent.head_bytes) + groups.end * block.row_group_bytes;
                 source.read_at(
                     &mut block.bytes[begin..end],
-                    extent.bytes.start + u64::from(usize_to_u32(begin)),
+                    extent.byte_range.start + u64::from(usize_to_u32(begin)),
                 )?;
             }
             block.verify_row_groups(source, extent, groups)?;
@@ -204,8 +204,11 @@ impl RecordBlock {
         length: usize,
         recycled: Option<Self>,
     ) -> Result<Self, JournalError> {
-        let (part, start, head) =
-            (FileSection::Block(extent.number), extent.bytes.start, u32_to_usize(extent.head));
+        let (part, start, head) = (
+            FileSection::Block(extent.block_number),
+            extent.byte_range.start,
+            u32_to_usize(extent.head_bytes),
+        );
         let (mut bytes, mut columns) =
             recycled.map(|recycled| (recycled.bytes, recycled.columns)).unwrap_or_default();
         if bytes.len() < extent.length() + PADDING_BYTES {
@@ -218,18 +221,18 @@ impl RecordBlock {
             .read(&mut cursor, RECORDS_PER_BLOCK)
             .and_then(|()| columns.read_out_of_line(&mut cursor, head))
             .map_err(|malformed| source.malformed_error(part, start, malformed))?;
-        let group_bytes = if row_bytes == 0 { 0 } else { ROWS_PER_GROUP * row_bytes + CRC_BYTES };
+        let row_group_bytes = if row_bytes == 0 { 0 } else { ROWS_PER_GROUP * row_bytes + CRC_BYTES };
         let has_accounts = [field::DEBIT_COLUMN, field::CREDIT_COLUMN]
             .iter()
             .all(|side| !matches!(columns.column(*side), Column::OutOfLine(_)));
-        if head + ROW_GROUPS_PER_BLOCK * group_bytes != extent.length() || !has_accounts {
+        if head + ROW_GROUPS_PER_BLOCK * row_group_bytes != extent.length() || !has_accounts {
             return Err(source.corruption_error(part, start, "its layout is inconsistent"));
         }
         Ok(Self {
             bytes,
             columns,
-            group_bytes,
-            groups: if group_bytes == 0 { ALL_ROW_GROUPS_MASK } else { 0 },
+            row_group_bytes,
+            loaded_row_groups: if row_group_bytes == 0 { ALL_ROW_GROUPS_MASK } else { 0 },
         })
     }
 
@@ -240,26 +243,26 @@ impl RecordBlock {
         extent: &BlockExtent,
         groups: Range<usize>,
     ) -> Result<(), JournalError> {
-        for group in groups.filter(|_| self.group_bytes > 0) {
-            let begin = u32_to_usize(extent.head) + group * self.group_bytes;
-            let part = FileSection::Rows(first_row_group(extent.number) + usize_to_u32(group));
-            let start = extent.bytes.start + u64::from(usize_to_u32(begin));
-            source.verify_checksum(part, start, &self.bytes[begin..begin + self.group_bytes])?;
-            self.groups |= 1 << group;
+        for group in groups.filter(|_| self.row_group_bytes > 0) {
+            let begin = u32_to_usize(extent.head_bytes) + group * self.row_group_bytes;
+            let part = FileSection::RowGroup(first_row_group(extent.block_number) + usize_to_u32(group));
+            let start = extent.byte_range.start + u64::from(usize_to_u32(begin));
+            source.verify_checksum(part, start, &self.bytes[begin..begin + self.row_group_bytes])?;
+            self.loaded_row_groups |= 1 << group;
         }
         Ok(())
     }
 
     /// Returns whether every row was read.
     pub(crate) fn is_complete(&self) -> bool {
-        self.groups == ALL_ROW_GROUPS_MASK
+        self.loaded_row_groups == ALL_ROW_GROUPS_MASK
     }
 
     #[inline]
     fn get(&self, column: usize, row: usize) -> u64 {
         if matches!(self.columns.column(column), Column::OutOfLine(_)) {
             assert!(
-                self.groups >> (row / ROWS_PER_GROUP) & 1 == 1,
+                self.loaded_row_groups >> (row / ROWS_PER_GROUP) & 1 == 1,
                 "a row must be read before it is accessed"
             );
         }

@@ -52,7 +52,7 @@ pub(crate) enum Column {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct OutOfLine {
     /// The offset of the first row's value.
-    pub(crate) start: usize,
+    pub(crate) first_value_offset: usize,
     /// The stride between rows within a group.
     pub(crate) row_bytes: usize,
 }
@@ -60,7 +60,7 @@ pub(crate) struct OutOfLine {
 impl OutOfLine {
     #[inline]
     fn get(&self, bytes: &[u8], index: usize) -> u64 {
-        read_u64(bytes, self.start + index * self.row_bytes + index / ROWS_PER_GROUP * CRC_BYTES)
+        read_u64(bytes, self.first_value_offset + index * self.row_bytes + index / ROWS_PER_GROUP * CRC_BYTES)
     }
 }
 
@@ -69,11 +69,11 @@ impl OutOfLine {
 pub(crate) struct LinearLayout {
     base: u64,
     slope: u64,
-    width: u32,
-    packed: usize,
-    exceptions: usize,
-    exception_indexes: usize,
-    exception_values: usize,
+    residual_bits: u32,
+    residuals_offset: usize,
+    exception_count: usize,
+    exception_indexes_offset: usize,
+    exception_values_offset: usize,
 }
 
 /// A bitmap with one bit per index.
@@ -81,8 +81,8 @@ pub(crate) type RowBitmap = [u64; COLUMN_VALUES_MAX / 64];
 
 /// Bit-packed values of one width.
 struct PackedValues {
-    start: usize,
-    width: u32,
+    start_offset: usize,
+    bit_width: u32,
     count: usize,
 }
 
@@ -90,22 +90,23 @@ struct PackedValues {
 /// compared in parallel. Usually none matches, and no further work is done.
 fn mark_packed_matches(bytes: &[u8], packed: &PackedValues, target: u64, rows: &mut RowBitmap) {
     let count = packed.count.min(COLUMN_VALUES_MAX);
-    if !(1..=28).contains(&packed.width) {
+    if !(1..=28).contains(&packed.bit_width) {
         for index in 0..count {
-            let is_match = unpack_value(bytes, packed.start, packed.width, index) == target;
+            let is_match = unpack_value(bytes, packed.start_offset, packed.bit_width, index) == target;
             rows[index / 64] |= u64::from(is_match) << (index % 64);
         }
         return;
     }
     // A load starts up to seven bits before its first value.
-    let width = u32_to_usize(packed.width);
+    let width = u32_to_usize(packed.bit_width);
     let lanes = 57 / width;
     let ones = (0..lanes).fold(0u64, |ones, lane| ones | 1 << (lane * width));
-    let (lane_mask, low) = (ones * low_bits_mask(packed.width), ones * low_bits_mask(packed.width - 1));
+    let (lane_mask, low) =
+        (ones * low_bits_mask(packed.bit_width), ones * low_bits_mask(packed.bit_width - 1));
     let pattern = ones * target;
     for first in (0..count).step_by(lanes) {
         let bit = first * width;
-        let window = bytes.get(packed.start + bit / 8..).and_then(<[u8]>::first_chunk::<8>);
+        let window = bytes.get(packed.start_offset + bit / 8..).and_then(<[u8]>::first_chunk::<8>);
         let Some(window) = window else { return };
         let differs = ((u64::from_le_bytes(*window) >> (bit % 8)) ^ pattern) & lane_mask;
         // The top bit of a value's lane stays set if none of its bits differs.
@@ -123,10 +124,10 @@ fn mark_packed_matches(bytes: &[u8], packed: &PackedValues, target: u64, rows: &
 /// The layout of [`Column::Dictionary`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct DictionaryLayout {
-    values: usize,
-    count: usize,
-    width: u32,
-    packed: usize,
+    values_offset: usize,
+    distinct_count: usize,
+    index_bits: u32,
+    indexes_offset: usize,
 }
 
 #[inline]
@@ -142,15 +143,22 @@ fn index_to_u64(index: usize) -> u64 {
 impl LinearLayout {
     #[inline]
     fn get(&self, bytes: &[u8], index: usize) -> u64 {
-        if self.exceptions > 0 {
-            let indexes = bytes.get(self.exception_indexes..).unwrap_or_default();
-            let exception =
-                indexes.iter().take(self.exceptions).position(|position| usize::from(*position) == index);
+        if self.exception_count > 0 {
+            let indexes = bytes.get(self.exception_indexes_offset..).unwrap_or_default();
+            let exception = indexes
+                .iter()
+                .take(self.exception_count)
+                .position(|position| usize::from(*position) == index);
             if let Some(exception) = exception {
-                return read_u64(bytes, self.exception_values + 8 * exception);
+                return read_u64(bytes, self.exception_values_offset + 8 * exception);
             }
         }
-        self.predicted_value(index).wrapping_add(unpack_value(bytes, self.packed, self.width, index))
+        self.predicted_value(index).wrapping_add(unpack_value(
+            bytes,
+            self.residuals_offset,
+            self.residual_bits,
+            index,
+        ))
     }
 
     #[inline]
@@ -164,23 +172,23 @@ impl LinearLayout {
         // matches, never from those of other columns.
         let mut matches = RowBitmap::default();
         let residual = target.wrapping_sub(self.base);
-        if residual <= low_bits_mask(self.width) {
+        if residual <= low_bits_mask(self.residual_bits) {
             mark_packed_matches(
                 bytes,
-                &PackedValues { start: self.packed, width: self.width, count },
+                &PackedValues { start_offset: self.residuals_offset, bit_width: self.residual_bits, count },
                 residual,
                 &mut matches,
             );
         }
         let indexes = bytes
-            .get(self.exception_indexes..)
+            .get(self.exception_indexes_offset..)
             .unwrap_or_default()
             .iter()
             .map(|position| usize::from(*position));
         for (exception, index) in
-            indexes.take(self.exceptions).enumerate().filter(|(_, index)| *index < count)
+            indexes.take(self.exception_count).enumerate().filter(|(_, index)| *index < count)
         {
-            let is_match = read_u64(bytes, self.exception_values + 8 * exception) == target;
+            let is_match = read_u64(bytes, self.exception_values_offset + 8 * exception) == target;
             matches[index / 64] &= !(1 << (index % 64));
             matches[index / 64] |= u64::from(is_match) << (index % 64);
         }
@@ -191,15 +199,19 @@ impl LinearLayout {
 
     fn decode_into(&self, bytes: &[u8], out: &mut [u64]) {
         for (index, value) in out.iter_mut().enumerate() {
-            *value =
-                self.predicted_value(index).wrapping_add(unpack_value(bytes, self.packed, self.width, index));
+            *value = self.predicted_value(index).wrapping_add(unpack_value(
+                bytes,
+                self.residuals_offset,
+                self.residual_bits,
+                index,
+            ));
         }
-        for exception in 0..self.exceptions {
+        for exception in 0..self.exception_count {
             let index = bytes
-                .get(self.exception_indexes + exception)
+                .get(self.exception_indexes_offset + exception)
                 .map_or(usize::MAX, |position| usize::from(*position));
             if let Some(value) = out.get_mut(index) {
-                *value = read_u64(bytes, self.exception_values + 8 * exception);
+                *value = read_u64(bytes, self.exception_values_offset + 8 * exception);
             }
         }
     }
@@ -215,20 +227,20 @@ impl Column {
                 let width = Some(u32::from(cursor.read_byte()?))
                     .filter(|width| *width <= 64)
                     .ok_or(malformed_at_start)?;
-                let exceptions = usize::from(cursor.read_byte()?);
+                let exception_count = usize::from(cursor.read_byte()?);
                 let base = cursor.read_varint()?;
                 let slope = zigzag_decode(cursor.read_varint()?);
                 let packed = cursor.skip(packed_bytes(count, width))?;
-                let exception_indexes = cursor.skip(exceptions)?;
-                let exception_values = cursor.skip(8 * exceptions)?;
+                let exception_indexes_offset = cursor.skip(exception_count)?;
+                let exception_values_offset = cursor.skip(8 * exception_count)?;
                 let linear = LinearLayout {
                     base,
                     slope,
-                    width,
-                    packed,
-                    exceptions,
-                    exception_indexes,
-                    exception_values,
+                    residual_bits: width,
+                    residuals_offset: packed,
+                    exception_count,
+                    exception_indexes_offset,
+                    exception_values_offset,
                 };
                 Ok(Self::Linear(linear))
             }
@@ -238,9 +250,14 @@ impl Column {
                     return Err(malformed_at_start);
                 }
                 let width = bit_width(index_to_u64(distinct - 1));
-                let values = cursor.skip(8 * distinct)?;
+                let values_offset = cursor.skip(8 * distinct)?;
                 let packed = cursor.skip(packed_bytes(count, width))?;
-                Ok(Self::Dictionary(DictionaryLayout { values, count: distinct, width, packed }))
+                Ok(Self::Dictionary(DictionaryLayout {
+                    values_offset,
+                    distinct_count: distinct,
+                    index_bits: width,
+                    indexes_offset: packed,
+                }))
             }
             _ => Err(malformed_at_start),
         }
@@ -253,9 +270,9 @@ impl Column {
             Self::Constant(value) => *value,
             Self::Linear(linear) => linear.get(bytes, index),
             Self::Dictionary(dictionary) => {
-                let position = unpack_value(bytes, dictionary.packed, dictionary.width, index);
-                let position = usize::try_from(position).unwrap_or(0).min(dictionary.count - 1);
-                read_u64(bytes, dictionary.values + 8 * position)
+                let position = unpack_value(bytes, dictionary.indexes_offset, dictionary.index_bits, index);
+                let position = usize::try_from(position).unwrap_or(0).min(dictionary.distinct_count - 1);
+                read_u64(bytes, dictionary.values_offset + 8 * position)
             }
             Self::OutOfLine(out_of_line) => out_of_line.get(bytes, index),
         }
@@ -286,10 +303,14 @@ impl Column {
                 linear.mark_matching_rows(bytes, count, target, rows);
             }
             Self::Dictionary(dictionary) => {
-                let code = (0..dictionary.count)
-                    .find(|code| read_u64(bytes, dictionary.values + 8 * code) == target);
+                let code = (0..dictionary.distinct_count)
+                    .find(|code| read_u64(bytes, dictionary.values_offset + 8 * code) == target);
                 if let Some(code) = code {
-                    let packed = PackedValues { start: dictionary.packed, width: dictionary.width, count };
+                    let packed = PackedValues {
+                        start_offset: dictionary.indexes_offset,
+                        bit_width: dictionary.index_bits,
+                        count,
+                    };
                     mark_packed_matches(bytes, &packed, index_to_u64(code), rows);
                 }
             }
@@ -310,12 +331,11 @@ impl Column {
             Self::Constant(constant) => *constant == value,
             Self::Linear(linear) => {
                 linear.slope != 0
-                    || linear.exceptions > 0
-                    || value.wrapping_sub(linear.base) <= low_bits_mask(linear.width)
+                    || linear.exception_count > 0
+                    || value.wrapping_sub(linear.base) <= low_bits_mask(linear.residual_bits)
             }
-            Self::Dictionary(dictionary) => {
-                (0..dictionary.count).any(|index| read_u64(bytes, dictionary.values + 8 * index) == value)
-            }
+            Self::Dictionary(dictionary) => (0..dictionary.distinct_count)
+                .any(|index| read_u64(bytes, dictionary.values_offset + 8 * index) == value),
             Self::OutOfLine(_) => true,
         }
     }
@@ -325,9 +345,9 @@ impl Column {
 struct LinearEncodingPlan {
     base: u64,
     slope: u64,
-    width: u32,
-    exceptions: usize,
-    bytes: usize,
+    residual_bits: u32,
+    exception_count: usize,
+    encoded_bytes: usize,
 }
 
 fn residual(values: &[u64], index: usize, base: u64, slope: u64) -> u64 {
@@ -371,8 +391,14 @@ pub(crate) fn is_incompressible(values: &[u64]) -> bool {
 /// first value to the last.
 fn plan_linear_encoding(values: &[u64]) -> LinearEncodingPlan {
     if looks_random(&values[..values.len().min(RANDOMNESS_SAMPLE_SIZE)]) {
-        let bytes = packed_bytes(values.len(), 64);
-        return LinearEncodingPlan { base: 0, slope: 0, width: 64, exceptions: 0, bytes };
+        let encoded_bytes = packed_bytes(values.len(), 64);
+        return LinearEncodingPlan {
+            base: 0,
+            slope: 0,
+            residual_bits: 64,
+            exception_count: 0,
+            encoded_bytes,
+        };
     }
     let (base, range) = residual_base_and_range(values, 0);
     let steps = i64::from(usize_to_u32(values.len() - 1));
@@ -393,7 +419,8 @@ fn plan_linear_encoding(values: &[u64]) -> LinearEncodingPlan {
 /// Chooses the width that takes the fewest bytes, including the resulting exceptions.
 fn plan_bit_width(values: &[u64], base: u64, slope: u64, widest: u32) -> LinearEncodingPlan {
     let full = packed_bytes(values.len(), widest);
-    let mut best = LinearEncodingPlan { base, slope, width: widest, exceptions: 0, bytes: full };
+    let mut best =
+        LinearEncodingPlan { base, slope, residual_bits: widest, exception_count: 0, encoded_bytes: full };
     if full <= EXCEPTION_BYTES {
         return best;
     }
@@ -405,18 +432,18 @@ fn plan_bit_width(values: &[u64], base: u64, slope: u64, widest: u32) -> LinearE
         width_histograms[index % 4][u32_to_usize(bit_width(value.wrapping_sub(line)))] += 1;
         line = line.wrapping_add(slope);
     }
-    let mut exceptions = 0;
-    for width in (0..widest).rev() {
-        exceptions += width_histograms
+    let mut exception_count = 0;
+    for residual_bits in (0..widest).rev() {
+        exception_count += width_histograms
             .iter()
-            .map(|counts| u32_to_usize(counts[u32_to_usize(width) + 1]))
+            .map(|counts| u32_to_usize(counts[u32_to_usize(residual_bits) + 1]))
             .sum::<usize>();
-        if exceptions > EXCEPTIONS_MAX {
+        if exception_count > EXCEPTIONS_MAX {
             break;
         }
-        let bytes = packed_bytes(values.len(), width) + exceptions * EXCEPTION_BYTES;
-        if bytes < best.bytes {
-            best = LinearEncodingPlan { base, slope, width, exceptions, bytes };
+        let encoded_bytes = packed_bytes(values.len(), residual_bits) + exception_count * EXCEPTION_BYTES;
+        if encoded_bytes < best.encoded_bytes {
+            best = LinearEncodingPlan { base, slope, residual_bits, exception_count, encoded_bytes };
         }
     }
     best
@@ -455,11 +482,11 @@ pub(crate) fn encode_column(values: &[u64], out: &mut Vec<u8>) {
     }
     let plan = plan_linear_encoding(values);
     // A dictionary takes at least two values and one bit per index.
-    if plan.bytes > 2 * 8 + values.len() / 8
+    if plan.encoded_bytes > 2 * 8 + values.len() / 8
         && let Some(dictionary) = distinct_values(values)
     {
         let width = bit_width(index_to_u64(dictionary.len() - 1));
-        if 8 * dictionary.len() + packed_bytes(values.len(), width) < plan.bytes {
+        if 8 * dictionary.len() + packed_bytes(values.len(), width) < plan.encoded_bytes {
             write_dictionary(values, &dictionary, width, out);
             return;
         }
@@ -468,21 +495,21 @@ pub(crate) fn encode_column(values: &[u64], out: &mut Vec<u8>) {
 }
 
 fn write_linear(values: &[u64], plan: &LinearEncodingPlan, out: &mut Vec<u8>) {
-    let [width, ..] = plan.width.to_le_bytes();
-    let exceptions = u8::try_from(plan.exceptions).expect("the plan has at most 255 exceptions");
+    let [width, ..] = plan.residual_bits.to_le_bytes();
+    let exceptions = u8::try_from(plan.exception_count).expect("the plan has at most 255 exceptions");
     out.extend_from_slice(&[LINEAR_TAG, width, exceptions]);
     put_varint(u128::from(plan.base), out);
     put_varint(u128::from(zigzag_encode(plan.slope)), out);
     let residual_at = |index| residual(values, index, plan.base, plan.slope);
-    let is_exception = |index: &usize| bit_width(residual_at(*index)) > plan.width;
-    if plan.width == 64 {
+    let is_exception = |index: &usize| bit_width(residual_at(*index)) > plan.residual_bits;
+    if plan.residual_bits == 64 {
         for value in values {
             out.extend_from_slice(&value.wrapping_sub(plan.base).to_le_bytes());
         }
     } else {
-        pack_bits((0..values.len()).map(residual_at), plan.width, out);
+        pack_bits((0..values.len()).map(residual_at), plan.residual_bits, out);
     }
-    if plan.exceptions > 0 {
+    if plan.exception_count > 0 {
         for index in (0..values.len()).filter(is_exception) {
             out.push(u8::try_from(index).expect("a column has at most 256 values"));
         }

@@ -53,7 +53,7 @@ impl<const N: usize> SectionColumns<N> {
         let mut offset = start;
         for (index, column) in self.columns.iter_mut().enumerate() {
             if out_of_line >> index & 1 == 1 {
-                *column = Column::OutOfLine(OutOfLine { start: offset, row_bytes });
+                *column = Column::OutOfLine(OutOfLine { first_value_offset: offset, row_bytes });
                 offset += 8;
             }
         }

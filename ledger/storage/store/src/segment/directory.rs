@@ -22,24 +22,24 @@ pub(crate) const TRAILER_BYTES: usize = 32;
 /// A segment's directory. See the module documentation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct SegmentDirectory {
-    pub(crate) accounts: u32,
+    pub(crate) account_count: u32,
     pub(crate) block_ends: Vec<u32>,
     /// The length of each block's head.
-    pub(crate) block_heads: Vec<u32>,
+    pub(crate) block_head_lengths: Vec<u32>,
     pub(crate) block_timestamps: Vec<ValueSpan<Timestamp>>,
     pub(crate) account_page_ends: Vec<u32>,
     pub(crate) account_page_slots: Vec<AccountSlot>,
-    pub(crate) opening_page_ends: Vec<u32>,
-    pub(crate) zone: ZoneMap,
+    pub(crate) balance_page_ends: Vec<u32>,
+    pub(crate) zone_map: ZoneMap,
 }
 
 impl SegmentDirectory {
     /// Appends the directory and the trailer.
     pub(crate) fn encode(&self, segment: u32, out: &mut Vec<u8>) {
         let start = out.len();
-        put_varint(u128::from(self.accounts), out);
+        put_varint(u128::from(self.account_count), out);
         let ends: Vec<u64> = self.block_ends.iter().map(|end| u64::from(*end)).collect();
-        let heads: Vec<u64> = self.block_heads.iter().map(|head| u64::from(*head)).collect();
+        let heads: Vec<u64> = self.block_head_lengths.iter().map(|head| u64::from(*head)).collect();
         let lows: Vec<u64> = self.block_timestamps.iter().map(|timestamps| timestamps.min.get()).collect();
         let highs: Vec<u64> = self.block_timestamps.iter().map(|timestamps| timestamps.max.get()).collect();
         encode_columns(&[&ends[..], &heads[..], &lows[..], &highs[..]], out);
@@ -49,10 +49,10 @@ impl SegmentDirectory {
             let column =
                 |ends: &[u32]| ends[group.clone()].iter().map(|end| u64::from(*end)).collect::<Vec<_>>();
             let slots: Vec<u32> = self.account_page_slots.iter().map(|slot| slot.get()).collect();
-            let columns = [column(&self.account_page_ends), column(&slots), column(&self.opening_page_ends)];
+            let columns = [column(&self.account_page_ends), column(&slots), column(&self.balance_page_ends)];
             encode_columns(&columns.each_ref().map(Vec::as_slice), out);
         }
-        self.zone.encode(out);
+        self.zone_map.encode(out);
         seal(FileSection::Directory, segment, start, out);
         write_trailer(usize_to_u32(start), usize_to_u32(out.len() - start), segment, out);
     }
@@ -60,14 +60,14 @@ impl SegmentDirectory {
     /// Reads the directory of a file of `size` bytes and returns it with the segment's number.
     pub(crate) fn read(source_file: &SectionReadContext<'_>, size: u64) -> Result<(Self, u32), JournalError> {
         let trailer = SegmentTrailer::read(source_file, size)?;
-        let source_file = SectionReadContext { number: trailer.segment, ..*source_file };
-        let range = u64::from(trailer.start)..u64::from(trailer.end);
+        let source_file = SectionReadContext { segment_number: trailer.segment, ..*source_file };
+        let range = u64::from(trailer.directory_start)..u64::from(trailer.directory_end);
         let body = source_file.read(FileSection::Directory, &range)?;
         let mut cursor = ByteCursor::new(body.bytes(), body.unpadded_length());
         let directory = Self::parse(&mut cursor, body.bytes()).map_err(|malformed| {
             source_file.malformed_error(FileSection::Directory, range.start, malformed)
         })?;
-        if !directory.is_in_order(trailer.start) {
+        if !directory.is_in_order(trailer.directory_start) {
             return Err(source_file.corruption_error(
                 FileSection::Directory,
                 range.start,
@@ -78,16 +78,16 @@ impl SegmentDirectory {
     }
 
     fn parse(cursor: &mut ByteCursor<'_>, bytes: &[u8]) -> Result<Self, MalformedError> {
-        let accounts = usize_to_u32(cursor.read_bounded_count(ACCOUNTS_PER_SEGMENT_MAX)?);
+        let account_count = usize_to_u32(cursor.read_bounded_count(ACCOUNTS_PER_SEGMENT_MAX)?);
         let blocks: SectionColumns<4> = SectionColumns::parse(cursor, BLOCKS_PER_SEGMENT)?;
         let block_ends = (0..BLOCKS_PER_SEGMENT).map(|row| saturate_u32(blocks.get(bytes, 0, row))).collect();
-        let block_heads =
+        let block_head_lengths =
             (0..BLOCKS_PER_SEGMENT).map(|row| saturate_u32(blocks.get(bytes, 1, row))).collect();
         let timestamp = |column, row| Timestamp::new(blocks.get(bytes, column, row));
         let block_timestamps = (0..BLOCKS_PER_SEGMENT)
             .map(|row| ValueSpan { min: timestamp(2, row), max: timestamp(3, row) })
             .collect();
-        let pages = u32_to_usize(accounts).div_ceil(ACCOUNTS_PER_PAGE);
+        let pages = u32_to_usize(account_count).div_ceil(ACCOUNTS_PER_PAGE);
         let mut columns: [Vec<u32>; 3] = std::array::from_fn(|_| Vec::with_capacity(pages));
         for first in (0..pages).step_by(ACCOUNTS_PER_PAGE) {
             let rows = (pages - first).min(ACCOUNTS_PER_PAGE);
@@ -96,24 +96,24 @@ impl SegmentDirectory {
                 column.extend((0..rows).map(|row| saturate_u32(group.get(bytes, index, row))));
             }
         }
-        let [account_page_ends, slots, opening_page_ends] = columns;
+        let [account_page_ends, slots, balance_page_ends] = columns;
         let account_page_slots = slots.into_iter().map(AccountSlot::new).collect();
-        let zone = ZoneMap::decode(cursor, CHUNK_RECORDS)?;
+        let zone_map = ZoneMap::decode(cursor, CHUNK_RECORDS)?;
         Ok(Self {
-            accounts,
+            account_count,
             block_ends,
-            block_heads,
+            block_head_lengths,
             block_timestamps,
             account_page_ends,
             account_page_slots,
-            opening_page_ends,
-            zone,
+            balance_page_ends,
+            zone_map,
         })
     }
 
     /// Returns whether the sections are contiguous from the header to the directory.
     fn is_in_order(&self, directory_start: u32) -> bool {
-        let end_lists = [&self.block_ends, &self.account_page_ends, &self.opening_page_ends];
+        let end_lists = [&self.block_ends, &self.account_page_ends, &self.balance_page_ends];
         let mut last = HEADER_BYTES;
         let mut is_increasing = true;
         for end in end_lists.into_iter().flatten() {
@@ -123,15 +123,19 @@ impl SegmentDirectory {
         let heads_fit = (0..usize_to_u32(BLOCKS_PER_SEGMENT))
             .filter_map(|number| self.block_extent(number))
             .all(|block| {
-                let length = block.bytes.end.saturating_sub(block.bytes.start);
-                u32_to_usize(block.head) >= CRC_BYTES && u64::from(block.head) <= length
+                let length = block.byte_range.end.saturating_sub(block.byte_range.start);
+                u32_to_usize(block.head_bytes) >= CRC_BYTES && u64::from(block.head_bytes) <= length
             });
         is_increasing && heads_fit && last == directory_start && self.account_page_slots.is_sorted()
     }
 
-    pub(crate) fn block_extent(&self, number: u32) -> Option<BlockExtent> {
-        let bytes = range_from_ends(HEADER_BYTES, &self.block_ends, number)?;
-        Some(BlockExtent { number, bytes, head: *self.block_heads.get(u32_to_usize(number))? })
+    pub(crate) fn block_extent(&self, block_number: u32) -> Option<BlockExtent> {
+        let byte_range = range_from_ends(HEADER_BYTES, &self.block_ends, block_number)?;
+        Some(BlockExtent {
+            block_number,
+            byte_range,
+            head_bytes: *self.block_head_lengths.get(u32_to_usize(block_number))?,
+        })
     }
 
     pub(crate) fn account_page(&self, number: u32) -> Option<Range<u64>> {
@@ -139,12 +143,12 @@ impl SegmentDirectory {
     }
 
     pub(crate) fn opening_balance_page(&self, number: u32) -> Option<Range<u64>> {
-        range_from_ends(*self.account_page_ends.last()?, &self.opening_page_ends, number)
+        range_from_ends(*self.account_page_ends.last()?, &self.balance_page_ends, number)
     }
 
     /// Returns the number of accounts in a page.
     pub(crate) fn page_rows(&self, number: u32) -> usize {
-        page_rows(self.accounts, number)
+        page_rows(self.account_count, number)
     }
 
     /// Returns the only page that can contain an account.
@@ -159,8 +163,8 @@ fn saturate_u32(value: u64) -> u32 {
 
 /// The trailer at the end of a segment.
 struct SegmentTrailer {
-    start: u32,
-    end: u32,
+    directory_start: u32,
+    directory_end: u32,
     segment: u32,
 }
 
@@ -181,7 +185,7 @@ impl SegmentTrailer {
         let length = u64::from(usize_to_u32(TRAILER_BYTES));
         let Some(offset) = size.checked_sub(length) else {
             return Err(source_file.corruption_error(
-                FileSection::Frame,
+                FileSection::HeaderOrTrailer,
                 0,
                 "the file is too short for a segment",
             ));
@@ -195,29 +199,33 @@ impl SegmentTrailer {
         for (value, bytes) in words.iter_mut().zip(bytes.chunks_exact(4)) {
             *value = bytes.first_chunk::<4>().map_or(0, |bytes| u32::from_le_bytes(*bytes));
         }
-        let [start, length, segment, format, checksum, _] = words;
+        let [directory_start, length, segment, format, checksum, _] = words;
         if bytes[24..] != MAGIC {
             return Err(source_file.corruption_error(
-                FileSection::Frame,
+                FileSection::HeaderOrTrailer,
                 offset,
                 "the segment magic is missing from the trailer",
             ));
         }
         if checksum != crc32c::crc32c(&bytes[..16]) {
-            return Err(source_file.corruption_error(FileSection::Frame, offset, "checksum mismatch"));
+            return Err(source_file.corruption_error(
+                FileSection::HeaderOrTrailer,
+                offset,
+                "checksum mismatch",
+            ));
         }
         if format != FORMAT_VERSION {
             let file = source_file.path.to_path_buf();
             return Err(JournalError::UnsupportedFormat { file, found: format, supported: FORMAT_VERSION });
         }
-        let end = start.checked_add(length).filter(|end| u64::from(*end) == offset);
+        let end = directory_start.checked_add(length).filter(|end| u64::from(*end) == offset);
         let end = end.ok_or_else(|| {
             source_file.corruption_error(
-                FileSection::Frame,
+                FileSection::HeaderOrTrailer,
                 offset,
                 "the trailer's directory offset is invalid",
             )
         })?;
-        Ok(Self { start, end, segment })
+        Ok(Self { directory_start, directory_end: end, segment })
     }
 }

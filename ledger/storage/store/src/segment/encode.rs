@@ -41,14 +41,14 @@ pub(crate) fn encode_and_visit(
     out.extend_from_slice(&FORMAT_VERSION.to_le_bytes());
     out.extend_from_slice(&chunk.number.to_le_bytes());
     let mut directory = SegmentDirectory {
-        accounts: usize_to_u32(account_ids.len()),
+        account_count: usize_to_u32(account_ids.len()),
         block_ends: Vec::new(),
-        block_heads: Vec::new(),
+        block_head_lengths: Vec::new(),
         block_timestamps: Vec::new(),
         account_page_ends: Vec::new(),
         account_page_slots: Vec::new(),
-        opening_page_ends: Vec::new(),
-        zone: ZoneMap::starting_at(chunk.records[0].timestamp),
+        balance_page_ends: Vec::new(),
+        zone_map: ZoneMap::starting_at(chunk.records[0].timestamp),
     };
     encoder.encode_blocks(&mut directory, &mut out, visit);
     encoder.encode_accounts(&mut directory, &mut out);
@@ -61,14 +61,14 @@ pub(crate) fn encode_and_visit(
 struct SlotToReferenceMap {
     /// The slot plus one in the upper half and the reference in the lower half; zero means empty.
     entries: Vec<u64>,
-    shift: u32,
+    hash_shift: u32,
 }
 
 impl SlotToReferenceMap {
     /// Builds the map from slots in ascending order.
     fn new(slots: impl ExactSizeIterator<Item = AccountSlot>) -> Self {
         let capacity = (2 * slots.len()).next_power_of_two().max(16);
-        let mut references = Self { entries: vec![0; capacity], shift: 64 - capacity.trailing_zeros() };
+        let mut references = Self { entries: vec![0; capacity], hash_shift: 64 - capacity.trailing_zeros() };
         for (reference, slot) in (0u32..).zip(slots) {
             assert_ne!(slot, NO_SLOT, "an opening balance must refer to an account");
             let probe = references.probe_index(slot);
@@ -82,7 +82,7 @@ impl SlotToReferenceMap {
     #[inline]
     fn probe_index(&self, slot: AccountSlot) -> usize {
         let key = u64::from(slot.get()) + 1;
-        let hash = key.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> self.shift;
+        let hash = key.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> self.hash_shift;
         let mut index = usize::try_from(hash).unwrap_or(0);
         while self.entries[index] != 0 && self.entries[index] >> 32 != key {
             index = (index + 1) & (self.entries.len() - 1);
@@ -143,13 +143,13 @@ impl AccountBlockLists {
 struct SegmentEncoder<'a> {
     chunk: &'a Chunk,
     opening_balances: Vec<&'a OpeningBalance>,
-    ids: Vec<AccountId>,
+    account_ids: Vec<AccountId>,
     /// The references of each record's debit and credit accounts. One past the last reference means "no
     /// account".
-    references: Vec<[u32; 2]>,
-    postings: AccountBlockLists,
+    record_account_indexes: Vec<[u32; 2]>,
+    blocks_by_account: AccountBlockLists,
     /// The partial posts that have not been encoded yet.
-    part_posts: &'a [PartialPost],
+    partial_posts: &'a [PartialPost],
 }
 
 impl<'a> SegmentEncoder<'a> {
@@ -168,25 +168,33 @@ impl<'a> SegmentEncoder<'a> {
         let table = SlotToReferenceMap::new(order.iter().map(slot));
         let no_account = usize_to_u32(ids.len());
         let reference_of = |slot: AccountSlot| if slot == NO_SLOT { no_account } else { table.get(slot) };
-        let references: Vec<[u32; 2]> =
+        let record_account_indexes: Vec<[u32; 2]> =
             chunk.slots.iter().map(|[debit, credit]| [reference_of(*debit), reference_of(*credit)]).collect();
-        let postings = AccountBlockLists::from_references(&references, ids.len());
-        Self { chunk, opening_balances, ids, references, postings, part_posts: &chunk.part_posts }
+        let blocks_by_account = AccountBlockLists::from_references(&record_account_indexes, ids.len());
+        Self {
+            chunk,
+            opening_balances,
+            account_ids: ids,
+            record_account_indexes,
+            blocks_by_account,
+            partial_posts: &chunk.part_posts,
+        }
     }
 
     /// Returns the amount that the record at `position` released in excess of what it posted.
     fn released_beyond_posted(&mut self, position: usize, record: &Transfer) -> Amount {
-        let Some((next, rest)) = self.part_posts.split_first() else { return Amount::ZERO };
+        let Some((next, rest)) = self.partial_posts.split_first() else { return Amount::ZERO };
         if next.position != usize_to_u32(position) {
             assert!(next.position > usize_to_u32(position), "partial posts must be sorted by position");
             return Amount::ZERO;
         }
-        self.part_posts = rest;
+        self.partial_posts = rest;
         next.pending_amount.checked_sub(record.amount).expect("a post cannot exceed the reserved amount")
     }
 
     fn check_accounts(&self, records: &[Transfer], references: &[[u32; 2]]) {
-        let id = |reference: &u32| self.ids.get(u32_to_usize(*reference)).copied().unwrap_or_default();
+        let id =
+            |reference: &u32| self.account_ids.get(u32_to_usize(*reference)).copied().unwrap_or_default();
         for (record, [debit, credit]) in records.iter().zip(references) {
             assert!(record.debit_account_id == id(debit), "a record's debit account must match its slot");
             assert!(record.credit_account_id == id(credit), "a record's credit account must match its slot");
@@ -203,49 +211,50 @@ impl<'a> SegmentEncoder<'a> {
         let mut rows = BlockRows::new();
         for (number, records) in (0..=u8::MAX).zip(chunk.records.chunks_exact(RECORDS_PER_BLOCK)) {
             let first = usize::from(number) * RECORDS_PER_BLOCK;
-            self.check_accounts(records, &self.references[first..]);
-            directory.zone.add_records(records);
+            self.check_accounts(records, &self.record_account_indexes[first..]);
+            directory.zone_map.add_records(records);
             visit(usize_to_u32(first), records);
             let mut timestamps = ValueSpan { min: records[0].timestamp, max: records[0].timestamp };
             for (row, record) in records.iter().enumerate() {
-                let references = self.references[first + row];
+                let references = self.record_account_indexes[first + row];
                 let released = self.released_beyond_posted(first + row, record);
                 rows.set_row(row, record, references, released);
                 timestamps.min = timestamps.min.min(record.timestamp);
                 timestamps.max = timestamps.max.max(record.timestamp);
             }
-            directory.block_heads.push(rows.encode(u32::from(number), chunk.number, out));
+            directory.block_head_lengths.push(rows.encode(u32::from(number), chunk.number, out));
             directory.block_ends.push(usize_to_u32(out.len()));
             directory.block_timestamps.push(timestamps);
         }
-        assert!(self.part_posts.is_empty(), "every partial post must refer to a record of the chunk");
+        assert!(self.partial_posts.is_empty(), "every partial post must refer to a record of the chunk");
     }
 
     /// Returns the accounts of the page that starts with reference `first`.
     fn accounts_of_page(&self, first: usize) -> Vec<AccountRow<'_>> {
-        let end = self.ids.len().min(first + ACCOUNTS_PER_PAGE);
+        let end = self.account_ids.len().min(first + ACCOUNTS_PER_PAGE);
         let line = |index: usize| AccountRow {
-            id: self.ids[index],
+            id: self.account_ids[index],
             opening_balance: *self.opening_balances[index],
-            blocks: self.postings.blocks_of(index),
+            block_numbers: self.blocks_by_account.blocks_of(index),
         };
         (first..end).map(line).collect()
     }
 
     fn encode_accounts(&self, directory: &mut SegmentDirectory, out: &mut Vec<u8>) {
         // Buffer the opening balance pages separately, because they follow all account pages.
-        let mut opening_pages = Vec::with_capacity(self.ids.len() * 24 + self.postings.blocks.len());
+        let mut opening_pages =
+            Vec::with_capacity(self.account_ids.len() * 24 + self.blocks_by_account.blocks.len());
         let mut columns = OpeningBalanceRows::default();
-        for (number, first) in (0u32..).zip((0..self.ids.len()).step_by(ACCOUNTS_PER_PAGE)) {
+        for (number, first) in (0u32..).zip((0..self.account_ids.len()).step_by(ACCOUNTS_PER_PAGE)) {
             let lines = self.accounts_of_page(first);
             encode_account_page(&lines, number, self.chunk.number, out);
             directory.account_page_ends.push(usize_to_u32(out.len()));
             directory.account_page_slots.push(lines[0].opening_balance.slot);
             columns.encode(&lines, number, self.chunk.number, &mut opening_pages);
-            directory.opening_page_ends.push(usize_to_u32(opening_pages.len()));
+            directory.balance_page_ends.push(usize_to_u32(opening_pages.len()));
         }
         let start = usize_to_u32(out.len());
-        for end in &mut directory.opening_page_ends {
+        for end in &mut directory.balance_page_ends {
             *end += start;
         }
         out.extend_from_slice(&opening_pages);

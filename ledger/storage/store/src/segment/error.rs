@@ -10,19 +10,19 @@ use std::sync::Arc;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FileSection {
     /// The header or trailer, which identifies the file.
-    Frame,
+    HeaderOrTrailer,
     /// The directory of a segment or of an index run.
     Directory,
     /// A block of records, or of index entries in a run.
     Block(u32),
     /// The wide values, such as ids, of 32 rows of a block. Groups are numbered across all blocks.
-    Rows(u32),
+    RowGroup(u32),
     /// A page of the account dictionary.
     AccountPage(u32),
     /// A page of opening balances and positions.
     OpeningBalancePage(u32),
     /// The filter of an index run.
-    Filter,
+    BloomFilter,
     /// The entire file: its content does not match the hash in its name.
     WholeFile,
 }
@@ -30,17 +30,17 @@ pub enum FileSection {
 impl std::fmt::Display for FileSection {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::Frame => f.write_str("frame"),
+            Self::HeaderOrTrailer => f.write_str("frame"),
             Self::Directory => f.write_str("directory"),
             Self::Block(number) => write!(f, "block {number}"),
-            Self::Rows(group) => {
+            Self::RowGroup(group) => {
                 let first = u32_to_usize(*group) * ROWS_PER_GROUP;
                 let (block, row) = (first / RECORDS_PER_BLOCK, first % RECORDS_PER_BLOCK);
                 write!(f, "rows {row} to {} of block {block}", row + ROWS_PER_GROUP - 1)
             }
             Self::AccountPage(number) => write!(f, "account page {number}"),
             Self::OpeningBalancePage(number) => write!(f, "opening balance page {number}"),
-            Self::Filter => f.write_str("filter"),
+            Self::BloomFilter => f.write_str("filter"),
             Self::WholeFile => f.write_str("whole file"),
         }
     }
@@ -78,7 +78,7 @@ pub enum JournalError {
     },
     /// A segment file is missing.
     #[error(
-        "segment {number} is missing from {} and from its archive subdirectory (if that is a link or \
+        "segment {segment_number} is missing from {} and from its archive subdirectory (if that is a link or \
          a mount, check that it is available); restore it, or fetch it from another replica",
         directory.display()
     )]
@@ -86,42 +86,42 @@ pub enum JournalError {
         /// The directory in which it should be.
         directory: PathBuf,
         /// The segment's number.
-        number: u32,
+        segment_number: u32,
     },
     /// Two files claim the same segment.
-    #[error("{} and {} both claim segment {number}; remove the one whose hash is not in the digest", first.display(), second.display())]
+    #[error("{} and {} both claim segment {segment_number}; remove the one whose hash is not in the digest", first_path.display(), second_path.display())]
     DuplicateSegment {
         /// The first file.
-        first: PathBuf,
+        first_path: PathBuf,
         /// The second file.
-        second: PathBuf,
+        second_path: PathBuf,
         /// The segment's number.
-        number: u32,
+        segment_number: u32,
     },
     /// The requested record is not sealed yet.
-    #[error("record {number} is not in the sealed journal, which ends before record {end}")]
+    #[error("record {record_number} is not in the sealed journal, which ends before record {first_unsealed}")]
     NotSealed {
         /// The requested record.
-        number: RecordNumber,
+        record_number: RecordNumber,
         /// The first record that is not sealed.
-        end: RecordNumber,
+        first_unsealed: RecordNumber,
     },
     /// A chunk was submitted out of order, or differs from the one already sealed under its number.
-    #[error("chunk {number} cannot be sealed: {reason}")]
+    #[error("chunk {chunk_number} cannot be sealed: {reason}")]
     OutOfOrder {
         /// The chunk's number.
-        number: u32,
+        chunk_number: u32,
         /// The reason.
         reason: &'static str,
     },
     /// A segment is intact, but its records differ from those from which its root was computed.
     #[error(
-        "segment {number} differs from the one whose records were hashed for a digest: history was \
+        "segment {segment_number} differs from the one whose records were hashed for a digest: history was \
          replaced; compare it with another replica and with the digests held by third parties"
     )]
     HistoryMismatch {
         /// The segment's number.
-        number: u32,
+        segment_number: u32,
     },
     /// A disk operation failed.
     #[error("{}: {operation} failed: {source}", file.display())]

@@ -12,14 +12,18 @@ use std::sync::Arc;
 /// A caching reader of one segment. At most, it holds the segment's entire account dictionary.
 pub(crate) struct SegmentReader {
     segment: Arc<Segment>,
-    block: Option<(u32, RecordBlock)>,
-    pages: Vec<Option<AccountPage>>,
+    cached_block: Option<(u32, RecordBlock)>,
+    cached_account_pages: Vec<Option<AccountPage>>,
 }
 
 impl SegmentReader {
     pub(crate) fn new(segment: Arc<Segment>) -> Self {
         let pages = u32_to_usize(segment.account_count()).div_ceil(ACCOUNTS_PER_PAGE);
-        Self { segment, block: None, pages: std::iter::repeat_with(|| None).take(pages).collect() }
+        Self {
+            segment,
+            cached_block: None,
+            cached_account_pages: std::iter::repeat_with(|| None).take(pages).collect(),
+        }
     }
 
     pub(crate) fn segment(&self) -> &Arc<Segment> {
@@ -29,12 +33,12 @@ impl SegmentReader {
     /// Returns the complete block with this number, reading it unless it is cached.
     pub(crate) fn load_block(&mut self, number: u32) -> Result<&RecordBlock, JournalError> {
         if self
-            .block
+            .cached_block
             .as_ref()
             .is_none_or(|(cached_number, block)| *cached_number != number || !block.is_complete())
         {
-            let recycled = self.block.take().map(|(_, block)| block);
-            self.block = Some((number, self.segment.read_block_reusing_buffer(number, recycled)?));
+            let recycled = self.cached_block.take().map(|(_, block)| block);
+            self.cached_block = Some((number, self.segment.read_block_reusing_buffer(number, recycled)?));
         }
         self.cached_block(number)
     }
@@ -47,21 +51,21 @@ impl SegmentReader {
         reference: u32,
     ) -> Result<Vec<usize>, JournalError> {
         if let Some((_, block)) = self
-            .block
+            .cached_block
             .as_ref()
             .filter(|(cached_number, block)| *cached_number == number && block.is_complete())
         {
             return Ok(block.account_rows(reference));
         }
-        let recycled = self.block.take().map(|(_, block)| block);
+        let recycled = self.cached_block.take().map(|(_, block)| block);
         let (block, rows) = self.segment.read_account_rows_reusing_buffer(number, reference, recycled)?;
-        self.block = Some((number, block));
+        self.cached_block = Some((number, block));
         Ok(rows)
     }
 
     /// Returns the cached block with this number, as it was last read.
     pub(crate) fn cached_block(&self, number: u32) -> Result<&RecordBlock, JournalError> {
-        match &self.block {
+        match &self.cached_block {
             Some((cached_number, block)) if *cached_number == number => Ok(block),
             Some(_) | None => Err(self.segment.missing_part_error(FileSection::Block(number))),
         }
@@ -73,7 +77,7 @@ impl SegmentReader {
         }
         self.segment.check_account_reference(reference)?;
         let (number, row) = page_and_row(reference);
-        let cached_page = &mut self.pages[u32_to_usize(number)];
+        let cached_page = &mut self.cached_account_pages[u32_to_usize(number)];
         if let Some(page) = cached_page {
             return Ok(page.id(row));
         }
@@ -93,7 +97,7 @@ impl SegmentReader {
         let references = self.cached_block(number)?.account_references(row);
         let mut ids = [account.id; 2];
         for (id, reference) in ids.iter_mut().zip(references) {
-            if reference != account.reference {
+            if reference != account.dictionary_index {
                 *id = self.account_id(reference)?;
             }
         }

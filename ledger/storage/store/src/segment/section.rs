@@ -19,7 +19,7 @@ pub(crate) struct SectionReadContext<'a> {
     pub(crate) file: &'a dyn File,
     pub(crate) path: &'a Path,
     /// The segment's number; for a run, that of its first segment.
-    pub(crate) number: u32,
+    pub(crate) segment_number: u32,
 }
 
 /// A verified section in memory, padded with zeros.
@@ -42,14 +42,14 @@ impl SectionBody {
 
 fn checksum(section: FileSection, number: u32, body: &[u8]) -> u32 {
     let (kind, index) = match section {
-        FileSection::Frame => (1u32, 0),
+        FileSection::HeaderOrTrailer => (1u32, 0),
         FileSection::Directory => (2, 0),
         FileSection::Block(index) => (3, index),
         FileSection::AccountPage(index) => (4, index),
         FileSection::OpeningBalancePage(index) => (5, index),
-        FileSection::Filter => (6, 0),
+        FileSection::BloomFilter => (6, 0),
         FileSection::WholeFile => (7, 0),
-        FileSection::Rows(index) => (8, index),
+        FileSection::RowGroup(index) => (8, index),
     };
     let mut identity = [0; 12];
     for (slot, part) in identity.chunks_exact_mut(4).zip([kind, index, number]) {
@@ -94,7 +94,7 @@ impl SectionReadContext<'_> {
         let Some((body, stored)) = bytes.split_last_chunk::<CRC_BYTES>() else {
             return Err(self.corruption_error(section, start, "shorter than its checksum"));
         };
-        if u32::from_le_bytes(*stored) == checksum(section, self.number, body) {
+        if u32::from_le_bytes(*stored) == checksum(section, self.segment_number, body) {
             Ok(())
         } else {
             Err(self.corruption_error(section, start, "checksum mismatch"))
@@ -112,7 +112,7 @@ impl SectionReadContext<'_> {
         self.read_at(out, start)?;
         let end = start.saturating_add(u64::try_from(out.len()).unwrap_or(u64::MAX));
         self.read_at(&mut crc, end)?;
-        if u32::from_le_bytes(crc) == checksum(section, self.number, out) {
+        if u32::from_le_bytes(crc) == checksum(section, self.segment_number, out) {
             Ok(())
         } else {
             Err(self.corruption_error(section, start, "checksum mismatch"))

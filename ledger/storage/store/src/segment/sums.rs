@@ -35,7 +35,7 @@ pub struct CodeTurnover {
     /// The posted transfers: plain transfers and the posted amounts of pending ones.
     pub posted: TransferTotal,
     /// The pending transfers.
-    pub reserved: TransferTotal,
+    pub pending: TransferTotal,
 }
 
 impl CodeTurnover {
@@ -48,7 +48,7 @@ impl CodeTurnover {
         }
         let mut flow = Self { ledger, code, ..Self::default() };
         if flags.contains(TransferFlags::PENDING) {
-            flow.reserved.add_transfer(amount)?;
+            flow.pending.add_transfer(amount)?;
         } else {
             flow.posted.add_transfer(amount)?;
         }
@@ -56,7 +56,7 @@ impl CodeTurnover {
     }
 
     fn add_code_turnover(&mut self, other: &Self) -> Option<()> {
-        for (flow, added) in [(&mut self.posted, other.posted), (&mut self.reserved, other.reserved)] {
+        for (flow, added) in [(&mut self.posted, other.posted), (&mut self.pending, other.pending)] {
             flow.count = flow.count.checked_add(added.count)?;
             flow.amount = flow.amount.checked_add(added.amount)?;
         }
@@ -102,7 +102,7 @@ pub(crate) fn encode(sums: &SegmentTurnovers, out: &mut Vec<u8>) {
     for sum in sums {
         put_varint(u128::from(sum.ledger), out);
         put_varint(u128::from(sum.code), out);
-        for flow in [sum.posted, sum.reserved] {
+        for flow in [sum.posted, sum.pending] {
             put_varint(u128::from(flow.count), out);
             put_varint(flow.amount, out);
         }
@@ -120,7 +120,7 @@ pub(crate) fn decode(cursor: &mut ByteCursor<'_>) -> Result<SegmentTurnovers, Ma
     for _ in 0..cursor.read_bounded_count(CODE_TURNOVERS_MAX)? {
         let mut sum = CodeTurnover { ledger: to_u32(cursor.read_varint()?)?, ..CodeTurnover::default() };
         sum.code = u16::try_from(cursor.read_varint()?).map_err(|_| malformed)?;
-        for flow in [&mut sum.posted, &mut sum.reserved] {
+        for flow in [&mut sum.posted, &mut sum.pending] {
             flow.count = to_u32(cursor.read_varint()?)?;
             flow.amount = cursor.read_varint_u128()?;
         }

@@ -17,18 +17,18 @@ pub(crate) enum TransferIdOrder {
 /// A bank that generates consecutive chunks and tracks balances with simple rules.
 pub(crate) struct TestChunkGenerator {
     seed: u64,
-    ids: TransferIdOrder,
+    id_order: TransferIdOrder,
     accounts: Vec<Account>,
     pendings: VecDeque<Transfer>,
     next_chunk: u32,
     next_id: u128,
     timestamp: u64,
     /// The percentage of records that are not plain transfers.
-    special_percent: u64,
+    non_plain_percent: u64,
 }
 
 impl TestChunkGenerator {
-    pub(crate) fn new(seed: u64, accounts: u32, ids: TransferIdOrder, special_percent: u64) -> Self {
+    pub(crate) fn new(seed: u64, accounts: u32, id_order: TransferIdOrder, non_plain_percent: u64) -> Self {
         let account = |slot: u32| Account {
             id: AccountId::new(u128::from(slot) + 1_000_001),
             ledger: LedgerCode::new(156),
@@ -36,13 +36,13 @@ impl TestChunkGenerator {
         };
         Self {
             seed,
-            ids,
+            id_order,
             accounts: (0..accounts).map(account).collect(),
             pendings: VecDeque::new(),
             next_chunk: 0,
             next_id: 1 << 80,
             timestamp: 1_700_000_000_000_000_000,
-            special_percent,
+            non_plain_percent,
         }
     }
 
@@ -65,7 +65,7 @@ impl TestChunkGenerator {
 
     fn id(&mut self) -> TransferId {
         self.next_id += 1;
-        TransferId::new(match self.ids {
+        TransferId::new(match self.id_order {
             TransferIdOrder::Sequential => self.next_id,
             TransferIdOrder::Random => u128::from(self.next_random()) << 64 | u128::from(self.next_random()),
         })
@@ -79,7 +79,7 @@ impl TestChunkGenerator {
             debit_account_id: self.accounts[debit].id,
             credit_account_id: self.accounts[credit].id,
             amount: Amount::new(u128::from(self.next_random() % 100_000)),
-            user_data_64: if self.special_percent == 0 { 0 } else { self.next_random() % 5 },
+            user_data_64: if self.non_plain_percent == 0 { 0 } else { self.next_random() % 5 },
             ledger: LedgerCode::new(156),
             code: Code::new(u16::try_from(1 + self.next_random() % 4).unwrap()),
             ..Transfer::default()
@@ -110,7 +110,7 @@ impl TestChunkGenerator {
 
     /// Returns the next record and the reserved amount that it releases.
     fn next_record(&mut self) -> (Transfer, Amount) {
-        if self.next_random() % 100 >= self.special_percent {
+        if self.next_random() % 100 >= self.non_plain_percent {
             return (self.next_plain_transfer(), Amount::ZERO);
         }
         match self.next_random() % 12 {

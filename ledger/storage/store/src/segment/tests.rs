@@ -58,10 +58,10 @@ fn accounts_round_trip() {
     for (opening_balance, id) in chunk.touches.iter().zip(&ids) {
         let account = segment.find_account(opening_balance.slot).unwrap().unwrap();
         assert_eq!(
-            (account.id, account.slot, account.opening),
+            (account.id, account.slot, account.opening_balances),
             (*id, opening_balance.slot, opening_balance.opening)
         );
-        assert_eq!(account.previous, opening_balance.previous.checked_sub(1));
+        assert_eq!(account.previous_segment, opening_balance.previous.checked_sub(1));
         if opening_balance.slot.get() % 50 == 0 {
             assert_eq!(segment.entry_positions(&account).unwrap(), positions[&opening_balance.slot.get()]);
             assert_eq!(segment.find_account_slot(*id).unwrap(), Some(opening_balance.slot));
@@ -121,18 +121,19 @@ fn flipped_bit_is_reported_and_affects_one_section() {
 fn forged_sections_are_rejected_without_panic() {
     let (chunk, ids) = sample_chunk();
     let good = encode(&chunk, &ids);
-    let directory = open(&good).unwrap().directory;
+    let directory = open(&good).unwrap().section_directory;
     let mut bank = TestChunkGenerator::new(5, 2, TransferIdOrder::Sequential, 0);
     let block = directory.block_extent(3).unwrap();
-    let (head, group) = (block.bytes.start + u64::from(block.head), u64::from(usize_to_u32(32 * 8 * 2 + 4)));
-    assert_eq!(block.bytes.end - head, 8 * group, "both halves of random ids are stored out of line");
+    let (head, group) =
+        (block.byte_range.start + u64::from(block.head_bytes), u64::from(usize_to_u32(32 * 8 * 2 + 4)));
+    assert_eq!(block.byte_range.end - head, 8 * group, "both halves of random ids are stored out of line");
     let account_page = directory.account_page(1).unwrap();
     let opening_balance_page = directory.opening_balance_page(1).unwrap();
-    let end = directory.opening_page_ends.last().unwrap();
+    let end = directory.balance_page_ends.last().unwrap();
     let directory_range = u64::from(*end)..u64::try_from(good.len() - directory::TRAILER_BYTES).unwrap();
     let targets = [
-        (FileSection::Block(3), block.bytes.start..head),
-        (FileSection::Rows(3 * 8 + 1), head + group..head + 2 * group),
+        (FileSection::Block(3), block.byte_range.start..head),
+        (FileSection::RowGroup(3 * 8 + 1), head + group..head + 2 * group),
         (FileSection::AccountPage(1), account_page),
         (FileSection::OpeningBalancePage(1), opening_balance_page),
         (FileSection::Directory, directory_range),

@@ -41,11 +41,11 @@ pub struct ZoneMap {
     /// The range of ids of all records that have one.
     pub ids: Option<ValueSpan<TransferId>>,
     /// Number of records that are transfers.
-    pub transfers: u32,
+    pub transfer_count: u32,
     /// The ranges of the queryable fields.
-    pub fields: Option<FieldSpans>,
+    pub field_ranges: Option<FieldSpans>,
     /// The transfers' totals, sorted by ledger and code; `None` if there are too many to store.
-    pub sums: Option<Vec<CodeTurnover>>,
+    pub turnover_by_code: Option<Vec<CodeTurnover>>,
 }
 
 /// The value ranges of the fields that a query can filter on.
@@ -81,9 +81,9 @@ impl ZoneMap {
         Self {
             timestamps: ValueSpan::from_value(timestamp),
             ids: None,
-            transfers: 0,
-            fields: None,
-            sums: Some(Vec::new()),
+            transfer_count: 0,
+            field_ranges: None,
+            turnover_by_code: Some(Vec::new()),
         }
     }
 
@@ -95,16 +95,17 @@ impl ZoneMap {
                 self.ids.get_or_insert(ValueSpan::from_value(record.id)).widen(record.id);
             }
             if record.is_transfer() {
-                self.transfers += 1;
-                self.fields.get_or_insert_with(|| FieldSpans::from_record(record)).widen(record);
+                self.transfer_count += 1;
+                self.field_ranges.get_or_insert_with(|| FieldSpans::from_record(record)).widen(record);
             }
         }
-        self.sums = self.sums.take().and_then(|sums| sums::add_records_to_sums(sums, records));
+        self.turnover_by_code =
+            self.turnover_by_code.take().and_then(|sums| sums::add_records_to_sums(sums, records));
     }
 
     /// Returns whether a transfer in the segment may match the filter; `false` is definite.
     pub fn may_match(&self, filter: &QueryFilter) -> bool {
-        let Some(fields) = &self.fields else { return false };
+        let Some(fields) = &self.field_ranges else { return false };
         timestamps_overlap(&self.timestamps, filter.timestamp_min, filter.timestamp_max)
             && (filter.user_data_128 == 0 || fields.user_data_128.contains(filter.user_data_128))
             && (filter.user_data_64 == 0 || fields.user_data_64.contains(filter.user_data_64))
@@ -121,11 +122,11 @@ impl ZoneMap {
             put_varint(ids.min.get(), out);
             put_varint(ids.max.get(), out);
         }
-        put_varint(u128::from(self.transfers), out);
-        if let Some(fields) = &self.fields {
+        put_varint(u128::from(self.transfer_count), out);
+        if let Some(fields) = &self.field_ranges {
             fields.encode(out);
         }
-        sums::encode(&self.sums, out);
+        sums::encode(&self.turnover_by_code, out);
     }
 
     pub(crate) fn decode(cursor: &mut ByteCursor<'_>, records: usize) -> Result<Self, MalformedError> {
@@ -140,10 +141,10 @@ impl ZoneMap {
                 max: TransferId::new(cursor.read_varint_u128()?),
             }),
         };
-        let transfers = usize_to_u32(cursor.read_bounded_count(records)?);
-        let fields = if transfers == 0 { None } else { Some(FieldSpans::decode(cursor)?) };
-        let sums = sums::decode(cursor)?;
-        Ok(Self { timestamps, ids, transfers, fields, sums })
+        let transfer_count = usize_to_u32(cursor.read_bounded_count(records)?);
+        let field_ranges = if transfer_count == 0 { None } else { Some(FieldSpans::decode(cursor)?) };
+        let turnover_by_code = sums::decode(cursor)?;
+        Ok(Self { timestamps, ids, transfer_count, field_ranges, turnover_by_code })
     }
 }
 

@@ -46,7 +46,7 @@ pub enum WalError {
     },
     /// The file belongs to another log.
     #[error("{file} belongs to log {found:016x}, not to {expected:016x}: these are another ledger's files")]
-    Foreign {
+    WrongLogId {
         /// The file.
         file: String,
         /// The identity stored in the file.
@@ -68,7 +68,7 @@ pub enum WalError {
         "the disk is full: the log needs {bytes} bytes for another segment ({source}); free disk \
          space and retry"
     )]
-    Full {
+    DiskFull {
         /// Number of bytes needed.
         bytes: u64,
         /// The underlying I/O error.
@@ -92,13 +92,13 @@ pub enum WalError {
     },
     /// The segment of a position has been released.
     #[error("segment {segment} of the log has been released")]
-    Released {
+    SegmentReleased {
         /// The segment's number.
         segment: u64,
     },
     /// The recovery callback rejected a frame.
     #[error("{file}, frame at byte {offset}: {source}")]
-    Rejected {
+    FrameRejected {
         /// The file.
         file: String,
         /// The byte offset of the frame.

@@ -27,26 +27,26 @@ pub fn compute_body_checksum(body: &[u8]) -> u32 {
 #[repr(u8)]
 pub(super) enum FrameType {
     Entry = 1,
-    Keep = 2,
+    PersistBlob = 2,
     Truncate = 3,
     Purge = 4,
-    Forget = 5,
+    RemoveGroup = 5,
     /// The first frame of an epoch that continues in the previous epoch's segment.
-    Start = 6,
+    EpochStart = 6,
     /// A marker that only proves that the previous batch was complete.
-    Settled = 7,
+    BatchCompleteMarker = 7,
 }
 
 impl FrameType {
     fn from_number(number: u8) -> Option<Self> {
         const ALL: [FrameType; 7] = [
             FrameType::Entry,
-            FrameType::Keep,
+            FrameType::PersistBlob,
             FrameType::Truncate,
             FrameType::Purge,
-            FrameType::Forget,
-            FrameType::Start,
-            FrameType::Settled,
+            FrameType::RemoveGroup,
+            FrameType::EpochStart,
+            FrameType::BatchCompleteMarker,
         ];
         let class = ALL.get(usize::from(number).checked_sub(1)?)?;
         Some(*class)
@@ -70,12 +70,12 @@ pub(super) struct WalFrameHeader {
     term: u64,
     timestamp: u64,
     group: u32,
-    pub(super) length: u32,
+    pub(super) body_length: u32,
     pub(super) epoch: u32,
     kind: u16,
-    class: u8,
+    frame_type: u8,
     /// 1 on the last frame of a batch, otherwise 0.
-    last: u8,
+    is_last_in_batch: u8,
 }
 
 const _: () = assert!(size_of::<WalFrameHeader>() == HEADER_BYTES);
@@ -98,15 +98,15 @@ impl WalFrameHeader {
             term: 0,
             timestamp: 0,
             group: 0,
-            length: 0,
+            body_length: 0,
             epoch: 0,
             kind: 0,
-            class: class.number(),
-            last: 0,
+            frame_type: class.number(),
+            is_last_in_batch: 0,
         }
     }
 
-    /// Creates a marker without a body: [`FrameType::Start`] or [`FrameType::Settled`].
+    /// Creates a marker without a body: [`FrameType::EpochStart`] or [`FrameType::BatchCompleteMarker`].
     pub(super) fn for_marker(class: FrameType) -> Self {
         Self::blank(class)
     }
@@ -124,23 +124,25 @@ impl WalFrameHeader {
 
     pub(super) fn for_control(control: &WalControl<'_>) -> Self {
         match *control {
-            WalControl::Keep { group, name, body: _ } => {
-                Self { group: group.get(), kind: name, ..Self::blank(FrameType::Keep) }
+            WalControl::PersistBlob { group, blob_id, body: _ } => {
+                Self { group: group.get(), kind: blob_id, ..Self::blank(FrameType::PersistBlob) }
             }
-            WalControl::Truncate { group, from } => {
-                Self { group: group.get(), index: from.get(), ..Self::blank(FrameType::Truncate) }
+            WalControl::Truncate { group, from_index } => {
+                Self { group: group.get(), index: from_index.get(), ..Self::blank(FrameType::Truncate) }
             }
-            WalControl::Purge { group, up_to, term } => {
-                Self { group: group.get(), index: up_to.get(), term, ..Self::blank(FrameType::Purge) }
+            WalControl::Purge { group, up_to_index, term } => {
+                Self { group: group.get(), index: up_to_index.get(), term, ..Self::blank(FrameType::Purge) }
             }
-            WalControl::Forget { group } => Self { group: group.get(), ..Self::blank(FrameType::Forget) },
+            WalControl::RemoveGroup { group } => {
+                Self { group: group.get(), ..Self::blank(FrameType::RemoveGroup) }
+            }
         }
     }
 
     /// Fills in the frame's location and the body's length and checksum. Call [`Self::seal`] afterwards.
     pub(super) fn set_location(&mut self, segment: SegmentNumber, write_point: EpochAndBatch, body: &[u8]) {
         assert!(body.len() <= BODY_BYTES_MAX, "the body's length was already checked against the limit");
-        self.length = u32::try_from(body.len()).unwrap_or(u32::MAX);
+        self.body_length = u32::try_from(body.len()).unwrap_or(u32::MAX);
         self.body_checksum = compute_body_checksum(body);
         self.segment = segment.get();
         self.epoch = write_point.epoch;
@@ -148,11 +150,11 @@ impl WalFrameHeader {
     }
 
     pub(super) fn mark_last(&mut self) {
-        self.last = 1;
+        self.is_last_in_batch = 1;
     }
 
     pub(super) fn is_last(&self) -> bool {
-        self.last == 1
+        self.is_last_in_batch == 1
     }
 
     pub(super) fn write_point(&self) -> EpochAndBatch {
@@ -160,7 +162,7 @@ impl WalFrameHeader {
     }
 
     pub(super) fn is_start(&self) -> bool {
-        self.class == FrameType::Start.number()
+        self.frame_type == FrameType::EpochStart.number()
     }
 
     /// Computes the checksum for a log with this identity.
@@ -179,14 +181,14 @@ impl WalFrameHeader {
         // Check the segment first: it cheaply rules out almost everything that is not a frame.
         let is_valid = header.segment == segment.get()
             && header.checksum == header.expected_checksum(identity)
-            && header.last <= 1
-            && usize::try_from(header.length).is_ok_and(|length| length <= BODY_BYTES_MAX);
-        (is_valid && FrameType::from_number(header.class).is_some()).then_some(header)
+            && header.is_last_in_batch <= 1
+            && usize::try_from(header.body_length).is_ok_and(|length| length <= BODY_BYTES_MAX);
+        (is_valid && FrameType::from_number(header.frame_type).is_some()).then_some(header)
     }
 
     /// Returns the body's length.
     pub(super) fn body_bytes(&self) -> usize {
-        usize::try_from(self.length).unwrap_or(usize::MAX)
+        usize::try_from(self.body_length).unwrap_or(usize::MAX)
     }
 
     /// Returns the frame's length.
@@ -199,7 +201,7 @@ impl WalFrameHeader {
         FramePosition {
             segment: SegmentNumber::new(self.segment),
             offset: u32::try_from(offset).unwrap_or(u32::MAX),
-            length: self.length,
+            body_length: self.body_length,
         }
     }
 
@@ -207,16 +209,16 @@ impl WalFrameHeader {
     pub(super) fn recovered_frame<'a>(&self, body: &'a [u8]) -> Option<RecoveredFrame<'a>> {
         let group = GroupId::new(self.group);
         let index = LogIndex::new(self.index);
-        let control = match FrameType::from_number(self.class)? {
+        let control = match FrameType::from_number(self.frame_type)? {
             FrameType::Entry => {
                 let (term, kind, timestamp) = (self.term, self.kind, Timestamp::new(self.timestamp));
                 return Some(RecoveredFrame::Entry(WalEntry { group, index, term, kind, timestamp, body }));
             }
-            FrameType::Keep => WalControl::Keep { group, name: self.kind, body },
-            FrameType::Truncate => WalControl::Truncate { group, from: index },
-            FrameType::Purge => WalControl::Purge { group, up_to: index, term: self.term },
-            FrameType::Forget => WalControl::Forget { group },
-            FrameType::Start | FrameType::Settled => return None,
+            FrameType::PersistBlob => WalControl::PersistBlob { group, blob_id: self.kind, body },
+            FrameType::Truncate => WalControl::Truncate { group, from_index: index },
+            FrameType::Purge => WalControl::Purge { group, up_to_index: index, term: self.term },
+            FrameType::RemoveGroup => WalControl::RemoveGroup { group },
+            FrameType::EpochStart | FrameType::BatchCompleteMarker => return None,
         };
         Some(RecoveredFrame::Control(control))
     }

@@ -30,27 +30,27 @@ pub struct LogGapError {
 #[derive(Default)]
 struct GroupEntries {
     /// The log index of the first element of `locations`.
-    first: u64,
+    first_index: u64,
     locations: VecDeque<EntryLocation>,
-    purged: Option<(LogIndex, u64)>,
+    last_purged: Option<(LogIndex, u64)>,
 }
 
 impl GroupEntries {
     /// Returns the index that the next entry must have, or `None` if any index is allowed.
     fn next(&self) -> Option<u64> {
         if self.locations.is_empty() {
-            return self.purged.map(|(index, _)| index.get() + 1);
+            return self.last_purged.map(|(index, _)| index.get() + 1);
         }
-        Some(self.first + self.locations.len() as u64)
+        Some(self.first_index + self.locations.len() as u64)
     }
 
     fn offset_of(&self, index: LogIndex) -> Option<usize> {
-        let offset = usize::try_from(index.get().checked_sub(self.first)?).ok()?;
+        let offset = usize::try_from(index.get().checked_sub(self.first_index)?).ok()?;
         (offset < self.locations.len()).then_some(offset)
     }
 
     fn index_at(&self, offset: usize) -> LogIndex {
-        LogIndex::new(self.first + offset as u64)
+        LogIndex::new(self.first_index + offset as u64)
     }
 }
 
@@ -76,12 +76,14 @@ impl GroupIndex {
             RecoveredFrame::Entry(WalEntry { group, index, term, .. }) => {
                 self.insert(group, index, EntryLocation { position, term })?;
             }
-            RecoveredFrame::Control(WalControl::Truncate { group, from }) => self.truncate(group, from),
-            RecoveredFrame::Control(WalControl::Purge { group, up_to, term }) => {
-                self.purge(group, up_to, term);
+            RecoveredFrame::Control(WalControl::Truncate { group, from_index }) => {
+                self.truncate(group, from_index);
             }
-            RecoveredFrame::Control(WalControl::Forget { group }) => self.remove_group(group),
-            RecoveredFrame::Control(WalControl::Keep { .. }) => {}
+            RecoveredFrame::Control(WalControl::Purge { group, up_to_index, term }) => {
+                self.purge(group, up_to_index, term);
+            }
+            RecoveredFrame::Control(WalControl::RemoveGroup { group }) => self.remove_group(group),
+            RecoveredFrame::Control(WalControl::PersistBlob { .. }) => {}
         }
         Ok(())
     }
@@ -95,7 +97,7 @@ impl GroupIndex {
         location: EntryLocation,
     ) -> Result<(), LogGapError> {
         let entries = self.groups.entry(group).or_default();
-        if entries.purged.is_some_and(|(up_to, _)| index <= up_to) {
+        if entries.last_purged.is_some_and(|(up_to, _)| index <= up_to) {
             return Ok(());
         }
         match entries.next() {
@@ -105,7 +107,7 @@ impl GroupIndex {
             Some(_) | None => {}
         }
         if entries.locations.is_empty() {
-            entries.first = index.get();
+            entries.first_index = index.get();
         }
         entries.locations.push_back(location);
         Ok(())
@@ -131,7 +133,7 @@ impl GroupIndex {
 
     /// Returns the index and term up to which a group was purged.
     pub fn purge_point(&self, group: GroupId) -> Option<(LogIndex, u64)> {
-        self.groups.get(&group)?.purged
+        self.groups.get(&group)?.last_purged
     }
 
     /// Returns all known groups.
@@ -142,7 +144,7 @@ impl GroupIndex {
     /// Removes a group's entries from `from` onwards.
     pub fn truncate(&mut self, group: GroupId, from: LogIndex) {
         if let Some(entries) = self.groups.get_mut(&group) {
-            let retained = from.get().saturating_sub(entries.first);
+            let retained = from.get().saturating_sub(entries.first_index);
             entries.locations.truncate(usize::try_from(retained).unwrap_or(usize::MAX));
         }
     }
@@ -151,14 +153,14 @@ impl GroupIndex {
     /// purge point never moves backwards.
     pub fn purge(&mut self, group: GroupId, up_to: LogIndex, term: u64) {
         let entries = self.groups.entry(group).or_default();
-        if entries.purged.is_some_and(|(purged_up_to, _)| purged_up_to >= up_to) {
+        if entries.last_purged.is_some_and(|(purged_up_to, _)| purged_up_to >= up_to) {
             return;
         }
-        entries.purged = Some((up_to, term));
-        let removed = (up_to.get() + 1).saturating_sub(entries.first);
+        entries.last_purged = Some((up_to, term));
+        let removed = (up_to.get() + 1).saturating_sub(entries.first_index);
         let removed = usize::try_from(removed).unwrap_or(usize::MAX).min(entries.locations.len());
         entries.locations.drain(..removed);
-        entries.first += removed as u64;
+        entries.first_index += removed as u64;
     }
 
     /// Removes a group.
@@ -184,7 +186,7 @@ mod tests {
 
     fn sample_location(segment: u64) -> EntryLocation {
         EntryLocation {
-            position: FramePosition { segment: SegmentNumber::new(segment), offset: 64, length: 1 },
+            position: FramePosition { segment: SegmentNumber::new(segment), offset: 64, body_length: 1 },
             term: segment,
         }
     }

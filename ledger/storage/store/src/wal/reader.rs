@@ -32,7 +32,7 @@ impl WalSegmentFiles {
 #[derive(Clone)]
 pub struct WalReader {
     segments: WalSegmentFiles,
-    identity: u64,
+    log_id: u64,
 }
 
 /// An entry together with the buffer that holds it. Its body is aligned to 64 bytes.
@@ -63,27 +63,29 @@ impl AsRef<[u8]> for StoredEntry {
 }
 
 impl WalReader {
-    pub(super) fn new(segments: WalSegmentFiles, identity: u64) -> Self {
-        Self { segments, identity }
+    pub(super) fn new(segments: WalSegmentFiles, log_id: u64) -> Self {
+        Self { segments, log_id }
     }
 
     /// Reads and verifies the frame at `position`, which must have been committed.
     ///
     /// # Errors
-    /// Returns [`WalError::Released`] if the segment no longer exists, or [`WalError::Corrupt`] if the bytes
+    /// Returns [`WalError::SegmentReleased`] if the segment no longer exists, or [`WalError::Corrupt`] if the bytes
     /// at the position are not the expected frame.
     pub fn read(&self, position: FramePosition) -> Result<StoredEntry, WalError> {
         let name = segment_file_name(position.segment);
-        let released = || WalError::Released { segment: position.segment.get() };
+        let released = || WalError::SegmentReleased { segment: position.segment.get() };
         let file = self.segments.get(position.segment).ok_or_else(released)?;
-        let body_bytes = usize::try_from(position.length).unwrap_or(usize::MAX);
+        let body_bytes = usize::try_from(position.body_length).unwrap_or(usize::MAX);
         let mut frame = BlockAlignedBuffer::zeroed(HEADER_BYTES.saturating_add(body_bytes));
         let offset = u64::from(position.offset);
         file.read_at(frame.as_mut_slice(), offset).map_err(WalError::io_error_mapper(&name, "reading"))?;
 
-        let header = WalFrameHeader::decode(frame.as_slice(), self.identity, position.segment);
+        let header = WalFrameHeader::decode(frame.as_slice(), self.log_id, position.segment);
         let reason = match header {
-            Some(header) if header.length != position.length => "a different frame is at this position",
+            Some(header) if header.body_length != position.body_length => {
+                "a different frame is at this position"
+            }
             Some(header)
                 if header.body_checksum == compute_body_checksum(&frame.as_slice()[HEADER_BYTES..]) =>
             {

@@ -24,17 +24,17 @@ static ZEROS: [u8; BLOCK_BYTES] = [0; BLOCK_BYTES];
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct WalRecovery {
     /// The oldest segment that was read.
-    pub first: SegmentNumber,
+    pub oldest_segment: SegmentNumber,
     /// The segment that is now being written.
-    pub last: SegmentNumber,
+    pub current_segment: SegmentNumber,
     /// The number of frames visited.
-    pub frames: u64,
+    pub frame_count: u64,
     /// The total size of their bodies in bytes.
-    pub bytes: u64,
+    pub body_bytes: u64,
     /// The position at which a torn, unacknowledged commit was truncated, if any.
-    pub torn: Option<FramePosition>,
+    pub torn_commit_position: Option<FramePosition>,
     /// Whether the log was newly created.
-    pub created: bool,
+    pub is_new_log: bool,
 }
 
 /// A callback that receives each frame. Returning an error aborts the open.
@@ -44,68 +44,75 @@ pub(super) type FrameVisitor<'a> =
 /// A sliding window over a file, advanced with large reads.
 struct ReadWindow<'a> {
     file: &'a dyn File,
-    name: &'a str,
-    size: u64,
-    chunk: BlockAlignedBuffer,
-    start: u64,
-    filled: usize,
+    file_name: &'a str,
+    file_size: u64,
+    buffer: BlockAlignedBuffer,
+    start_offset: u64,
+    filled_bytes: usize,
 }
 
 impl<'a> ReadWindow<'a> {
-    fn open(file: &'a dyn File, name: &'a str) -> Result<Self, WalError> {
-        let size = file.size().map_err(WalError::io_error_mapper(name, "reading"))?;
-        let chunk_bytes = usize::try_from(size).unwrap_or(usize::MAX).min(READ_CHUNK_BYTES);
-        Ok(Self { file, name, size, chunk: BlockAlignedBuffer::zeroed(chunk_bytes), start: 0, filled: 0 })
+    fn open(file: &'a dyn File, file_name: &'a str) -> Result<Self, WalError> {
+        let file_size = file.size().map_err(WalError::io_error_mapper(file_name, "reading"))?;
+        let chunk_bytes = usize::try_from(file_size).unwrap_or(usize::MAX).min(READ_CHUNK_BYTES);
+        Ok(Self {
+            file,
+            file_name,
+            file_size,
+            buffer: BlockAlignedBuffer::zeroed(chunk_bytes),
+            start_offset: 0,
+            filled_bytes: 0,
+        })
     }
 
     /// Returns the bytes at `offset`, or `None` beyond the end of the file. Their address has the same
     /// alignment as `offset`, up to the block size.
     fn bytes_at(&mut self, offset: u64, length: usize) -> Result<Option<&[u8]>, WalError> {
-        let Some(end) = offset.checked_add(length as u64).filter(|end| *end <= self.size) else {
+        let Some(end) = offset.checked_add(length as u64).filter(|end| *end <= self.file_size) else {
             return Ok(None);
         };
-        if offset < self.start || end > self.start + self.filled as u64 {
+        if offset < self.start_offset || end > self.start_offset + self.filled_bytes as u64 {
             self.move_to(offset - offset % BLOCK_BYTES as u64)?;
         }
-        let position = usize::try_from(offset - self.start).unwrap_or(usize::MAX);
-        Ok(Some(&self.chunk.as_slice()[position..position + length]))
+        let position = usize::try_from(offset - self.start_offset).unwrap_or(usize::MAX);
+        Ok(Some(&self.buffer.as_slice()[position..position + length]))
     }
 }
 
 impl ReadWindow<'_> {
     /// Moves the window to `start`, keeping any bytes that are already buffered.
     fn move_to(&mut self, start: u64) -> Result<(), WalError> {
-        let chunk = self.chunk.as_mut_slice();
-        let advance = start.checked_sub(self.start).and_then(|advance| usize::try_from(advance).ok());
+        let chunk = self.buffer.as_mut_slice();
+        let advance = start.checked_sub(self.start_offset).and_then(|advance| usize::try_from(advance).ok());
         let retained = match advance {
-            Some(advance) if advance < self.filled => {
-                chunk.copy_within(advance..self.filled, 0);
-                self.filled - advance
+            Some(advance) if advance < self.filled_bytes => {
+                chunk.copy_within(advance..self.filled_bytes, 0);
+                self.filled_bytes - advance
             }
             Some(_) | None => 0,
         };
-        let remaining = usize::try_from(self.size - start).unwrap_or(usize::MAX);
-        (self.start, self.filled) = (start, remaining.min(chunk.len()));
-        let read = self.file.read_once_at(&mut chunk[retained..self.filled], start + retained as u64);
-        read.map_err(WalError::io_error_mapper(self.name, "reading"))
+        let remaining = usize::try_from(self.file_size - start).unwrap_or(usize::MAX);
+        (self.start_offset, self.filled_bytes) = (start, remaining.min(chunk.len()));
+        let read = self.file.read_once_at(&mut chunk[retained..self.filled_bytes], start + retained as u64);
+        read.map_err(WalError::io_error_mapper(self.file_name, "reading"))
     }
 }
 
 /// A sequential scan of one segment.
 pub(super) struct SegmentScanner<'a> {
     window: ReadWindow<'a>,
-    identity: u64,
-    opening: SegmentInfo,
+    log_id: u64,
+    segment_header: SegmentInfo,
     /// The expected offset of the next frame.
     pub(super) offset: u64,
     /// The epoch and batch of the last frame. Initially, the batch before the segment's first.
-    pub(super) when: EpochAndBatch,
+    pub(super) last_epoch_and_batch: EpochAndBatch,
     /// Whether the last frame's batch has more frames.
     pub(super) is_mid_batch: bool,
     /// The offset at which the last frame's batch starts.
     pub(super) batch_start: u64,
-    frames: u64,
-    bytes: u64,
+    frame_count: u64,
+    body_bytes: u64,
 }
 
 /// The result of reading at an offset.
@@ -118,32 +125,35 @@ impl<'a> SegmentScanner<'a> {
     pub(super) fn open(
         file: &'a dyn File,
         name: &'a str,
-        opening: SegmentInfo,
-        identity: u64,
+        segment_header: SegmentInfo,
+        log_id: u64,
     ) -> Result<Self, WalError> {
         let window = ReadWindow::open(file, name)?;
-        let when = EpochAndBatch { epoch: opening.when.epoch, batch: opening.when.batch - 1 };
+        let last_epoch_and_batch = EpochAndBatch {
+            epoch: segment_header.first_epoch_and_batch.epoch,
+            batch: segment_header.first_epoch_and_batch.batch - 1,
+        };
         Ok(Self {
             window,
-            identity,
-            opening,
+            log_id,
+            segment_header,
             offset: FIRST_BATCH_OFFSET,
-            when,
+            last_epoch_and_batch,
             is_mid_batch: false,
             batch_start: FIRST_BATCH_OFFSET,
-            frames: 0,
-            bytes: 0,
+            frame_count: 0,
+            body_bytes: 0,
         })
     }
 
     /// Adds the visited frames and bytes to a report.
     pub(super) fn add_totals_to(&self, recovery: &mut WalRecovery) {
-        recovery.frames += self.frames;
-        recovery.bytes += self.bytes;
+        recovery.frame_count += self.frame_count;
+        recovery.body_bytes += self.body_bytes;
     }
 
     fn corruption_error(&self, offset: u64, reason: &'static str) -> WalError {
-        WalError::Corrupt { file: segment_file_name(self.opening.segment), offset, reason }
+        WalError::Corrupt { file: segment_file_name(self.segment_header.segment), offset, reason }
     }
 
     /// Visits all frames up to `end`, the end offset that the next segment records for this one.
@@ -175,14 +185,17 @@ impl<'a> SegmentScanner<'a> {
 
     /// Returns the expected epoch and batch of the next frame.
     fn expected_write_point(&self) -> EpochAndBatch {
-        EpochAndBatch { epoch: self.when.epoch, batch: self.when.batch + u64::from(!self.is_mid_batch) }
+        EpochAndBatch {
+            epoch: self.last_epoch_and_batch.epoch,
+            batch: self.last_epoch_and_batch.batch + u64::from(!self.is_mid_batch),
+        }
     }
 
     /// Reads and verifies the frame at the current offset.
     fn next(&mut self) -> Result<FrameReadResult, WalError> {
-        let (offset, expected, identity) = (self.offset, self.expected_write_point(), self.identity);
-        let segment = self.opening.segment;
-        if offset > self.opening.bytes {
+        let (offset, expected, identity) = (self.offset, self.expected_write_point(), self.log_id);
+        let segment = self.segment_header.segment;
+        if offset > self.segment_header.capacity_bytes {
             return Ok(FrameReadResult::Invalid("a frame starts beyond the segment size"));
         }
         let head = self.window.bytes_at(offset, HEADER_BYTES)?.unwrap_or(&[]);
@@ -213,7 +226,7 @@ impl<'a> SegmentScanner<'a> {
             self.batch_start = offset;
         }
         self.offset += header.frame_bytes() as u64;
-        self.when = header.write_point();
+        self.last_epoch_and_batch = header.write_point();
         self.is_mid_batch = !header.is_last();
         if !self.is_mid_batch {
             self.offset = self.offset.next_multiple_of(BLOCK_BYTES as u64);
@@ -221,10 +234,10 @@ impl<'a> SegmentScanner<'a> {
         let frame = self.window.bytes_at(offset, header.frame_bytes())?.unwrap_or(&[]);
         let body = frame.get(HEADER_BYTES..HEADER_BYTES + header.body_bytes()).unwrap_or(&[]);
         let Some(found) = header.recovered_frame(body) else { return Ok(()) };
-        self.frames += 1;
-        self.bytes += u64::from(header.length);
-        visit(header.position_at(offset), found).map_err(|source| WalError::Rejected {
-            file: segment_file_name(self.opening.segment),
+        self.frame_count += 1;
+        self.body_bytes += u64::from(header.body_length);
+        visit(header.position_at(offset), found).map_err(|source| WalError::FrameRejected {
+            file: segment_file_name(self.segment_header.segment),
             offset,
             source,
         })
@@ -238,7 +251,7 @@ impl<'a> SegmentScanner<'a> {
         let mut torn = self.is_mid_batch;
         let mut offset = self.offset;
         loop {
-            let (identity, segment) = (self.identity, self.opening.segment);
+            let (identity, segment) = (self.log_id, self.segment_header.segment);
             // Most of a segment was never written, so skip zeroed space a block at a time.
             let block = if offset.is_multiple_of(ZEROS.len() as u64) {
                 self.window.bytes_at(offset, ZEROS.len())?
@@ -262,6 +275,10 @@ impl<'a> SegmentScanner<'a> {
             offset += HEADER_BYTES as u64;
         }
         let position = u32::try_from(self.offset).unwrap_or(u32::MAX);
-        Ok(torn.then_some(FramePosition { segment: self.opening.segment, offset: position, length: 0 }))
+        Ok(torn.then_some(FramePosition {
+            segment: self.segment_header.segment,
+            offset: position,
+            body_length: 0,
+        }))
     }
 }

@@ -35,13 +35,13 @@ struct WalSegmentHeader {
     version: u32,
     /// The checksum of all following fields.
     checksum: u32,
-    identity: u64,
+    log_id: u64,
     segment: u64,
-    bytes: u64,
-    previous_end: u64,
-    batch: u64,
+    capacity_bytes: u64,
+    previous_segment_end: u64,
+    first_batch: u64,
     epoch: u32,
-    zero: u32,
+    zero_padding: u32,
 }
 
 const CHECKSUMMED_START_OFFSET: usize = 16;
@@ -52,27 +52,27 @@ const _: () = assert!(size_of::<WalSegmentHeader>() == 64);
 pub(super) struct SegmentInfo {
     pub(super) segment: SegmentNumber,
     /// The offset up to which batches may extend.
-    pub(super) bytes: u64,
+    pub(super) capacity_bytes: u64,
     /// The end of the valid part of the previous segment, or zero for the very first segment.
-    pub(super) previous_end: u64,
+    pub(super) previous_segment_end: u64,
     /// The epoch and batch number of the first batch in this segment.
-    pub(super) when: EpochAndBatch,
+    pub(super) first_epoch_and_batch: EpochAndBatch,
 }
 
 impl SegmentInfo {
     /// Encodes the first block.
-    pub(super) fn encode(&self, identity: u64) -> BlockAlignedBuffer {
+    pub(super) fn encode(&self, log_id: u64) -> BlockAlignedBuffer {
         let mut header = WalSegmentHeader {
             magic: MAGIC,
             version: FORMAT_VERSION,
             checksum: 0,
-            identity,
+            log_id,
             segment: self.segment.get(),
-            bytes: self.bytes,
-            previous_end: self.previous_end,
-            batch: self.when.batch,
-            epoch: self.when.epoch,
-            zero: 0,
+            capacity_bytes: self.capacity_bytes,
+            previous_segment_end: self.previous_segment_end,
+            first_batch: self.first_epoch_and_batch.batch,
+            epoch: self.first_epoch_and_batch.epoch,
+            zero_padding: 0,
         };
         header.checksum = crc32c::crc32c(&header.as_bytes()[CHECKSUMMED_START_OFFSET..]);
         let mut block = BlockAlignedBuffer::zeroed(BLOCK_BYTES);
@@ -106,17 +106,22 @@ impl SegmentInfo {
         if header.checksum != crc32c::crc32c(&header.as_bytes()[CHECKSUMMED_START_OFFSET..]) {
             return Err(corrupt("checksum mismatch in the segment header"));
         }
-        if header.identity != identity {
-            return Err(WalError::Foreign { file, found: header.identity, expected: identity });
+        if header.log_id != identity {
+            return Err(WalError::WrongLogId { file, found: header.log_id, expected: identity });
         }
         if header.segment != segment.get() {
             return Err(corrupt("the segment number in the header does not match the file name"));
         }
-        if header.version == 0 || header.bytes > SEGMENT_BYTES_MAX || header.batch == 0 {
+        if header.version == 0 || header.capacity_bytes > SEGMENT_BYTES_MAX || header.first_batch == 0 {
             return Err(corrupt("the segment header has a value out of range"));
         }
-        let when = EpochAndBatch { epoch: header.epoch, batch: header.batch };
-        Ok(Self { segment, bytes: header.bytes, previous_end: header.previous_end, when })
+        let first_epoch_and_batch = EpochAndBatch { epoch: header.epoch, batch: header.first_batch };
+        Ok(Self {
+            segment,
+            capacity_bytes: header.capacity_bytes,
+            previous_segment_end: header.previous_segment_end,
+            first_epoch_and_batch,
+        })
     }
 }
 
@@ -142,9 +147,9 @@ mod tests {
 
     const SAMPLE_SEGMENT_INFO: SegmentInfo = SegmentInfo {
         segment: SegmentNumber::new(12),
-        bytes: 1 << 20,
-        previous_end: 4096,
-        when: EpochAndBatch { epoch: 3, batch: 77 },
+        capacity_bytes: 1 << 20,
+        previous_segment_end: 4096,
+        first_epoch_and_batch: EpochAndBatch { epoch: 3, batch: 77 },
     };
 
     #[test]

@@ -23,22 +23,22 @@ pub struct SpareFilePool {
 }
 
 struct SparePoolState {
-    ready: Vec<SpareFile>,
+    ready_files: Vec<SpareFile>,
     /// The number for the next spare's name.
-    next: u64,
+    next_file_number: u64,
 }
 
 /// A file of the segment size whose content can be overwritten.
 pub(super) struct SpareFile {
     pub(super) name: String,
     pub(super) file: Arc<dyn File>,
-    pub(super) space: SpaceAllocation,
+    pub(super) allocation: SpaceAllocation,
 }
 
 /// Whether a spare's space has been written before or is only preallocated.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum SpaceAllocation {
-    Reserved,
+    Preallocated,
     Written,
 }
 
@@ -50,24 +50,28 @@ impl SpareFilePool {
         options: &WalOptions,
         names: &[String],
     ) -> Result<Self, WalError> {
-        let (mut ready, mut next) = (Vec::new(), 0);
+        let (mut ready_files, mut next_file_number) = (Vec::new(), 0);
         for name in names {
             let Some(number) =
                 name.strip_prefix(SPARE_NAME_PREFIX).and_then(|number| number.parse::<u64>().ok())
             else {
                 continue;
             };
-            next = next.max(number.saturating_add(1));
+            next_file_number = next_file_number.max(number.saturating_add(1));
             let path = directory.join(name);
             let file = disk.open(&path).map_err(WalError::io_error_mapper(name, "opening"))?;
             let size = file.size().map_err(WalError::io_error_mapper(name, "opening"))?;
-            if size == options.segment_bytes && ready.len() < options.spares_max {
-                ready.push(SpareFile { name: name.clone(), file, space: SpaceAllocation::Reserved });
+            if size == options.segment_bytes && ready_files.len() < options.spare_segments_max {
+                ready_files.push(SpareFile {
+                    name: name.clone(),
+                    file,
+                    allocation: SpaceAllocation::Preallocated,
+                });
             } else {
                 disk.remove(&path).map_err(WalError::io_error_mapper(name, "removing"))?;
             }
         }
-        let pool = Mutex::new(SparePoolState { ready, next });
+        let pool = Mutex::new(SparePoolState { ready_files, next_file_number });
         Ok(Self { disk: Arc::clone(disk), directory: directory.to_owned(), options: *options, pool })
     }
 
@@ -78,16 +82,16 @@ impl SpareFilePool {
 
     /// Returns the number of spare files.
     pub fn spare_file_count(&self) -> usize {
-        self.lock_pool().ready.len()
+        self.lock_pool().ready_files.len()
     }
 
-    /// Creates files until the pool has [`WalOptions::spares_min`], and returns the number created. Call it
+    /// Creates files until the pool has [`WalOptions::spare_segments_min`], and returns the number created. Call it
     /// from a separate thread after each new segment. An error here does not affect the log.
     pub fn replenish(&self) -> Result<usize, WalError> {
         let mut created = 0;
-        while self.spare_file_count() < self.options.spares_min {
+        while self.spare_file_count() < self.options.spare_segments_min {
             let spare = self.create(SpaceAllocation::Written)?;
-            self.lock_pool().ready.push(spare);
+            self.lock_pool().ready_files.push(spare);
             created += 1;
         }
         Ok(created)
@@ -97,27 +101,27 @@ impl SpareFilePool {
     /// writes still have space if the disk fills up.
     ///
     /// # Errors
-    /// Returns [`WalError::Full`] if there is no disk space for the file. The log is unchanged.
+    /// Returns [`WalError::DiskFull`] if there is no disk space for the file. The log is unchanged.
     pub fn ensure_spare_file(&self) -> Result<(), WalError> {
         if self.spare_file_count() == 0 {
-            let spare = self.create(SpaceAllocation::Reserved)?;
-            self.lock_pool().ready.push(spare);
+            let spare = self.create(SpaceAllocation::Preallocated)?;
+            self.lock_pool().ready_files.push(spare);
         }
         Ok(())
     }
 
     /// Takes a file from the pool, or creates one if the pool is empty.
     pub(super) fn take_or_create(&self) -> Result<SpareFile, WalError> {
-        let ready = self.lock_pool().ready.pop();
+        let ready = self.lock_pool().ready_files.pop();
         match ready {
             Some(spare) => Ok(spare),
-            None => self.create(SpaceAllocation::Reserved),
+            None => self.create(SpaceAllocation::Preallocated),
         }
     }
 
     /// Returns an unused file to the pool.
     pub(super) fn return_spare_file(&self, spare: SpareFile) {
-        self.lock_pool().ready.push(spare);
+        self.lock_pool().ready_files.push(spare);
     }
 
     /// Adds a released segment to the pool, or removes it if the pool is full. The caller syncs the
@@ -125,10 +129,10 @@ impl SpareFilePool {
     pub(super) fn recycle_segment(&self, name: &str, file: Arc<dyn File>) -> Result<(), WalError> {
         let path = self.directory.join(name);
         let right_size = file.size().is_ok_and(|size| size == self.options.segment_bytes);
-        if !right_size || self.spare_file_count() >= self.options.spares_max {
+        if !right_size || self.spare_file_count() >= self.options.spare_segments_max {
             return self.disk.remove(&path).map_err(WalError::io_error_mapper(name, "removing"));
         }
-        let spare = SpareFile { name: self.next_spare_name(), file, space: SpaceAllocation::Written };
+        let spare = SpareFile { name: self.next_spare_name(), file, allocation: SpaceAllocation::Written };
         let renamed = self.disk.rename(&path, &self.directory.join(&spare.name));
         renamed.map_err(WalError::io_error_mapper(name, "renaming"))?;
         self.return_spare_file(spare);
@@ -137,27 +141,27 @@ impl SpareFilePool {
 
     fn next_spare_name(&self) -> String {
         let mut pool = self.lock_pool();
-        let name = format!("{SPARE_NAME_PREFIX}{:06}", pool.next);
-        pool.next += 1;
+        let name = format!("{SPARE_NAME_PREFIX}{:06}", pool.next_file_number);
+        pool.next_file_number += 1;
         name
     }
 
-    fn create(&self, space: SpaceAllocation) -> Result<SpareFile, WalError> {
+    fn create(&self, allocation: SpaceAllocation) -> Result<SpareFile, WalError> {
         let name = self.next_spare_name();
         let path = self.directory.join(&name);
         let created = self.disk.create(&path).and_then(|file| {
             file.allocate(self.options.segment_bytes)?;
-            if space == SpaceAllocation::Written {
+            if allocation == SpaceAllocation::Written {
                 self.write_zeros(file.as_ref())?;
             }
             file.sync()?;
             Ok(file)
         });
-        created.map(|file| SpareFile { name: name.clone(), file, space }).map_err(|source| {
+        created.map(|file| SpareFile { name: name.clone(), file, allocation }).map_err(|source| {
             // A partial file is useless. If it cannot be removed now, the next open removes it.
             let _ = self.disk.remove(&path);
             if matches!(source.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
-                return WalError::Full { bytes: self.options.segment_bytes, source };
+                return WalError::DiskFull { bytes: self.options.segment_bytes, source };
             }
             WalError::Disk { file: name, operation: "making", source }
         })

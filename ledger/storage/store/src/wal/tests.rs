@@ -16,8 +16,8 @@ fn small_segment_options() -> WalOptions {
     WalOptions {
         segment_bytes: 32 << 10,
         staging_bytes: 16 << 10,
-        spares_min: 1,
-        spares_max: 3,
+        spare_segments_min: 1,
+        spare_segments_max: 3,
         ..WalOptions::new(99)
     }
 }
@@ -26,10 +26,10 @@ fn small_segment_options() -> WalOptions {
 #[derive(Clone, PartialEq, Eq, Debug)]
 enum RecordedFrame {
     Entry { group: u32, index: u64, term: u64, body: Vec<u8> },
-    Keep { group: u32, name: u16, body: Vec<u8> },
+    PersistBlob { group: u32, name: u16, body: Vec<u8> },
     Truncate { group: u32, from: u64 },
     Purge { group: u32, up_to: u64, term: u64 },
-    Forget { group: u32 },
+    RemoveGroup { group: u32 },
 }
 
 impl RecordedFrame {
@@ -44,16 +44,18 @@ impl RecordedFrame {
                 assert_eq!(body.as_ptr().addr() % 64, 0, "bodies are aligned");
                 Self::Entry { group: group.get(), index: index.get(), term, body: body.to_owned() }
             }
-            RecoveredFrame::Control(WalControl::Keep { group, name, body }) => {
-                Self::Keep { group: group.get(), name, body: body.to_owned() }
+            RecoveredFrame::Control(WalControl::PersistBlob { group, blob_id: name, body }) => {
+                Self::PersistBlob { group: group.get(), name, body: body.to_owned() }
             }
-            RecoveredFrame::Control(WalControl::Truncate { group, from }) => {
-                Self::Truncate { group: group.get(), from: from.get() }
+            RecoveredFrame::Control(WalControl::Truncate { group, from_index }) => {
+                Self::Truncate { group: group.get(), from: from_index.get() }
             }
-            RecoveredFrame::Control(WalControl::Purge { group, up_to, term }) => {
-                Self::Purge { group: group.get(), up_to: up_to.get(), term }
+            RecoveredFrame::Control(WalControl::Purge { group, up_to_index, term }) => {
+                Self::Purge { group: group.get(), up_to: up_to_index.get(), term }
             }
-            RecoveredFrame::Control(WalControl::Forget { group }) => Self::Forget { group: group.get() },
+            RecoveredFrame::Control(WalControl::RemoveGroup { group }) => {
+                Self::RemoveGroup { group: group.get() }
+            }
         }
     }
 }
@@ -70,10 +72,10 @@ impl OpenedWal {
     fn entry_indexes(&self) -> Vec<u64> {
         let index = |(_, frames): &(FramePosition, RecordedFrame)| match frames {
             RecordedFrame::Entry { index, .. } => Some(*index),
-            RecordedFrame::Keep { .. }
+            RecordedFrame::PersistBlob { .. }
             | RecordedFrame::Truncate { .. }
             | RecordedFrame::Purge { .. }
-            | RecordedFrame::Forget { .. } => None,
+            | RecordedFrame::RemoveGroup { .. } => None,
         };
         self.frames.iter().filter_map(index).collect()
     }
@@ -154,7 +156,7 @@ fn committed_entries_are_recovered_in_order() {
     for per_commit in [1, 4, 1000] {
         let disk = MemoryDisk::new();
         let mut first = open(&disk).unwrap();
-        assert!(first.recovery.created && first.frames.is_empty());
+        assert!(first.recovery.is_new_log && first.frames.is_empty());
         let positions = write(&mut first.wal, 0..60, per_commit).unwrap();
         assert!(first.wal.current_segment() > SegmentNumber::new(3), "several segments are filled");
         drop(first);
@@ -164,7 +166,7 @@ fn committed_entries_are_recovered_in_order() {
         assert_eq!(frames_only(&second), expected_frames(0..60));
         assert_eq!(second.frames.iter().map(|(position, _)| *position).collect::<Vec<_>>(), positions);
         assert_eq!(
-            (second.recovery.frames, second.recovery.torn, second.recovery.created),
+            (second.recovery.frame_count, second.recovery.torn_commit_position, second.recovery.is_new_log),
             (60, None, false)
         );
     }
@@ -219,7 +221,8 @@ fn exceeding_limits_is_rejected_without_side_effects() {
     let mut opened = open(&disk).unwrap();
     let error = opened.wal.append(&sample_entry(0, &vec![0; 40_000])).unwrap_err();
     assert!(matches!(error, WalError::TooLarge { bytes: 40_000, .. }), "{error}");
-    let blob = WalControl::Keep { group: TEST_GROUP, name: 1, body: &[0; CONTROL_BLOB_BYTES_MAX + 1] };
+    let blob =
+        WalControl::PersistBlob { group: TEST_GROUP, blob_id: 1, body: &[0; CONTROL_BLOB_BYTES_MAX + 1] };
     assert!(matches!(opened.wal.append_control(&blob).unwrap_err(), WalError::TooLarge { .. }));
     write(&mut opened.wal, 0..3, 1).unwrap();
 
@@ -250,7 +253,7 @@ fn recycled_segments_do_not_resurrect_old_entries() {
         for (position, index) in positions.iter().zip(round * 10..) {
             let read = reader.read(*position);
             if position.segment < segment {
-                assert!(matches!(read, Err(WalError::Released { .. })));
+                assert!(matches!(read, Err(WalError::SegmentReleased { .. })));
                 oldest = index + 1;
             } else {
                 assert_eq!(read.unwrap().body(), sample_body(index));
@@ -263,7 +266,10 @@ fn recycled_segments_do_not_resurrect_old_entries() {
         }
     }
     let files = disk.list(Path::new(WAL_DIRECTORY)).unwrap().len();
-    assert!(files <= 1 + small_segment_options().spares_max, "disk usage must be bounded: {files} files");
+    assert!(
+        files <= 1 + small_segment_options().spare_segments_max,
+        "disk usage must be bounded: {files} files"
+    );
 }
 
 #[test]
@@ -276,7 +282,7 @@ fn opening_from_a_checkpoint_skips_but_retains_older_segments() {
     disk.simulate_power_loss(5);
     let opened = open_from(&|| Arc::new(disk.clone()), &small_segment_options(), from.get()).unwrap();
     assert_eq!(frames_only(&opened), expected_frames(first..60));
-    assert_eq!(opened.recovery.first, from);
+    assert_eq!(opened.recovery.oldest_segment, from);
     disk.simulate_power_loss(6);
     let mut opened = open(&disk).unwrap();
     assert_eq!(frames_only(&opened), expected_frames(0..60), "the log must still cover an older checkpoint");
@@ -294,14 +300,14 @@ fn control_records_survive_segment_release() {
     let mut opened = open(&disk).unwrap();
     let (one, two) = (GroupId::new(1), GroupId::new(2));
     let controls = [
-        WalControl::Keep { group: one, name: 0, body: b"first vote" },
-        WalControl::Keep { group: one, name: 0, body: b"vote" },
-        WalControl::Keep { group: one, name: 1, body: b"committed" },
-        WalControl::Keep { group: two, name: 0, body: b"gone" },
-        WalControl::Purge { group: one, up_to: LogIndex::new(5), term: 2 },
-        WalControl::Purge { group: one, up_to: LogIndex::new(4), term: 1 },
-        WalControl::Truncate { group: one, from: LogIndex::new(9) },
-        WalControl::Forget { group: two },
+        WalControl::PersistBlob { group: one, blob_id: 0, body: b"first vote" },
+        WalControl::PersistBlob { group: one, blob_id: 0, body: b"vote" },
+        WalControl::PersistBlob { group: one, blob_id: 1, body: b"committed" },
+        WalControl::PersistBlob { group: two, blob_id: 0, body: b"gone" },
+        WalControl::Purge { group: one, up_to_index: LogIndex::new(5), term: 2 },
+        WalControl::Purge { group: one, up_to_index: LogIndex::new(4), term: 1 },
+        WalControl::Truncate { group: one, from_index: LogIndex::new(9) },
+        WalControl::RemoveGroup { group: two },
     ];
     for control in &controls {
         opened.wal.append_control(control).unwrap();
@@ -316,8 +322,8 @@ fn control_records_survive_segment_release() {
         disk.simulate_power_loss(round);
         opened = open(&disk).unwrap();
         let expected = [
-            RecordedFrame::Keep { group: 1, name: 0, body: b"vote".to_vec() },
-            RecordedFrame::Keep { group: 1, name: 1, body: b"committed".to_vec() },
+            RecordedFrame::PersistBlob { group: 1, name: 0, body: b"vote".to_vec() },
+            RecordedFrame::PersistBlob { group: 1, name: 1, body: b"committed".to_vec() },
             RecordedFrame::Purge { group: 1, up_to: 5, term: 2 },
         ];
         assert_eq!(&frames_only(&opened)[..3], &expected);
@@ -330,11 +336,14 @@ fn index_is_built_during_recovery() {
     let disk = MemoryDisk::new();
     let mut opened = open(&disk).unwrap();
     write(&mut opened.wal, 1..31, 4).unwrap();
-    opened.wal.append_control(&WalControl::Truncate { group: TEST_GROUP, from: LogIndex::new(21) }).unwrap();
+    opened
+        .wal
+        .append_control(&WalControl::Truncate { group: TEST_GROUP, from_index: LogIndex::new(21) })
+        .unwrap();
     let replaced = opened.wal.append(&sample_entry(21, b"another")).unwrap();
     opened
         .wal
-        .append_control(&WalControl::Purge { group: TEST_GROUP, up_to: LogIndex::new(10), term: 3 })
+        .append_control(&WalControl::Purge { group: TEST_GROUP, up_to_index: LogIndex::new(10), term: 3 })
         .unwrap();
     opened.wal.commit().unwrap();
     disk.simulate_power_loss(0);

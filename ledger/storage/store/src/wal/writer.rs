@@ -24,13 +24,13 @@ pub struct Wal {
     options: WalOptions,
     segments: WalSegmentFiles,
     spares: Arc<SpareFilePool>,
-    end: WritePosition,
-    staging: StagedBatch,
+    write_position: WritePosition,
+    staged_batch: StagedBatch,
     persistent_controls: PersistentControlRecords,
     /// Whether data written after the last batch proves that the batch is complete.
-    settled: bool,
+    is_last_batch_confirmed: bool,
     /// The error after which the state of the log is unknown.
-    poison: Option<String>,
+    fatal_error: Option<String>,
 }
 
 /// The write position of the log.
@@ -38,13 +38,13 @@ struct WritePosition {
     segment: SegmentNumber,
     file: Arc<dyn File>,
     /// The offset up to which batches may extend.
-    limit: u64,
+    offset_limit: u64,
     /// The offset of the next batch. It is block-aligned, except after a torn tail.
     offset: u64,
     /// The end of the file's previously written space. Space after it may only be preallocated.
-    written: u64,
+    written_space_end: u64,
     /// The epoch and batch of the frames being staged.
-    when: EpochAndBatch,
+    epoch_and_batch: EpochAndBatch,
 }
 
 impl WritePosition {
@@ -58,10 +58,10 @@ impl WritePosition {
         Ok(Self {
             segment,
             file,
-            limit: 0,
+            offset_limit: 0,
             offset: 0,
-            written: 0,
-            when: EpochAndBatch { epoch: 1, batch: 1 },
+            written_space_end: 0,
+            epoch_and_batch: EpochAndBatch { epoch: 1, batch: 1 },
         })
     }
 }
@@ -75,52 +75,61 @@ impl WritePosition {
     /// would otherwise pay for one: 0.3 ms instead of 0.2 ms on the reference machine.
     fn zero_fill_bytes(&self, batch_bytes: usize) -> usize {
         let end = self.offset + batch_bytes as u64;
-        if batch_bytes >= SMALL_BATCH_BYTES || end <= self.written || !end.is_multiple_of(BLOCK_BYTES as u64)
+        if batch_bytes >= SMALL_BATCH_BYTES
+            || end <= self.written_space_end
+            || !end.is_multiple_of(BLOCK_BYTES as u64)
         {
             return 0;
         }
-        let range_end = end.next_multiple_of(WRITE_CHUNK_BYTES as u64).min(self.limit);
+        let range_end = end.next_multiple_of(WRITE_CHUNK_BYTES as u64).min(self.offset_limit);
         usize::try_from(range_end.saturating_sub(end)).unwrap_or(0)
     }
 }
 
 /// The batch that the next commit writes.
 struct StagedBatch {
-    blocks: BlockAlignedBuffer,
-    used: usize,
+    buffer: BlockAlignedBuffer,
+    used_bytes: usize,
     /// The offset and header of the batch's latest frame, which will be marked as its last.
-    last: Option<(usize, WalFrameHeader)>,
+    last_frame: Option<(usize, WalFrameHeader)>,
 }
 
 /// The control records that must outlive the segments in which they were written.
 #[derive(Default)]
 struct PersistentControlRecords {
     blobs: BTreeMap<(GroupId, u16), Vec<u8>>,
-    purged: BTreeMap<GroupId, (LogIndex, u64)>,
+    last_purged_by_group: BTreeMap<GroupId, (LogIndex, u64)>,
 }
 
 impl PersistentControlRecords {
     fn apply_control(&mut self, control: &WalControl<'_>) {
         match *control {
-            WalControl::Keep { group, name, body } => {
-                self.blobs.insert((group, name), body.to_owned());
+            WalControl::PersistBlob { group, blob_id, body } => {
+                self.blobs.insert((group, blob_id), body.to_owned());
             }
-            WalControl::Purge { group, up_to, term } => {
-                let purged = self.purged.entry(group).or_insert((up_to, term));
-                *purged = (*purged).max((up_to, term));
+            WalControl::Purge { group, up_to_index, term } => {
+                let purged = self.last_purged_by_group.entry(group).or_insert((up_to_index, term));
+                *purged = (*purged).max((up_to_index, term));
             }
-            WalControl::Forget { group } => {
+            WalControl::RemoveGroup { group } => {
                 self.blobs.retain(|(owner, _), _| *owner != group);
-                self.purged.remove(&group);
+                self.last_purged_by_group.remove(&group);
             }
             WalControl::Truncate { .. } => {}
         }
     }
 
     fn controls(&self) -> impl Iterator<Item = WalControl<'_>> {
-        let blobs = self.blobs.iter().map(|(&(group, name), body)| WalControl::Keep { group, name, body });
-        let purged =
-            self.purged.iter().map(|(&group, &(up_to, term))| WalControl::Purge { group, up_to, term });
+        let blobs = self.blobs.iter().map(|(&(group, name), body)| WalControl::PersistBlob {
+            group,
+            blob_id: name,
+            body,
+        });
+        let purged = self.last_purged_by_group.iter().map(|(&group, &(up_to, term))| WalControl::Purge {
+            group,
+            up_to_index: up_to,
+            term,
+        });
         blobs.chain(purged)
     }
 }
@@ -168,8 +177,8 @@ impl Wal {
         }
         disk.sync_dir(directory).map_err(WalError::io_error_mapper(&directory_name, "syncing"))?;
 
-        let (end, is_mid_batch) = match recovered.end {
-            Some((end, is_mid_batch)) => (end, is_mid_batch),
+        let (write_position, is_mid_batch) = match recovered.resume_position {
+            Some((write_position, is_mid_batch)) => (write_position, is_mid_batch),
             None => (WritePosition::before_first_segment(spares.as_ref())?, false),
         };
         let segment_bytes = usize::try_from(options.segment_bytes).unwrap_or(usize::MAX);
@@ -180,20 +189,20 @@ impl Wal {
             options: *options,
             segments: recovered.segments,
             spares,
-            end,
-            staging: StagedBatch {
-                blocks: BlockAlignedBuffer::zeroed(staging_bytes.next_multiple_of(BLOCK_BYTES)),
-                used: 0,
-                last: None,
+            write_position,
+            staged_batch: StagedBatch {
+                buffer: BlockAlignedBuffer::zeroed(staging_bytes.next_multiple_of(BLOCK_BYTES)),
+                used_bytes: 0,
+                last_frame: None,
             },
             persistent_controls,
-            settled: true,
-            poison: None,
+            is_last_batch_confirmed: true,
+            fatal_error: None,
         };
         wal.begin_epoch(is_mid_batch)?;
         let mut recovery = recovered.recovery;
-        recovery.last = wal.end.segment;
-        recovery.first = live.first().copied().unwrap_or(wal.end.segment);
+        recovery.current_segment = wal.write_position.segment;
+        recovery.oldest_segment = live.first().copied().unwrap_or(wal.write_position.segment);
         Ok((wal, recovery))
     }
 
@@ -227,7 +236,7 @@ impl Wal {
     /// next write position, so a new segment is started.
     fn begin_epoch(&mut self, is_mid_batch: bool) -> Result<(), WalError> {
         if !is_mid_batch && self.remaining_bytes() >= BLOCK_BYTES as u64 {
-            self.stage_frame(WalFrameHeader::for_marker(FrameType::Start), &[]);
+            self.stage_frame(WalFrameHeader::for_marker(FrameType::EpochStart), &[]);
             let written = self.write_staged();
             return self.poison_on_error(written);
         }
@@ -249,8 +258,8 @@ impl Wal {
     /// Returns the same errors as [`Self::append`].
     pub fn append_control(&mut self, control: &WalControl<'_>) -> Result<FramePosition, WalError> {
         let body = match *control {
-            WalControl::Keep { body, .. } => body,
-            WalControl::Truncate { .. } | WalControl::Purge { .. } | WalControl::Forget { .. } => &[],
+            WalControl::PersistBlob { body, .. } => body,
+            WalControl::Truncate { .. } | WalControl::Purge { .. } | WalControl::RemoveGroup { .. } => &[],
         };
         let position =
             self.append_frame(WalFrameHeader::for_control(control), body, CONTROL_BLOB_BYTES_MAX)?;
@@ -272,11 +281,11 @@ impl Wal {
             return Err(WalError::TooLarge { bytes, limit });
         }
         let frame = frame_bytes(bytes);
-        let staged_max = self.options.staging_bytes.min(self.staging.blocks.len());
-        if self.staging.used > 0 && self.staging.used + frame > staged_max {
+        let staged_max = self.options.staging_bytes.min(self.staged_batch.buffer.len());
+        if self.staged_batch.used_bytes > 0 && self.staged_batch.used_bytes + frame > staged_max {
             self.commit()?;
         }
-        if padded_batch_bytes(self.staging.used + frame) > self.remaining_bytes() {
+        if padded_batch_bytes(self.staged_batch.used_bytes + frame) > self.remaining_bytes() {
             self.commit()?;
             self.rotate_segment()?;
         }
@@ -294,11 +303,11 @@ impl Wal {
     /// Any error poisons the log, because it is unknown whether the batch is durable.
     pub fn commit(&mut self) -> Result<(), WalError> {
         self.check_not_poisoned()?;
-        if self.staging.used == 0 {
+        if self.staged_batch.used_bytes == 0 {
             return Ok(());
         }
         let written = self.write_staged();
-        self.settled = false;
+        self.is_last_batch_confirmed = false;
         self.poison_on_error(written)
     }
 
@@ -311,24 +320,24 @@ impl Wal {
     pub fn commit_and_mark_complete(&mut self) -> Result<(), WalError> {
         self.commit()?;
         // If the segment has no space for another block, the next segment settles it.
-        if self.settled || self.remaining_bytes() < BLOCK_BYTES as u64 {
+        if self.is_last_batch_confirmed || self.remaining_bytes() < BLOCK_BYTES as u64 {
             return Ok(());
         }
-        self.stage_frame(WalFrameHeader::for_marker(FrameType::Settled), &[]);
+        self.stage_frame(WalFrameHeader::for_marker(FrameType::BatchCompleteMarker), &[]);
         let written = self.write_staged();
         self.poison_on_error(written)?;
-        self.settled = true;
+        self.is_last_batch_confirmed = true;
         Ok(())
     }
 
     /// Returns the number of staged bytes.
     pub fn staged_bytes(&self) -> usize {
-        self.staging.used
+        self.staged_batch.used_bytes
     }
 
     /// Returns the segment being written.
     pub fn current_segment(&self) -> SegmentNumber {
-        self.end.segment
+        self.write_position.segment
     }
 
     /// Returns a group's latest blob with this name, if there is one.
@@ -343,7 +352,7 @@ impl Wal {
 
     /// Returns a reader of committed frames that can be used from any thread.
     pub fn reader(&self) -> WalReader {
-        WalReader::new(self.segments.clone(), self.options.identity)
+        WalReader::new(self.segments.clone(), self.options.log_id)
     }
 
     /// Releases the segments below `before` for reuse. The segment being written is never released.
@@ -352,7 +361,7 @@ impl Wal {
     /// Any error poisons the log.
     pub fn release_segments(&mut self, before: SegmentNumber) -> Result<(), WalError> {
         self.check_not_poisoned()?;
-        let released = self.release_files(before.min(self.end.segment));
+        let released = self.release_files(before.min(self.write_position.segment));
         self.poison_on_error(released)
     }
 
@@ -374,7 +383,7 @@ impl Wal {
     }
 
     fn check_not_poisoned(&self) -> Result<(), WalError> {
-        match &self.poison {
+        match &self.fatal_error {
             Some(cause) => Err(WalError::Poisoned { cause: cause.clone() }),
             None => Ok(()),
         }
@@ -382,58 +391,69 @@ impl Wal {
 
     fn poison_on_error<T>(&mut self, result: Result<T, WalError>) -> Result<T, WalError> {
         if let Err(error) = &result {
-            self.poison = Some(error.to_string());
+            self.fatal_error = Some(error.to_string());
         }
         result
     }
 
     /// Returns the number of bytes left in the segment for the batch being staged.
     fn remaining_bytes(&self) -> u64 {
-        self.end.limit.saturating_sub(self.end.offset)
+        self.write_position.offset_limit.saturating_sub(self.write_position.offset)
     }
 
     /// Appends a frame to the staging buffer, which must have capacity for it.
     fn stage_frame(&mut self, mut header: WalFrameHeader, body: &[u8]) -> FramePosition {
-        let start = self.staging.used;
+        let start = self.staged_batch.used_bytes;
         let body_start = start + HEADER_BYTES;
         let body_end = body_start + body.len();
         let end = start + frame_bytes(body.len());
-        assert!(end <= self.staging.blocks.len(), "the staging buffer must have capacity for the frame");
-        let bytes = self.staging.blocks.as_mut_slice();
+        assert!(end <= self.staged_batch.buffer.len(), "the staging buffer must have capacity for the frame");
+        let bytes = self.staged_batch.buffer.as_mut_slice();
         bytes[body_start..body_end].copy_from_slice(body);
         bytes[body_end..end].fill(0);
         // Checksum the copy, so that the checksum covers exactly the bytes that are written.
-        header.set_location(self.end.segment, self.end.when, &bytes[body_start..body_end]);
-        header.seal(self.options.identity);
+        header.set_location(
+            self.write_position.segment,
+            self.write_position.epoch_and_batch,
+            &bytes[body_start..body_end],
+        );
+        header.seal(self.options.log_id);
         bytes[start..body_start].copy_from_slice(header.as_bytes());
-        self.staging.last = Some((start, header));
-        self.staging.used = end;
-        header.position_at(self.end.offset + start as u64)
+        self.staged_batch.last_frame = Some((start, header));
+        self.staged_batch.used_bytes = end;
+        header.position_at(self.write_position.offset + start as u64)
     }
 
     fn write_staged(&mut self) -> Result<(), WalError> {
-        let StagedBatch { blocks, used, last } = &mut self.staging;
-        let Some((start, mut header)) = last.take() else { return Ok(()) };
-        let bytes = blocks.as_mut_slice();
+        let StagedBatch { buffer, used_bytes, last_frame } = &mut self.staged_batch;
+        let Some((start, mut header)) = last_frame.take() else { return Ok(()) };
+        let bytes = buffer.as_mut_slice();
         header.mark_last();
-        header.seal(self.options.identity);
+        header.seal(self.options.log_id);
         bytes[start..start + HEADER_BYTES].copy_from_slice(header.as_bytes());
-        let padded_bytes = used.next_multiple_of(BLOCK_BYTES);
-        let zero_filled = self.end.zero_fill_bytes(padded_bytes).min(bytes.len() - padded_bytes);
-        bytes[*used..padded_bytes + zero_filled].fill(0);
+        let padded_bytes = used_bytes.next_multiple_of(BLOCK_BYTES);
+        let zero_filled = self.write_position.zero_fill_bytes(padded_bytes).min(bytes.len() - padded_bytes);
+        bytes[*used_bytes..padded_bytes + zero_filled].fill(0);
 
-        let written = self.end.file.write_durable_at(&bytes[..padded_bytes + zero_filled], self.end.offset);
-        written.map_err(WalError::io_error_mapper(&segment_file_name(self.end.segment), "writing"))?;
-        self.end.written = self.end.written.max(self.end.offset + (padded_bytes + zero_filled) as u64);
-        self.end.offset += padded_bytes as u64;
-        self.end.when.batch += 1;
-        *used = 0;
+        let written = self
+            .write_position
+            .file
+            .write_durable_at(&bytes[..padded_bytes + zero_filled], self.write_position.offset);
+        written
+            .map_err(WalError::io_error_mapper(&segment_file_name(self.write_position.segment), "writing"))?;
+        self.write_position.written_space_end = self
+            .write_position
+            .written_space_end
+            .max(self.write_position.offset + (padded_bytes + zero_filled) as u64);
+        self.write_position.offset += padded_bytes as u64;
+        self.write_position.epoch_and_batch.batch += 1;
+        *used_bytes = 0;
         Ok(())
     }
 
     /// Continues in a new segment. The staging buffer must be empty.
     fn rotate_segment(&mut self) -> Result<(), WalError> {
-        assert!(self.staging.used == 0, "a batch must not span segments");
+        assert!(self.staged_batch.used_bytes == 0, "a batch must not span segments");
         let spare = self.spares.take_or_create()?;
         let rotated = self.rotate_into_spare(spare);
         self.poison_on_error(rotated)
@@ -442,30 +462,36 @@ impl Wal {
     /// Writes the header and the persistent control records durably to the spare file, then renames it to
     /// make it the new segment.
     fn rotate_into_spare(&mut self, spare: SpareFile) -> Result<(), WalError> {
-        let segment = self.end.segment.next();
+        let segment = self.write_position.segment.next();
         let name = segment_file_name(segment);
-        let (limit, when) = (self.options.segment_bytes, self.end.when);
-        let info = SegmentInfo { segment, bytes: limit, previous_end: self.end.offset, when };
-        let block = info.encode(self.options.identity);
+        let (limit, when) = (self.options.segment_bytes, self.write_position.epoch_and_batch);
+        let info = SegmentInfo {
+            segment,
+            capacity_bytes: limit,
+            previous_segment_end: self.write_position.offset,
+            first_epoch_and_batch: when,
+        };
+        let block = info.encode(self.options.log_id);
         spare
             .file
             .write_durable_at(block.as_slice(), 0)
             .map_err(WalError::io_error_mapper(&name, "writing"))?;
-        let written = if spare.space == SpaceAllocation::Written { limit } else { FIRST_BATCH_OFFSET };
-        self.end = WritePosition {
+        let written_space_end =
+            if spare.allocation == SpaceAllocation::Written { limit } else { FIRST_BATCH_OFFSET };
+        self.write_position = WritePosition {
             segment,
             file: Arc::clone(&spare.file),
-            limit,
+            offset_limit: limit,
             offset: FIRST_BATCH_OFFSET,
-            written,
-            when,
+            written_space_end,
+            epoch_and_batch: when,
         };
         self.rewrite_control_records()?;
         let renamed = self.disk.rename(&self.directory.join(&spare.name), &self.directory.join(&name));
         renamed.map_err(WalError::io_error_mapper(&name, "naming"))?;
         self.sync_directory()?;
         self.segments.insert(segment, spare.file);
-        self.settled = true;
+        self.is_last_batch_confirmed = true;
         Ok(())
     }
 
@@ -475,14 +501,16 @@ impl Wal {
         let persistent_controls = core::mem::take(&mut self.persistent_controls);
         for control in persistent_controls.controls() {
             let body = match control {
-                WalControl::Keep { body, .. } => body,
-                WalControl::Truncate { .. } | WalControl::Purge { .. } | WalControl::Forget { .. } => &[],
+                WalControl::PersistBlob { body, .. } => body,
+                WalControl::Truncate { .. } | WalControl::Purge { .. } | WalControl::RemoveGroup { .. } => {
+                    &[]
+                }
             };
             let frame = frame_bytes(body.len());
-            if self.staging.used + frame > self.staging.blocks.len() {
+            if self.staged_batch.used_bytes + frame > self.staged_batch.buffer.len() {
                 self.write_staged()?;
             }
-            if padded_batch_bytes(self.staging.used + frame) > self.remaining_bytes() {
+            if padded_batch_bytes(self.staged_batch.used_bytes + frame) > self.remaining_bytes() {
                 return Err(WalError::InvalidOptions {
                     rule: "a segment must be large enough for the persistent control records of all groups",
                 });
@@ -522,7 +550,7 @@ fn partition_segments(
 struct RecoveredLog {
     segments: WalSegmentFiles,
     /// The position at which writing continues in a new epoch, and whether it is inside a torn batch.
-    end: Option<(WritePosition, bool)>,
+    resume_position: Option<(WritePosition, bool)>,
     recovery: WalRecovery,
 }
 
@@ -534,22 +562,30 @@ fn recover(
     live: &[SegmentNumber],
     visit: &mut FrameVisitor<'_>,
 ) -> Result<RecoveredLog, WalError> {
-    let (first, last) = (SegmentNumber::FIRST, SegmentNumber::FIRST);
-    let recovery = WalRecovery { first, last, frames: 0, bytes: 0, torn: None, created: live.is_empty() };
-    let mut recovered = RecoveredLog { segments: WalSegmentFiles::default(), end: None, recovery };
+    let (oldest_segment, current_segment) = (SegmentNumber::FIRST, SegmentNumber::FIRST);
+    let recovery = WalRecovery {
+        oldest_segment,
+        current_segment,
+        frame_count: 0,
+        body_bytes: 0,
+        torn_commit_position: None,
+        is_new_log: live.is_empty(),
+    };
+    let mut recovered =
+        RecoveredLog { segments: WalSegmentFiles::default(), resume_position: None, recovery };
     let mut previous: Option<SegmentFile> = None;
     for &segment in live {
         let name = segment_file_name(segment);
         let file = disk.open(&directory.join(&name)).map_err(WalError::io_error_mapper(&name, "opening"))?;
         recovered.segments.insert(segment, Arc::clone(&file));
-        let info = SegmentInfo::read(file.as_ref(), segment, options.identity)?;
+        let info = SegmentInfo::read(file.as_ref(), segment, options.log_id)?;
         if let Some(segment_file) = previous.replace(SegmentFile { name, file, info }) {
-            segment_file.read_up_to_next_segment(&info, options.identity, &mut recovered.recovery, visit)?;
+            segment_file.read_up_to_next_segment(&info, options.log_id, &mut recovered.recovery, visit)?;
         }
     }
     if let Some(segment_file) = previous {
-        recovered.end =
-            Some(segment_file.read_last_segment(options.identity, &mut recovered.recovery, visit)?);
+        recovered.resume_position =
+            Some(segment_file.read_last_segment(options.log_id, &mut recovered.recovery, visit)?);
     }
     Ok(recovered)
 }
@@ -570,14 +606,14 @@ fn read_all_segments(
     let open = |segment: SegmentNumber| {
         let name = segment_file_name(segment);
         let file = disk.open(&directory.join(&name)).map_err(WalError::io_error_mapper(&name, "opening"))?;
-        let info = SegmentInfo::read(file.as_ref(), segment, options.identity)?;
+        let info = SegmentInfo::read(file.as_ref(), segment, options.log_id)?;
         Ok::<_, WalError>(SegmentFile { name, file, info })
     };
     for (index, &segment) in live.iter().enumerate() {
         let SegmentFile { name, file, info } = open(segment)?;
-        let mut scanner = SegmentScanner::open(file.as_ref(), &name, info, options.identity)?;
+        let mut scanner = SegmentScanner::open(file.as_ref(), &name, info, options.log_id)?;
         match live.get(index + 1) {
-            Some(&next) => scanner.scan_to(open(next)?.info.previous_end, visit)?,
+            Some(&next) => scanner.scan_to(open(next)?.info.previous_segment_end, visit)?,
             None => {
                 let _torn = scanner.scan_to_tail(visit)?;
             }
@@ -603,9 +639,11 @@ impl SegmentFile {
         visit: &mut FrameVisitor<'_>,
     ) -> Result<(), WalError> {
         let mut scanner = SegmentScanner::open(self.file.as_ref(), &self.name, self.info, identity)?;
-        scanner.scan_to(next.previous_end, visit)?;
+        scanner.scan_to(next.previous_segment_end, visit)?;
         scanner.add_totals_to(recovery);
-        if next.when.batch != scanner.when.batch + 1 || next.when.epoch < scanner.when.epoch {
+        if next.first_epoch_and_batch.batch != scanner.last_epoch_and_batch.batch + 1
+            || next.first_epoch_and_batch.epoch < scanner.last_epoch_and_batch.epoch
+        {
             let reason = "the segment does not continue the previous one";
             return Err(WalError::Corrupt { file: segment_file_name(next.segment), offset: 0, reason });
         }
@@ -638,12 +676,25 @@ impl SegmentFile {
     ) -> Result<(WritePosition, bool), WalError> {
         let segment = self.info.segment;
         let mut scanner = SegmentScanner::open(self.file.as_ref(), &self.name, self.info, identity)?;
-        recovery.torn = scanner.scan_to_tail(visit)?;
+        recovery.torn_commit_position = scanner.scan_to_tail(visit)?;
         scanner.add_totals_to(recovery);
         self.rewrite_last_batch(scanner.batch_start, scanner.offset)?;
-        let when = EpochAndBatch { epoch: scanner.when.epoch + 1, batch: scanner.when.batch + 1 };
+        let epoch_and_batch = EpochAndBatch {
+            epoch: scanner.last_epoch_and_batch.epoch + 1,
+            batch: scanner.last_epoch_and_batch.batch + 1,
+        };
         let (offset, is_mid_batch) = (scanner.offset, scanner.is_mid_batch);
-        let limit = self.info.bytes;
-        Ok((WritePosition { segment, file: self.file, limit, offset, written: offset, when }, is_mid_batch))
+        let offset_limit = self.info.capacity_bytes;
+        Ok((
+            WritePosition {
+                segment,
+                file: self.file,
+                offset_limit,
+                offset,
+                written_space_end: offset,
+                epoch_and_batch,
+            },
+            is_mid_batch,
+        ))
     }
 }

@@ -28,14 +28,14 @@ enum DepositEvent {
     /// A payment in either direction that is reversed on the same day.
     ReversedPayment(i128),
     /// A new product version with this annual percentage rate.
-    Rate(i64),
+    RateChange(i64),
 }
 
 #[derive(Debug)]
 struct DepositScenario {
     product: Value,
     /// Whether interest is proportional to a positive balance, so that the ledger can backdate a credit.
-    is_linear: bool,
+    has_linear_interest: bool,
     starts_on: Day,
     /// The events, each with its number of days after the opening.
     events: Vec<(i64, DepositEvent)>,
@@ -68,10 +68,11 @@ fn random_product(rng: &mut Rng, is_linear: bool) -> Value {
 
 impl DepositScenario {
     fn random(seed: u64) -> Self {
-        let (rng, is_linear) = (&mut Rng(seed), seed.is_multiple_of(2));
-        let product = random_product(rng, is_linear);
+        let (rng, has_linear_interest) = (&mut Rng(seed), seed.is_multiple_of(2));
+        let product = random_product(rng, has_linear_interest);
         let starts_on = Day::parse("2026-01-01").unwrap().plus_days(rng.between(0, 364)).unwrap();
-        let (may_overdraw, mut balance) = (is_linear || product.get("overdraft").is_some(), 1_000_000);
+        let (may_overdraw, mut balance) =
+            (has_linear_interest || product.get("overdraft").is_some(), 1_000_000);
         let mut days: Vec<i64> = (0..10).map(|_| rng.between(1, EVENT_PERIOD_DAYS)).collect();
         days.sort_unstable();
         let mut events = vec![(0, DepositEvent::Credit(balance, 0))];
@@ -81,17 +82,17 @@ impl DepositScenario {
             let event = match rng.between(0, 7) {
                 0..=2 => DepositEvent::Credit(amount, rng.between(0, CREDIT_DELAY_DAYS_MAX)),
                 3 | 4 => DepositEvent::Debit(debit),
-                5 if product.get("annual_rate").is_some() => DepositEvent::Rate(rng.between(1, 12)),
+                5 if product.get("annual_rate").is_some() => DepositEvent::RateChange(rng.between(1, 12)),
                 _ => DepositEvent::ReversedPayment(if rng.one_in(2) { amount } else { -debit }),
             };
             balance += match event {
                 DepositEvent::Credit(amount, _) => amount,
                 DepositEvent::Debit(amount) => -amount,
-                DepositEvent::ReversedPayment(_) | DepositEvent::Rate(_) => 0,
+                DepositEvent::ReversedPayment(_) | DepositEvent::RateChange(_) => 0,
             };
             events.push((day, event));
         }
-        Self { product, is_linear, starts_on, events }
+        Self { product, has_linear_interest, starts_on, events }
     }
 
     fn day(&self, number: i64) -> Day {
@@ -120,17 +121,17 @@ impl DepositScenario {
             DepositEvent::Credit(..)
             | DepositEvent::Debit(_)
             | DepositEvent::ReversedPayment(_)
-            | DepositEvent::Rate(_) => day,
+            | DepositEvent::RateChange(_) => day,
         };
         let mut events: Vec<(u128, (i64, DepositEvent))> = (1..).zip(self.events.iter().copied()).collect();
         events.sort_by_key(|(_, event)| booked_on(*event));
         for (id, (day, event)) in events {
             bank.advance_to(self.day(booked_on((day, event))), &mut record_day);
             self.post_deposit_event(&mut bank, (id, self.day(day)), event, variant);
-            run.books.push(bank.balances());
+            run.balance_snapshots.push(bank.balances());
         }
         bank.advance_to(self.day(EVENT_PERIOD_DAYS + CREDIT_DELAY_DAYS_MAX + 1), &mut record_day);
-        run.books.push(bank.balances());
+        run.balance_snapshots.push(bank.balances());
         bank.send(&json!({"op": "close_deposit", "account_id": DEPOSITOR_ACCOUNT_ID}));
         let at_closing = bank.balance(DEPOSITOR_ACCOUNT_ID);
         bank.closes_days_in_one_command = true;
@@ -143,8 +144,9 @@ impl DepositScenario {
             (at_closing, 0, [0, 0]),
             "D5: {self:?}"
         );
-        run.books.push(bank.balances());
-        run.interest = -bank.balance(deposit_control_account(PRODUCT_ID, DepositRole::InterestExpense).get());
+        run.balance_snapshots.push(bank.balances());
+        run.interest_expense =
+            -bank.balance(deposit_control_account(PRODUCT_ID, DepositRole::InterestExpense).get());
         run
     }
 
@@ -173,7 +175,7 @@ impl DepositScenario {
                 bank.reverse(&payment);
             }
             DepositEvent::ReversedPayment(_) => {}
-            DepositEvent::Rate(percent) => {
+            DepositEvent::RateChange(percent) => {
                 let mut product = self.product.clone();
                 product["annual_rate"] = json!(percent.to_string());
                 bank.send(&product);
@@ -192,7 +194,7 @@ impl DepositScenario {
         }
         let rate_on = |on: Day| {
             let rate = |(day, event): &(i64, DepositEvent)| match event {
-                DepositEvent::Rate(percent) => (self.day(*day) <= on).then_some(*percent),
+                DepositEvent::RateChange(percent) => (self.day(*day) <= on).then_some(*percent),
                 DepositEvent::Credit(..) | DepositEvent::Debit(_) | DepositEvent::ReversedPayment(_) => None,
             };
             i128::from(self.events.iter().rev().find_map(rate).unwrap_or(6))
@@ -204,11 +206,11 @@ impl DepositScenario {
 #[derive(Default)]
 struct RunResult {
     /// All balances after each event, before the closing, and 100 days after it.
-    books: Vec<Balances>,
+    balance_snapshots: Vec<Balances>,
     /// The deposit's balance before each day-end.
     closing_balances: Vec<(Day, i128)>,
     /// The total interest expense.
-    interest: i128,
+    interest_expense: i128,
 }
 
 /// Describes the violation if late credits changed the interest by more than the rounding of the postings and
@@ -218,12 +220,13 @@ fn backdated_interest_mismatch(
     timely: &RunResult,
     behaviour: Behaviour,
 ) -> Option<String> {
-    let late = sequence.run(RunVariant::LateCredits, behaviour).interest;
+    let late = sequence.run(RunVariant::LateCredits, behaviour).interest_expense;
     // A documented limitation: the correction itself earns interest on overdrawn days, at up to 12 % a year.
     let overdrawn_days = timely.closing_balances.iter().filter(|(_, balance)| *balance < 0).count();
-    let on_correction = timely.interest * i128::try_from(overdrawn_days).unwrap() * 12 / 36_500;
+    let on_correction = timely.interest_expense * i128::try_from(overdrawn_days).unwrap() * 12 / 36_500;
     let tolerance = i128::try_from(sequence.events.len()).unwrap() + on_correction;
-    ((late - timely.interest).abs() > tolerance).then(|| format!("{late} instead of {}", timely.interest))
+    ((late - timely.interest_expense).abs() > tolerance)
+        .then(|| format!("{late} instead of {}", timely.interest_expense))
 }
 
 #[test]
@@ -236,19 +239,20 @@ fn deposits_follow_the_accounting_rules() {
         for (rule, variant) in
             [("D1", RunVariant::SeveralDaysPerDayEnd), ("D2", RunVariant::WithReversedPayments)]
         {
-            let books = sequence.run(variant, Behaviour::NEWEST).books;
-            if let Some((actual, expected)) = books.iter().zip(&plain.books).find(|(one, other)| one != other)
+            let books = sequence.run(variant, Behaviour::NEWEST).balance_snapshots;
+            if let Some((actual, expected)) =
+                books.iter().zip(&plain.balance_snapshots).find(|(one, other)| one != other)
             {
                 fail(format!("{rule}: {actual:?} instead of {expected:?}"));
             }
         }
-        if sequence.is_linear {
+        if sequence.has_linear_interest {
             if let Some(message) = backdated_interest_mismatch(&sequence, &plain, Behaviour::NEWEST) {
                 fail(format!("D3: {message}"));
             }
             let expected = sequence.expected_interest(&plain.closing_balances);
-            if plain.interest != expected {
-                fail(format!("D4: {} instead of {expected}", plain.interest));
+            if plain.interest_expense != expected {
+                fail(format!("D4: {} instead of {expected}", plain.interest_expense));
             }
         }
     }

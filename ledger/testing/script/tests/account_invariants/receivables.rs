@@ -37,13 +37,13 @@ struct ReceivablesFixture {
     due_dates: [Day; 2],
     has_penalties: bool,
     /// The parts as they were assigned, by receivable and holder.
-    parts: BTreeMap<(u128, u128), i128>,
+    expected_holdings: BTreeMap<(u128, u128), i128>,
     /// The prices that each firm received.
-    prices: BTreeMap<u128, i128>,
+    proceeds_by_firm: BTreeMap<u128, i128>,
     /// The discount of each sale, with its date and the due date.
     discounts: Vec<(i128, Day, Day)>,
     /// The total paid into the debtor's account.
-    funded: i128,
+    debtor_funding_total: i128,
 }
 
 impl ReceivablesFixture {
@@ -61,15 +61,24 @@ impl ReceivablesFixture {
                 "supplier_account_id": SUPPLIER_ACCOUNT_IDS[0], "amount": RECEIVABLE_AMOUNT.to_string(), "due_on": due_on.to_string(),
                 "penalty_rate": has_penalties.then_some("18")}));
         }
-        let parts =
+        let expected_holdings =
             RECEIVABLE_IDS.into_iter().map(|id| ((id, SUPPLIER_ACCOUNT_IDS[0]), RECEIVABLE_AMOUNT)).collect();
-        let (prices, discounts) = (BTreeMap::new(), Vec::new());
-        Self { bank, seed, due_dates, has_penalties, parts, prices, discounts, funded: 0 }
+        let (proceeds_by_firm, discounts) = (BTreeMap::new(), Vec::new());
+        Self {
+            bank,
+            seed,
+            due_dates,
+            has_penalties,
+            expected_holdings,
+            proceeds_by_firm,
+            discounts,
+            debtor_funding_total: 0,
+        }
     }
 
     fn fund_debtor_account(&mut self, id: u128, amount: i128) {
         self.bank.transfer_from_cash(id, DEBTOR_ACCOUNT_ID, amount);
-        self.funded += amount;
+        self.debtor_funding_total += amount;
     }
 
     fn step(&mut self, id: u128, rng: &mut Rng, variant: RunVariant) {
@@ -98,7 +107,7 @@ impl ReceivablesFixture {
             }
             3 | 4 => {
                 self.bank.send(&line(id, (from, DISCOUNTING_ACCOUNT_ID), Some(price)));
-                *self.prices.entry(from).or_default() += price;
+                *self.proceeds_by_firm.entry(from).or_default() += price;
                 self.discounts.push((amount - price, today, due_on));
                 DISCOUNTING_ACCOUNT_ID
             }
@@ -114,12 +123,12 @@ impl ReceivablesFixture {
                 from
             }
         };
-        *self.parts.entry((receivable, from)).or_default() -= amount;
-        *self.parts.entry((receivable, to)).or_default() += amount;
+        *self.expected_holdings.entry((receivable, from)).or_default() -= amount;
+        *self.expected_holdings.entry((receivable, to)).or_default() += amount;
     }
 
     fn part(&self, receivable: u128, holder: u128) -> i128 {
-        self.parts.get(&(receivable, holder)).copied().unwrap_or(0)
+        self.expected_holdings.get(&(receivable, holder)).copied().unwrap_or(0)
     }
 
     /// Returns the balance of the accounts that the ledger opened itself, which is the bank's income.
@@ -146,7 +155,7 @@ impl ReceivablesFixture {
         // Penalty interest is 18 % a year of 360 days, rounded for each payment.
         let late_days = self.due_dates.iter().map(|due_on| due_on.days_until(today).max(0)).max().unwrap();
         let penalties_max = if self.has_penalties { repaid * i128::from(late_days) / 2_000 + 50 } else { 0 };
-        let penalties = self.funded - self.bank.balance(DEBTOR_ACCOUNT_ID) - repaid;
+        let penalties = self.debtor_funding_total - self.bank.balance(DEBTOR_ACCOUNT_ID) - repaid;
         assert!((0..=penalties_max).contains(&penalties), "R3, seed {seed}: {penalties} paid in excess");
         let earned = |(discount, sold_on, due_on): &(i128, Day, Day)| {
             discount * i128::from(sold_on.days_until(today.min(*due_on)))
@@ -162,7 +171,7 @@ impl ReceivablesFixture {
         assert_eq!(self.bank.balance(DISCOUNTING_ACCOUNT_ID), 0, "R5, seed {seed}");
         for firm in SUPPLIER_ACCOUNT_IDS {
             let parts: i128 = RECEIVABLE_IDS.into_iter().map(|id| self.part(id, firm)).sum();
-            let excess = self.bank.balance(firm) - parts - self.prices.get(&firm).unwrap_or(&0);
+            let excess = self.bank.balance(firm) - parts - self.proceeds_by_firm.get(&firm).unwrap_or(&0);
             assert!(excess == 0 || (excess > 0 && self.has_penalties), "R5, seed {seed}: {excess}");
         }
     }

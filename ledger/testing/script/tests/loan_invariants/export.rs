@@ -20,7 +20,7 @@ pub(crate) fn export_matches_general_ledger(
     state: &ObservedLoanState,
     product: &Product,
 ) -> InvariantResult {
-    let ObservedLoanState { view, ledger, .. } = state;
+    let ObservedLoanState { view, control_balances, .. } = state;
     let owed = loan.owed_today.unwrap();
     // The export fails on a negative amount.
     let rows = loan.instalments.iter().flat_map(|row| [row.due, row.paid, row.outstanding]);
@@ -38,16 +38,17 @@ pub(crate) fn export_matches_general_ledger(
     let (all, overdue) = (sum(&|_| true), sum(&|row| row.due_on < loan.as_of));
     require!(overdue == parts(&loan.overdue), "the overdue instalments total {overdue:?}");
     require!(
-        bank_share_after_funders(product, all.principal) == ledger[Role::Principal].get()
-            && all.penalties == ledger[Role::PenaltyReceivable],
-        "the instalments total {all:?}: {ledger:?}"
+        bank_share_after_funders(product, all.principal) == control_balances[Role::Principal].get()
+            && all.penalties == control_balances[Role::PenaltyReceivable],
+        "the instalments total {all:?}: {control_balances:?}"
     );
     // Rescheduled arrears are a receivable before they are due only if they are in suspense.
     let billed = sum(&|row| row.due_on <= loan.as_of).interest;
     let with_arrears = sum(&|row| row.due_on <= loan.as_of || row.kind == "arrears").interest;
     require!(
-        !product.funders.is_empty() || (billed..=with_arrears).contains(&ledger[Role::InterestReceivable]),
-        "the billed instalments have {billed:?} of interest: {ledger:?}"
+        !product.funders.is_empty()
+            || (billed..=with_arrears).contains(&control_balances[Role::InterestReceivable]),
+        "the billed instalments have {billed:?} of interest: {control_balances:?}"
     );
     Ok(())
 }

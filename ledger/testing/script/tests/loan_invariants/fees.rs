@@ -31,7 +31,8 @@ fn rescheduling_keeps_charges(step: &LoanTransition<'_>) -> InvariantResult {
     }
     let [was, is] = [before, after].map(|view| view.outstanding.penalties + view.paid.penalties);
     require!(was == is, "penalties of {was:?} became {is:?}");
-    let earned = |state: &ObservedLoanState| state.ledger[Role::FeeReceivable] + state.view.paid.fees;
+    let earned =
+        |state: &ObservedLoanState| state.control_balances[Role::FeeReceivable] + state.view.paid.fees;
     let due_today = |view: &LoanView| -> Money {
         view.rows.iter().filter(|row| row.due_on == view.as_of).map(|row| row.fee_planned).sum()
     };

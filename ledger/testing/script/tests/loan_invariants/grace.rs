@@ -54,7 +54,7 @@ pub(crate) fn may_bill_deferred_interest(state: &ObservedLoanState, row: &Row) -
 
 /// Until the interest-free periods end, no interest is owed, paid or earned. A new schedule may end them early.
 fn no_interest_in_interest_free_periods(step: &LoanTransition<'_>) -> InvariantResult {
-    let ObservedLoanState { view, loan, ledger, .. } = step.after;
+    let ObservedLoanState { view, loan, control_balances, .. } = step.after;
     let may_have_ended = loan.events.iter().any(|event| {
         matches!(event.kind, EventKind::Restructure { .. } | EventKind::Reamortise)
             || matches!(event.kind, EventKind::ShiftDueDate { from, .. } if from <= event.effective_on)
@@ -63,7 +63,7 @@ fn no_interest_in_interest_free_periods(step: &LoanTransition<'_>) -> InvariantR
     for row in instalments(step.after).into_iter().take(count) {
         require!(row.due.interest.is_zero(), "the free period to {} bills {:?}", row.due_on, row.due);
         if view.as_of < row.due_on {
-            let accrued = ledger[Role::InterestAccrued];
+            let accrued = control_balances[Role::InterestAccrued];
             let mut prepaid = view.rows.iter().filter(|row| row.kind == RowKind::Prepayment);
             let is_free = view.owed_today.interest.is_zero()
                 && !accrued.is_positive()

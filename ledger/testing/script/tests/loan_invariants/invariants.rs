@@ -70,7 +70,8 @@ pub(crate) const INVARIANTS: [Invariant; 15] = [
 impl LoanTransition<'_> {
     /// Returns whether the step is one of these events, effective today.
     pub(crate) fn is_one_of_events_today(&self, ops: &[&str]) -> bool {
-        self.operation.is_some_and(|event| ops.contains(&event.op) && event.on == self.after.view.as_of)
+        self.operation
+            .is_some_and(|event| ops.contains(&event.op) && event.effective_on == self.after.view.as_of)
     }
 
     /// Returns whether a day-end repriced days that were already closed.
@@ -146,11 +147,11 @@ pub(crate) fn is_paid_ahead(view: &LoanView) -> bool {
 }
 
 pub(crate) fn interest_and_penalty_income(state: &ObservedLoanState) -> i128 {
-    -(state.ledger[Role::InterestIncome] + state.ledger[Role::PenaltyIncome]).get()
+    -(state.control_balances[Role::InterestIncome] + state.control_balances[Role::PenaltyIncome]).get()
 }
 
 fn views_agree_with_ledger(step: &LoanTransition<'_>) -> InvariantResult {
-    let ObservedLoanState { view, ledger, portfolio, .. } = step.after;
+    let ObservedLoanState { view, control_balances: ledger, portfolio, .. } = step.after;
     require!(ledger[Role::Overpaid] == -view.overpaid, "the overpayment differs from the ledger");
     for row in &view.rows {
         let open = row.outstanding();
@@ -228,14 +229,14 @@ fn settled_loan_stays_settled(step: &LoanTransition<'_>) -> InvariantResult {
 fn billed_instalments_are_unchanged(step: &LoanTransition<'_>) -> InvariantResult {
     let Some(event) = step.operation else { return Ok(()) };
     // Backdating before another event replays that event, which may have had the purpose of moving arrears.
-    if event.op == "reverse" || event.on < step.latest_event_on {
+    if event.op == "reverse" || event.effective_on < step.latest_event_on {
         return Ok(());
     }
     let moves_arrears = event.option("first_due_on").is_some()
         || event.option("reamortise").is_some()
-        || event.option("from").is_some_and(|from| Day::parse(from) < Some(event.on));
+        || event.option("from").is_some_and(|from| Day::parse(from) < Some(event.effective_on));
     let billed = |view: &LoanView| -> Vec<(Day, Money, Money, Money)> {
-        let rows = view.rows.iter().filter(|row| row.due_on < event.on);
+        let rows = view.rows.iter().filter(|row| row.due_on < event.effective_on);
         let amounts = |row: &Row| (row.due_on, row.due.principal, row.due.interest, row.subsidised);
         rows.filter(|row| row.kind != RowKind::Extra).map(amounts).collect()
     };
@@ -252,10 +253,11 @@ fn billed_instalments_are_unchanged(step: &LoanTransition<'_>) -> InvariantResul
 
 /// A rescheduling changes a funder's balance only by reallocating an advance payment or by billing a subsidy.
 fn rescheduling_keeps_funder_balances(step: &LoanTransition<'_>) -> InvariantResult {
-    let received = |state: &ObservedLoanState| (state.view.paid, state.ledger[Role::SubsidyReceivable]);
+    let received =
+        |state: &ObservedLoanState| (state.view.paid, state.control_balances[Role::SubsidyReceivable]);
     if step.is_one_of_events_today(&["reschedule"]) && received(step.before) == received(step.after) {
         for role in (0..step.product.funders.len()).filter_map(Role::funder) {
-            let (was, is) = (step.before.ledger[role], step.after.ledger[role]);
+            let (was, is) = (step.before.control_balances[role], step.after.control_balances[role]);
             require!(was == is, "the balance of {role:?} changed from {was:?} to {is:?}");
         }
     }
@@ -454,7 +456,7 @@ fn no_unearned_income_is_booked(step: &LoanTransition<'_>) -> InvariantResult {
     let (before, after) = (step.before, step.after);
     // Unearned fees are in suspense too, and have their own check.
     let suspense = |state: &ObservedLoanState| {
-        state.ledger[Role::Suspense] + state.pricing.unearned_fee.unwrap_or_default()
+        state.control_balances[Role::Suspense] + state.pricing.unearned_fee.unwrap_or_default()
     };
     let released = (suspense(after) - suspense(before)).get();
     // A rescheduling can allocate more of an advance payment to interest or penalties, which are then paid.
@@ -465,7 +467,8 @@ fn no_unearned_income_is_booked(step: &LoanTransition<'_>) -> InvariantResult {
     // An instalment that is moved to today bills its subsidy, which the borrower does not owe.
     let is_moved_to_today =
         step.operation.and_then(|event| Day::parse(event.option("to")?)) == Some(after.view.as_of);
-    let subsidy = after.ledger[Role::SubsidyReceivable] - before.ledger[Role::SubsidyReceivable];
+    let subsidy =
+        after.control_balances[Role::SubsidyReceivable] - before.control_balances[Role::SubsidyReceivable];
     let newly_billed = if is_moved_to_today { subsidy.or_zero().get() } else { 0 };
     let gain =
         interest_and_penalty_income(after) - interest_and_penalty_income(before) - newly_paid - newly_billed;
@@ -507,7 +510,7 @@ fn no_unearned_income_is_booked(step: &LoanTransition<'_>) -> InvariantResult {
 
 /// Whatever happens to a loan, its total interest income is at least zero.
 fn interest_income_is_not_negative(step: &LoanTransition<'_>) -> InvariantResult {
-    let interest_and_penalty_income = -step.after.ledger[Role::InterestIncome].get();
+    let interest_and_penalty_income = -step.after.control_balances[Role::InterestIncome].get();
     require!(
         interest_and_penalty_income >= -ROUNDING_TOLERANCE,
         "the total interest income is {interest_and_penalty_income}"

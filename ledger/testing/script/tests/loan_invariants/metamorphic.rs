@@ -20,12 +20,16 @@ fn loan_after_steps(setup: &LoanSetup, state: &[LoanStepKind]) -> InvariantCheck
 }
 
 fn reschedule(loan: &mut InvariantCheckedLoan, options: ScriptOptions) -> LoanStatus {
-    loan.submit(&Operation { op: "reschedule", amount: None, on: loan.scenario.today, options })
+    loan.submit(&Operation { op: "reschedule", amount: None, effective_on: loan.harness.today, options })
 }
 
 fn repay(loan: &mut InvariantCheckedLoan, amount: i128) {
-    let operation =
-        Operation { op: "repay", amount: Some(amount), on: loan.scenario.today, options: Vec::new() };
+    let operation = Operation {
+        op: "repay",
+        amount: Some(amount),
+        effective_on: loan.harness.today,
+        options: Vec::new(),
+    };
     assert_eq!(loan.submit(&operation), LoanStatus::Created);
 }
 
@@ -33,7 +37,7 @@ fn repay(loan: &mut InvariantCheckedLoan, amount: i128) {
 /// which the watch period may raise.
 fn comparable_loan_amounts(loan: &InvariantCheckedLoan) -> Vec<i128> {
     assert!(loan.violations.is_empty(), "{}\n{}", loan.violations[0].message, loan.violations[0].script);
-    let (view, ledger) = (&loan.state.view, &loan.state.ledger);
+    let (view, ledger) = (&loan.state.view, &loan.state.control_balances);
     let rows = view
         .rows
         .iter()
@@ -49,7 +53,7 @@ fn assert_amounts_within_tolerance(loan: &InvariantCheckedLoan, expected: &[i128
     let actual = comparable_loan_amounts(loan);
     let is_close = actual.len() == expected.len()
         && actual.iter().zip(expected).all(|(actual, expected)| (actual - expected).abs() <= tolerance);
-    assert!(is_close, "{actual:?}\nis not\n{expected:?}\n{}", loan.scenario.script);
+    assert!(is_close, "{actual:?}\nis not\n{expected:?}\n{}", loan.harness.script);
 }
 
 /// Returns a rate within the product's limits that differs from the current one.
@@ -57,7 +61,7 @@ fn different_allowed_rate(loan: &InvariantCheckedLoan) -> String {
     let (rng, view) = (&mut Rng(0), &loan.state.view);
     let is_allowed = |rate: &&str| {
         let percent = fen_terms::Percent::parse(rate).unwrap();
-        percent != view.rate.percent && !loan.scenario.product.is_rate_outside_band(percent)
+        percent != view.rate.percent && !loan.harness.product.is_rate_outside_band(percent)
     };
     std::iter::repeat_with(|| random_rate(rng, view)).find(is_allowed).unwrap().to_owned()
 }
@@ -83,7 +87,7 @@ fn no_op_and_undone_reschedulings_leave_amounts_unchanged() {
             vec![("from", later), ("to", due)],
         ] {
             let is_there = options.len() == 2 && options[0].1 < options[1].1;
-            assert_eq!(reschedule(&mut loan, options), LoanStatus::Created, "{}", loan.scenario.script);
+            assert_eq!(reschedule(&mut loan, options), LoanStatus::Created, "{}", loan.harness.script);
             if !is_there {
                 assert_amounts_within_tolerance(&loan, &before, 0);
             }
@@ -134,7 +138,8 @@ fn loan_drawn_again_after_settlement_is_rescheduled_like_a_new_one() {
     for change in [("periods", "14"), ("rate", "6")] {
         let (mut redrawn, mut new) = (loan_after_steps(&setup, &[]), loan_after_steps(&setup, &[]));
         for (op, amount) in [("prepay", redrawn.state.view.payoff.get()), ("disburse", setup.amount)] {
-            let operation = Operation { op, amount: Some(amount), on: setup.starts_on, options: Vec::new() };
+            let operation =
+                Operation { op, amount: Some(amount), effective_on: setup.starts_on, options: Vec::new() };
             assert_eq!(redrawn.submit(&operation), LoanStatus::Created);
         }
         let [redrawn, new] = [&mut redrawn, &mut new].map(|loan| {
@@ -149,10 +154,13 @@ fn loan_drawn_again_after_settlement_is_rescheduled_like_a_new_one() {
 #[test]
 fn waived_fee_is_not_part_of_the_annual_cost() {
     let mut loan = loan_after_steps(&example(1), SETUP_STEPS_BY_LOAN_STATE[0]);
-    let (before, on) = (loan.state.view.payments_agreed.clone(), loan.scenario.today);
+    let (before, effective_on) = (loan.state.view.payments_agreed.clone(), loan.harness.today);
     for (op, is_unchanged) in [("charge", false), ("waive", true)] {
         let options = vec![("kind", "fee".to_owned())];
-        assert_eq!(loan.submit(&Operation { op, amount: Some(5_000), on, options }), LoanStatus::Created);
+        assert_eq!(
+            loan.submit(&Operation { op, amount: Some(5_000), effective_on, options }),
+            LoanStatus::Created
+        );
         assert_eq!(loan.state.view.payments_agreed == before, is_unchanged, "{op}");
     }
 }
@@ -166,17 +174,21 @@ fn run_flat_loan_to_term(seed: u64, behaviour: Behaviour) -> Option<InvariantChe
         ("interest", "flat"),
         (
             "interest_on",
-            if setup.example == "consumer-loan" { "schedule" } else { rng.choose(&["schedule", "balance"]) },
+            if setup.example_product == "consumer-loan" {
+                "schedule"
+            } else {
+                rng.choose(&["schedule", "balance"])
+            },
         ),
         ("amortisation", rng.choose(&["equal_instalment", "equal_principal"])),
         ("prepayment", rng.choose(&["keep_instalments", "shorten_term", "smaller_instalments"])),
         ("holidays.roll", rng.choose(&["following", "modified_following", "preceding"])),
         ("holidays.weekend", "saturday,sunday"),
     ];
-    setup.overrides.extend(terms.map(|(key, value)| (key, value.to_owned())));
+    setup.product_overrides.extend(terms.map(|(key, value)| (key, value.to_owned())));
     let mut loan = InvariantCheckedLoan::disburse(&setup, behaviour).ok()?;
     while let Some(next) = loan.state.view.rows.iter().find(|row| !row.is_settled()).map(|row| row.due_on) {
-        let days = i64::from(loan.scenario.today.days_until(next));
+        let days = i64::from(loan.harness.today.days_until(next));
         if days <= 0 {
             loan.step(&Step::of(LoanStepKind::RepayDue, 0));
         } else if days > 1 && rng.one_in(3) {
@@ -185,7 +197,7 @@ fn run_flat_loan_to_term(seed: u64, behaviour: Behaviour) -> Option<InvariantChe
         } else {
             loan.step(&Step::of(LoanStepKind::Wait(days), 0));
         }
-        assert!(loan.scenario.events < 200, "the loan never ends:\n{}", loan.scenario.script);
+        assert!(loan.harness.event_count < 200, "the loan never ends:\n{}", loan.harness.script);
     }
     Some(loan)
 }
@@ -196,6 +208,6 @@ fn flat_loan_with_prepayments_ends_with_nothing_overpaid() {
         let loan = run_flat_loan_to_term(seed, Behaviour::NEWEST).unwrap();
         let violation = loan.violations.first().map(|violation| &violation.message);
         let is_clean = violation.is_none() && loan.state.view.overpaid.is_zero();
-        assert!(is_clean, "seed {seed}: {violation:?}\n{}\n{}", loan.state, loan.scenario.script);
+        assert!(is_clean, "seed {seed}: {violation:?}\n{}\n{}", loan.state, loan.harness.script);
     }
 }

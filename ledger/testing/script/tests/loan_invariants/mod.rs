@@ -45,7 +45,7 @@ struct Violation {
 
 /// A scenario whose invariants are checked after every step.
 struct InvariantCheckedLoan {
-    scenario: LoanHarness,
+    harness: LoanHarness,
     state: ObservedLoanState,
     latest_event_on: fen_terms::Day,
     was_settled: bool,
@@ -54,18 +54,19 @@ struct InvariantCheckedLoan {
 
 impl InvariantCheckedLoan {
     fn disburse(setup: &LoanSetup, behaviour: Behaviour) -> Result<Self, Violation> {
-        let mut scenario = LoanHarness::new(setup, behaviour);
-        let (on, options) = (setup.starts_on, setup.terms.clone());
-        let status = scenario.submit(&Operation { op: "disburse", amount: Some(setup.amount), on, options });
-        let Some(state) = scenario.observe() else {
-            return Err(Violation { invariant: "L8", message: status.to_string(), script: scenario.script });
+        let mut harness = LoanHarness::new(setup, behaviour);
+        let (effective_on, options) = (setup.starts_on, setup.loan_terms.clone());
+        let status =
+            harness.submit(&Operation { op: "disburse", amount: Some(setup.amount), effective_on, options });
+        let Some(state) = harness.observe() else {
+            return Err(Violation { invariant: "L8", message: status.to_string(), script: harness.script });
         };
-        Ok(Self { scenario, state, latest_event_on: on, was_settled: false, violations: Vec::new() })
+        Ok(Self { harness, state, latest_event_on: effective_on, was_settled: false, violations: Vec::new() })
     }
 
     fn record(&mut self, invariant: &'static str, result: Result<(), String>) {
         if let Err(message) = result {
-            self.violations.push(Violation { invariant, message, script: self.scenario.script.clone() });
+            self.violations.push(Violation { invariant, message, script: self.harness.script.clone() });
         }
     }
 
@@ -73,22 +74,22 @@ impl InvariantCheckedLoan {
         if let LoanStepKind::Wait(days) = step.kind {
             self.wait(days);
         } else if step.kind == LoanStepKind::WaitUntilDue {
-            let today = self.scenario.today;
+            let today = self.harness.today;
             let next =
                 self.state.view.rows.iter().map(|row| today.days_until(row.due_on)).find(|days| *days > 0);
             self.wait(next.unwrap_or(1).min(100).into());
         } else if step.kind == LoanStepKind::Reprice {
             self.announce_rate_change(&mut Rng(step.seed));
-        } else if let Some(operation) = step.operation(&self.scenario, &self.state.view) {
+        } else if let Some(operation) = step.operation(&self.harness, &self.state.view) {
             self.submit(&operation);
         }
     }
 
     fn wait(&mut self, days: i64) {
-        let (book, start) = (&self.scenario.book, self.scenario.today);
+        let (book, start) = (&self.harness.book, self.harness.today);
         let quote = book.loans().quote_payoff(LOAN_ID, start.plus_days(days), book.accounts());
         let paid = self.state.view.paid.total() + self.state.view.overpaid;
-        self.scenario.wait(days);
+        self.harness.wait(days);
         self.check(None);
         // A quote assumes that the day-end collects nothing.
         if self.state.view.paid.total() + self.state.view.overpaid == paid {
@@ -96,43 +97,49 @@ impl InvariantCheckedLoan {
         }
         self.record(
             "repricing",
-            announced_rate_is_applied(&self.scenario.announced, start, &self.state, &self.scenario.product),
+            announced_rate_is_applied(
+                &self.harness.announced_repricings,
+                start,
+                &self.state,
+                &self.harness.product,
+            ),
         );
     }
 
     /// Announces a rate from one of the next days, unless an earlier one is still to come.
     fn announce_rate_change(&mut self, rng: &mut Rng) {
-        let (today, view) = (self.scenario.today, &self.state.view);
-        if self.scenario.announced.last().is_none_or(|last| last.from < today) {
+        let (today, view) = (self.harness.today, &self.state.view);
+        if self.harness.announced_repricings.last().is_none_or(|last| last.from < today) {
             let rate = Rate { percent: Percent::parse(random_rate(rng, view)).unwrap(), ..view.rate };
-            self.scenario
+            self.harness
                 .announce_rate_change(Repricing { rate, from: today.plus_days(rng.between(0, 20)).unwrap() });
-            let book = &self.scenario.book;
+            let book = &self.harness.book;
             let errors = book.loans().audit(book.accounts());
             self.record("L1", if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) });
         }
     }
 
     fn submit(&mut self, operation: &Operation) -> LoanStatus {
-        let status = self.scenario.submit(operation);
+        let status = self.harness.submit(operation);
         if status == LoanStatus::Created {
             self.check(Some(operation));
-            self.latest_event_on = self.latest_event_on.max(operation.on);
+            self.latest_event_on = self.latest_event_on.max(operation.effective_on);
         }
-        if let Some(preview) = self.scenario.preview.take() {
+        if let Some(preview) = self.harness.reschedule_preview.take() {
             self.record("preview", reschedule_preview_matches_loan(preview, status, &self.state.view));
         }
         // The book rejects a plan whose debits and credits differ with this status.
-        let is_unbalanced = status == LoanStatus::DateOutOfRange && operation.on == self.scenario.today;
+        let is_unbalanced =
+            status == LoanStatus::DateOutOfRange && operation.effective_on == self.harness.today;
         self.record("L1", if is_unbalanced { Err("the postings do not balance".to_owned()) } else { Ok(()) });
         status
     }
 
     fn check(&mut self, operation: Option<&Operation>) {
-        let after = self.scenario.observe().unwrap();
+        let after = self.harness.observe().unwrap();
         let is_owed = after.view.outstanding.principal.is_positive();
         self.was_settled |= is_owed && advance::was_ever_fully_repaid(&after);
-        let (product, latest_event_on) = (&self.scenario.product, self.latest_event_on);
+        let (product, latest_event_on) = (&self.harness.product, self.latest_event_on);
         let transition = LoanTransition {
             product,
             before: &self.state,
@@ -142,7 +149,7 @@ impl InvariantCheckedLoan {
             was_settled: self.was_settled,
         };
         if std::env::var_os("FEN_LOAN_TRACE").is_some() {
-            eprintln!("{}\n{after}", self.scenario.script.lines().last().unwrap_or_default());
+            eprintln!("{}\n{after}", self.harness.script.lines().last().unwrap_or_default());
         }
         let checks = INVARIANTS.iter().chain(&payments::PAYMENT_INVARIANTS).chain(&PRICING_INVARIANTS);
         let checks = checks.chain(&grace::GRACE_INVARIANTS).chain(&fees::FEE_INVARIANTS);
@@ -150,14 +157,14 @@ impl InvariantCheckedLoan {
         for (invariant, result) in results {
             self.record(invariant, result);
         }
-        let exported = LoanResponse::from_book(&self.scenario.book, LOAN_ID).unwrap();
-        self.record("L1", export::export_matches_general_ledger(&exported, &after, &self.scenario.product));
-        let book = &self.scenario.book;
+        let exported = LoanResponse::from_book(&self.harness.book, LOAN_ID).unwrap();
+        self.record("L1", export::export_matches_general_ledger(&exported, &after, &self.harness.product));
+        let book = &self.harness.book;
         let errors = book.loans().audit(book.accounts());
         self.record("L1", if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) });
         // For an older loan, the review also reports what the earlier rules posted.
         if after.loan.contract.behaviour == Behaviour::NEWEST {
-            let finding = self.scenario.book.loans().review_loans(self.scenario.book.accounts(), 0, 1).pop();
+            let finding = self.harness.book.loans().review_loans(self.harness.book.accounts(), 0, 1).pop();
             self.record("verify", finding.map_or(Ok(()), |finding| Err(finding.to_string())));
         }
         self.was_settled |= after.view.outstanding.principal.is_zero();
@@ -169,13 +176,18 @@ impl InvariantCheckedLoan {
 
     /// Recovers a written-off loan in full, and returns all violations.
     fn finish(mut self) -> Vec<Violation> {
-        let script = &self.scenario.script;
+        let script = &self.harness.script;
         let is_written_off_only = !script.contains("charge-off") && script.contains("write-off");
         let unrecovered = self.state.view.given_up.map(|loss| loss.parts.total() - loss.recovered);
         if let Some(unrecovered) = unrecovered.filter(|amount| is_written_off_only && amount.is_positive()) {
-            let on = self.scenario.today;
+            let effective_on = self.harness.today;
             let statuses = [unrecovered.get(), 1].map(|amount| {
-                self.submit(&Operation { op: "recover", amount: Some(amount), on, options: Vec::new() })
+                self.submit(&Operation {
+                    op: "recover",
+                    amount: Some(amount),
+                    effective_on,
+                    options: Vec::new(),
+                })
             });
             self.record("L7", write_off_is_fully_recoverable(statuses));
         }
@@ -191,8 +203,8 @@ const NEWEST: BehaviourVersions = (Behaviour::NEWEST, Behaviour::NEWEST);
 fn run(setup: &LoanSetup, steps: &[Step], (first, then): BehaviourVersions) -> Vec<Violation> {
     match InvariantCheckedLoan::disburse(setup, first) {
         Ok(mut loan) => {
-            loan.scenario.book.behave(then);
-            loan.state = loan.scenario.observe().unwrap();
+            loan.harness.book.behave(then);
+            loan.state = loan.harness.observe().unwrap();
             for step in steps {
                 loan.step(step);
             }
@@ -332,7 +344,7 @@ fn invariants_detect_the_defects_of_behaviour_version_5() {
     let mut daily = example(1);
     let holidays =
         [("period.unit", "day"), ("holidays.roll", "following"), ("holidays.weekend", "saturday,sunday")];
-    daily.overrides.extend(holidays.map(|(key, value)| (key, value.to_owned())));
+    daily.product_overrides.extend(holidays.map(|(key, value)| (key, value.to_owned())));
     let defects: [(&str, &str, LoanSetup, &[LoanStepKind]); 13] = [
         (
             "a new rate changes the billed subsidy",
@@ -385,10 +397,10 @@ fn deducting_prepaid_interest_from_principal_violates_an_invariant() {
     let mut loan = InvariantCheckedLoan::disburse(&example(4), Behaviour::NEWEST).ok().unwrap();
     loan.step(&Step::of(LoanStepKind::RepayAhead, 0));
     assert!(loan.violations.is_empty());
-    let mut after = loan.scenario.observe().unwrap();
+    let mut after = loan.harness.observe().unwrap();
     let in_advance = after.view.interest_paid_in_advance();
     after.view.owed_today.principal -= in_advance;
-    let (product, latest_event_on) = (&loan.scenario.product, loan.latest_event_on);
+    let (product, latest_event_on) = (&loan.harness.product, loan.latest_event_on);
     let transition = LoanTransition {
         product,
         before: &loan.state,

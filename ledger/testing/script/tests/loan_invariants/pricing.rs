@@ -93,17 +93,18 @@ fn settlement_waives_the_rest(step: &LoanTransition<'_>) -> InvariantResult {
 }
 
 fn loan_buyer_owes_the_sale_price(step: &LoanTransition<'_>) -> InvariantResult {
-    let (posted, gain) = (step.after.sale_result, step.after.pricing.sale_gain.unwrap_or_default());
+    let (posted, gain) = (step.after.sale_gain_or_loss, step.after.pricing.sale_gain.unwrap_or_default());
     require!(posted == gain, "the gain is {gain:?}, but {posted:?} is posted");
     let price = step
         .operation
         .and_then(|event| event.option("price"))
         .filter(|_| step.is_one_of_events_today(&["sell"]));
     if let Some(price) = price {
-        let (owed, price) = (step.after.ledger[Role::Sold].get(), price.parse::<i128>().unwrap());
+        let (owed, price) = (step.after.control_balances[Role::Sold].get(), price.parse::<i128>().unwrap());
         require!(owed == price, "the buyer owes {owed}");
-        let losses =
-            |state: &ObservedLoanState| state.ledger[Role::Recovery] + state.ledger[Role::WrittenOff];
+        let losses = |state: &ObservedLoanState| {
+            state.control_balances[Role::Recovery] + state.control_balances[Role::WrittenOff]
+        };
         require!(losses(step.after) == losses(step.before), "the sale changed the credit losses");
         let before = &step.before.view;
         if before.state == LoanState::Active
@@ -123,7 +124,7 @@ fn loan_buyer_owes_the_sale_price(step: &LoanTransition<'_>) -> InvariantResult 
 }
 
 fn fee_is_earned_once(step: &LoanTransition<'_>) -> InvariantResult {
-    let ObservedLoanState { view, ledger, pricing, .. } = step.after;
+    let ObservedLoanState { view, control_balances, pricing, .. } = step.after;
     let (Some(unearned), Some(before)) = (pricing.unearned_fee, step.before.pricing.unearned_fee) else {
         return Ok(());
     };
@@ -138,7 +139,10 @@ fn fee_is_earned_once(step: &LoanTransition<'_>) -> InvariantResult {
     if is_asset {
         let charged: Money = view.rows.iter().map(|row| row.due.fees).sum();
         let charged = charged - future_instalment_fees(view).sum::<Money>();
-        require!(unearned - ledger[Role::FeeIncome] == charged, "{charged:?} was charged: {ledger:?}");
+        require!(
+            unearned - control_balances[Role::FeeIncome] == charged,
+            "{charged:?} was charged: {control_balances:?}"
+        );
     }
     if step.is_one_of_events_today(&["reschedule", "write_off"])
         && view.outstanding.principal == step.before.view.outstanding.principal
@@ -146,7 +150,7 @@ fn fee_is_earned_once(step: &LoanTransition<'_>) -> InvariantResult {
         require!(unearned >= before, "{before:?} of fees fell to {unearned:?} without time or payment");
     }
     if step.is_one_of_events_today(&["write_off"]) && step.before.view.given_up.is_none() {
-        let earned = step.before.ledger[Role::FeeIncome] - ledger[Role::FeeIncome];
+        let earned = step.before.control_balances[Role::FeeIncome] - control_balances[Role::FeeIncome];
         require!(
             earned.get() <= ROUNDING_TOLERANCE || is_paid_ahead(&step.before.view),
             "a write-off earned {earned:?} of fees"
@@ -209,7 +213,7 @@ pub(crate) fn announced_rate_is_applied(
         return Ok(());
     }
     let mut expected = percent_to_basis_points(change.rate.percent);
-    if let Some(floating) = product.pricing.floating {
+    if let Some(floating) = product.pricing.floating_rate {
         let earlier = agreed
             .and_then(|(event, _)| announced.iter().rfind(|earlier| earlier.from <= event.effective_on));
         let reference = earlier.map_or(floating.reference, |earlier| earlier.rate.percent);

@@ -32,10 +32,10 @@ pub(crate) type ScriptOptions = Vec<(&'static str, String)>;
 #[derive(Clone, Debug)]
 pub(crate) struct LoanSetup {
     /// The example product, and the terms that replace its own.
-    pub(crate) example: &'static str,
-    pub(crate) overrides: ScriptOptions,
+    pub(crate) example_product: &'static str,
+    pub(crate) product_overrides: ScriptOptions,
     /// The terms that the loan specifies.
-    pub(crate) terms: ScriptOptions,
+    pub(crate) loan_terms: ScriptOptions,
     pub(crate) amount: i128,
     pub(crate) starts_on: Day,
 }
@@ -45,7 +45,7 @@ pub(crate) struct LoanSetup {
 pub(crate) struct Operation {
     pub(crate) op: &'static str,
     pub(crate) amount: Option<i128>,
-    pub(crate) on: Day,
+    pub(crate) effective_on: Day,
     pub(crate) options: ScriptOptions,
 }
 
@@ -58,9 +58,9 @@ impl Operation {
 /// Everything that the invariants may read: the public views and the control accounts.
 pub(crate) struct ObservedLoanState {
     pub(crate) view: LoanView,
-    pub(crate) ledger: Position,
+    pub(crate) control_balances: Position,
     /// The credit balance of the account for gains and losses on sales.
-    pub(crate) sale_result: Money,
+    pub(crate) sale_gain_or_loss: Money,
     pub(crate) portfolio: ProductPortfolio,
     pub(crate) pricing: LoanPricing,
     /// The contract and the accepted events.
@@ -81,8 +81,8 @@ impl fmt::Display for ObservedLoanState {
         }
         let (payoff, overpaid) = (self.view.payoff.get(), self.view.overpaid.get());
         write!(f, "  payoff {payoff} overpaid {overpaid} owed {:?};", parts(self.view.owed_today))?;
-        let mut posted = Role::ALL.iter().filter(|role| !self.ledger[**role].is_zero());
-        posted.try_for_each(|role| write!(f, " {role:?} {}", self.ledger[*role].get()))
+        let mut posted = Role::ALL.iter().filter(|role| !self.control_balances[**role].is_zero());
+        posted.try_for_each(|role| write!(f, " {role:?} {}", self.control_balances[*role].get()))
     }
 }
 
@@ -93,12 +93,12 @@ pub(crate) struct LoanHarness {
     pub(crate) product: Product,
     pub(crate) today: Day,
     /// The number of events submitted, which is also the id of the last one.
-    pub(crate) events: u32,
+    pub(crate) event_count: u32,
     pub(crate) script: String,
     /// The preview that preceded the last event, if that was a rescheduling.
-    pub(crate) preview: Option<Result<LoanView, LoanStatus>>,
+    pub(crate) reschedule_preview: Option<Result<LoanView, LoanStatus>>,
     /// The references or fixed rates that were announced for the product, in date order.
-    pub(crate) announced: Vec<Repricing>,
+    pub(crate) announced_repricings: Vec<Repricing>,
 }
 
 fn set_json_fields(object: &mut Value, options: &ScriptOptions) {
@@ -133,13 +133,15 @@ impl LoanHarness {
     /// Creates a book with the product, ready for the disbursement.
     pub(crate) fn new(setup: &LoanSetup, behaviour: Behaviour) -> Self {
         let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../ops/examples/products");
-        let text = std::fs::read_to_string(directory.join(setup.example).with_extension("toml")).unwrap();
+        let text =
+            std::fs::read_to_string(directory.join(setup.example_product).with_extension("toml")).unwrap();
         let mut line = serde_json::to_value(text.parse::<toml::Table>().unwrap()).unwrap();
         line["op"] = json!("put_product");
-        set_json_fields(&mut line, &setup.overrides);
+        set_json_fields(&mut line, &setup.product_overrides);
         let ExecCommand::PutProducts(products) = parse(&line) else { panic!("expected a product") };
         let product = products.into_iter().next().unwrap();
-        let (today, example, overrides) = (setup.starts_on, setup.example, format_options(&setup.overrides));
+        let (today, example, overrides) =
+            (setup.starts_on, setup.example_product, format_options(&setup.product_overrides));
         let script =
             format!("day {today}\nopen Anna CNY overdraft=yes\nproduct p from={example}{overrides}\n");
         let mut scenario = Self {
@@ -147,10 +149,10 @@ impl LoanHarness {
             clock: 1_000,
             product,
             today,
-            events: 0,
+            event_count: 0,
             script,
-            preview: None,
-            announced: Vec::new(),
+            reschedule_preview: None,
+            announced_repricings: Vec::new(),
         };
         scenario.book.behave(behaviour);
         let (id, ledger) = (AccountId::new(1), LedgerCode::new(156));
@@ -179,9 +181,9 @@ impl LoanHarness {
 
     /// Submits an event and returns its status.
     pub(crate) fn submit(&mut self, operation: &Operation) -> LoanStatus {
-        self.events += 1;
-        let Operation { op, amount, on, options } = operation;
-        let mut line = json!({"op": op, "id": self.events, "loan_id": LOAN_ID.to_string(), "effective_on": on.to_string()});
+        self.event_count += 1;
+        let Operation { op, amount, effective_on, options } = operation;
+        let mut line = json!({"op": op, "id": self.event_count, "loan_id": LOAN_ID.to_string(), "effective_on": effective_on.to_string()});
         set_json_fields(&mut line, options);
         let mut words = format!("{} loan", op.replace('_', "-"));
         if *op == "disburse" {
@@ -196,14 +198,16 @@ impl LoanHarness {
             write!(words, " {}.{:02}", amount / 100, amount % 100).unwrap();
         }
         let named: ScriptOptions = options.iter().filter(|(key, _)| *key != "kind").cloned().collect();
-        let ExecCommand::Loans(_, events) = parse(&line) else { panic!("expected a loan event") };
+        let ExecCommand::LoanEvents(_, events) = parse(&line) else { panic!("expected a loan event") };
         let orders: Vec<_> = events.into_iter().map(LoanEventRequest::into_command).collect();
-        self.preview = None;
+        self.reschedule_preview = None;
         if let LoanAction::Reschedule(change) = orders[0].act {
-            self.preview = Some(self.book.preview_reschedule(LOAN_ID, change, Some(*on)));
+            self.reschedule_preview =
+                Some(self.book.preview_reschedule(LOAN_ID, change, Some(*effective_on)));
         }
         let orders = LoanCommand::Orders(orders);
-        writeln!(self.script, "{words} id=e{} on={on}{}", self.events, format_options(&named)).unwrap();
+        writeln!(self.script, "{words} id=e{} on={effective_on}{}", self.event_count, format_options(&named))
+            .unwrap();
         let LoanReply::Orders(outcomes) = self.run(&orders) else { panic!("expected outcomes") };
         outcomes[0].status
     }
@@ -212,7 +216,7 @@ impl LoanHarness {
     pub(crate) fn announce_rate_change(&mut self, change: Repricing) {
         let mut product = self.product.clone();
         let Repricing { rate: Rate { basis, percent }, from } = change;
-        let terms = if let Some(floating) = &mut product.pricing.floating {
+        let terms = if let Some(floating) = &mut product.pricing.floating_rate {
             *floating = FloatingRate { reference: percent, from, ..*floating };
             format!("floating.reference={percent} floating.from={from}")
         } else {
@@ -222,7 +226,7 @@ impl LoanHarness {
         let first = self.script.lines().find(|line| line.starts_with("product ")).unwrap().to_owned();
         writeln!(self.script, "{first} {terms}").unwrap();
         self.run(&LoanCommand::PutProduct(Box::new(product)));
-        self.announced.push(change);
+        self.announced_repricings.push(change);
     }
 
     /// Closes a number of business days.
@@ -236,7 +240,7 @@ impl LoanHarness {
 
     pub(crate) fn observe(&self) -> Option<ObservedLoanState> {
         let view = self.book.loans().view(LOAN_ID, self.book.accounts())?;
-        let mut ledger = Position::default();
+        let mut control_balances = Position::default();
         let balance = |id| {
             let account = self.book.account(id)?;
             Some(
@@ -245,16 +249,16 @@ impl LoanHarness {
             )
         };
         for role in Role::ALL {
-            ledger[*role] = balance(control_account(self.product.id, *role)).unwrap();
+            control_balances[*role] = balance(control_account(self.product.id, *role)).unwrap();
         }
-        let sale_result = -balance(sale_result_account(self.product.ledger)).unwrap_or_default();
+        let sale_gain_or_loss = -balance(sale_result_account(self.product.ledger)).unwrap_or_default();
         let (loans, accounts) = (self.book.loans(), self.book.accounts());
         let (pricing, loan) =
             (loans.pricing(LOAN_ID, accounts)?, loans.loan(LOAN_ID, accounts)?.into_owned());
         Some(ObservedLoanState {
             view,
-            ledger,
-            sale_result,
+            control_balances,
+            sale_gain_or_loss,
             portfolio: self.book.portfolio().products.remove(0),
             pricing,
             loan,

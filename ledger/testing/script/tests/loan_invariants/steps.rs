@@ -170,7 +170,7 @@ fn single_period_event_sequence(seed: u64) -> (LoanSetup, Vec<Step>) {
         generate_sequence(FIRST_SEED_WITH_GRACE_PERIODS + rng.next() % 2_000_000 * 3 + seed % 3)
     };
     let (mut setup, _) = candidate(rng);
-    while seed.is_multiple_of(2) && setup.example != "consumer-loan" {
+    while seed.is_multiple_of(2) && setup.example_product != "consumer-loan" {
         (setup, _) = candidate(rng);
     }
     let kinds = [Settle, Draw, Draw, ChangeRate, ChangeRate, Prepay, RepayAhead, MoveDueDate, ChangePeriods];
@@ -210,11 +210,13 @@ fn mix_in_other_step_kinds(steps: &mut [Step], rng: &mut Rng) {
 }
 
 fn add_rare_contract_terms(setup: &mut LoanSetup, rng: &mut Rng) {
-    if setup.example == "consumer-loan" && rng.one_in(3) {
-        setup.overrides.extend(options(&[("subsidy.per_borrower", rng.choose(&["50.00", "150.00"]))]));
+    if setup.example_product == "consumer-loan" && rng.one_in(3) {
+        setup
+            .product_overrides
+            .extend(options(&[("subsidy.per_borrower", rng.choose(&["50.00", "150.00"]))]));
     }
     if rng.one_in(8) {
-        setup.overrides.extend(options(&[
+        setup.product_overrides.extend(options(&[
             ("settlement_day_bears_interest", "none"),
             ("settlement_bears_interest_to", "next_due_day"),
         ]));
@@ -246,7 +248,7 @@ fn count_rare_rules(setup: &LoanSetup) -> usize {
             || matches!(value.as_str(), "balance" | "flat" | "last_instalments" | "spread")
             || (*key == "settlement_day_bears_interest" && value == "yes")
     };
-    setup.overrides.iter().filter(is_rare).count()
+    setup.product_overrides.iter().filter(is_rare).count()
 }
 
 fn generate_sequence(seed: u64) -> (LoanSetup, Vec<Step>) {
@@ -265,10 +267,15 @@ fn generate_sequence(seed: u64) -> (LoanSetup, Vec<Step>) {
     // Seeds that start under an earlier behaviour version have no pricing rules at first.
     if !seed.is_multiple_of(3) && rng.one_in(3) {
         let fee = [("fees.disbursement.percent", "2"), ("amortise_disbursement_fee", "yes")];
-        setup.overrides.extend(options(&fee));
+        setup.product_overrides.extend(options(&fee));
     }
-    if !seed.is_multiple_of(3) && setup.terms.iter().any(|(key, _)| *key == "annual_rate") && rng.one_in(2) {
-        setup.overrides.extend(options(&[("floating.reference", "3"), ("floating.from", "2026-01-01")]));
+    if !seed.is_multiple_of(3)
+        && setup.loan_terms.iter().any(|(key, _)| *key == "annual_rate")
+        && rng.one_in(2)
+    {
+        setup
+            .product_overrides
+            .extend(options(&[("floating.reference", "3"), ("floating.from", "2026-01-01")]));
     }
     if seed >= FIRST_SEED_WITH_LONG_DEFERRALS {
         for step in steps
@@ -277,7 +284,7 @@ fn generate_sequence(seed: u64) -> (LoanSetup, Vec<Step>) {
         {
             step.kind = if rng.one_in(4) { LoanStepKind::LongDeferral } else { step.kind };
         }
-        if setup.overrides.contains(&("interest_accrual", "daily".to_owned())) && rng.one_in(6) {
+        if setup.product_overrides.contains(&("interest_accrual", "daily".to_owned())) && rng.one_in(6) {
             make_weekly_across_holiday(&mut setup, rng);
         }
     }
@@ -319,19 +326,19 @@ fn restrict_to_four_step_kinds(steps: &mut [Step], rng: &mut Rng) {
 }
 
 fn add_grace_and_fees(setup: &mut LoanSetup, rng: &mut Rng) {
-    let has_instalments = !setup.example.ends_with("receivable");
+    let has_instalments = !setup.example_product.ends_with("receivable");
     for key in ["grace.principal", "grace.interest", "grace.interest_free"] {
         if has_instalments && rng.one_in(6) {
-            setup.overrides.push((key, rng.between(1, 3).to_string()));
+            setup.product_overrides.push((key, rng.between(1, 3).to_string()));
         }
     }
     if rng.one_in(6) {
         let fee = rng.choose(&[("fees.instalment.amount", "700"), ("fees.instalment.percent", "0.5")]);
-        setup.overrides.extend(options(&[fee]));
+        setup.product_overrides.extend(options(&[fee]));
     }
     if rng.one_in(6) {
         let fee = rng.choose(&[("fees.late.amount", "2000"), ("fees.late.percent", "2")]);
-        setup.overrides.extend(options(&[fee, ("fees.late.after_days", rng.choose(&["1", "10"]))]));
+        setup.product_overrides.extend(options(&[fee, ("fees.late.after_days", rng.choose(&["1", "10"]))]));
     }
 }
 
@@ -340,8 +347,8 @@ fn make_weekly_across_holiday(setup: &mut LoanSetup, rng: &mut Rng) {
     let first = rng.between(3, 30);
     let days: Vec<String> =
         (first..first + 9).map(|day| setup.starts_on.plus_days(day).unwrap().to_string()).collect();
-    setup.overrides.retain(|(key, _)| !key.starts_with("period.") && !key.starts_with("holidays."));
-    setup.overrides.extend(options(&[
+    setup.product_overrides.retain(|(key, _)| !key.starts_with("period.") && !key.starts_with("holidays."));
+    setup.product_overrides.extend(options(&[
         ("period.unit", "week"),
         ("holidays.roll", rng.choose(&["following", "modified_following", "preceding"])),
         ("holidays.weekend", "saturday,sunday"),
@@ -413,9 +420,9 @@ impl Step {
                 ("waive", Some(view.outstanding.fees.get() * percent / 100), kind("fee"))
             }
             LoanStepKind::Chargeback => ("chargeback", Some(view.paid.total().get() * percent / 100), vec![]),
-            LoanStepKind::Reverse if scenario.events < 2 => return None,
+            LoanStepKind::Reverse if scenario.event_count < 2 => return None,
             LoanStepKind::Reverse => {
-                ("reverse", None, vec![("event_id", rng.between(2, scenario.events.into()).to_string())])
+                ("reverse", None, vec![("event_id", rng.between(2, scenario.event_count.into()).to_string())])
             }
             LoanStepKind::ChangeRate => {
                 ("reschedule", None, vec![("rate", random_rate(rng, view).to_owned())])
@@ -456,7 +463,7 @@ impl Step {
             }
             LoanStepKind::Negotiate => ("settle", Some(payoff * percent / 70), vec![]),
         };
-        amount.is_none_or(|amount| amount > 0).then_some(Operation { op, amount, on, options })
+        amount.is_none_or(|amount| amount > 0).then_some(Operation { op, amount, effective_on: on, options })
     }
 }
 
@@ -519,14 +526,14 @@ fn options(pairs: &[(&'static str, &str)]) -> ScriptOptions {
 /// schedules are shortened, because each step recalculates them.
 pub(crate) fn example(index: usize) -> LoanSetup {
     let (example, amount, terms) = EXAMPLE_PRODUCTS[index % EXAMPLE_PRODUCTS.len()];
-    let mut overrides = options(&[("auto_debit", "no")]);
+    let mut product_overrides = options(&[("auto_debit", "no")]);
     if matches!(example, "home-renovation" | "technology") {
-        overrides.push(("periods", "12".to_owned()));
+        product_overrides.push(("periods", "12".to_owned()));
     }
     LoanSetup {
-        example,
-        overrides,
-        terms: options(terms),
+        example_product: example,
+        product_overrides,
+        loan_terms: options(terms),
         amount,
         starts_on: Day::parse("2026-01-15").unwrap(),
     }
@@ -543,8 +550,8 @@ pub(crate) fn random_setup(rng: &mut Rng) -> LoanSetup {
     }
     let (accrual, day_count) =
         rng.choose(&[("daily", "act/365"), ("daily", "act/360"), ("per_period", "30/360")]);
-    let can_follow_balance = setup.example != "consumer-loan";
-    setup.overrides = options(&[
+    let can_follow_balance = setup.example_product != "consumer-loan";
+    setup.product_overrides = options(&[
         ("auto_debit", rng.choose(&["no", "no", "yes"])),
         ("amortisation", rng.choose(&["equal_instalment", "equal_principal", "interest_only"])),
         ("interest", rng.choose(&["declining", "declining", "declining", "declining", "flat"])),
@@ -558,10 +565,12 @@ pub(crate) fn random_setup(rng: &mut Rng) -> LoanSetup {
     ]);
     if rng.one_in(4) {
         let roll = rng.choose(&["following", "modified_following", "preceding"]);
-        setup.overrides.extend(options(&[("holidays.roll", roll), ("holidays.weekend", "saturday,sunday")]));
+        setup
+            .product_overrides
+            .extend(options(&[("holidays.roll", roll), ("holidays.weekend", "saturday,sunday")]));
         if accrual == "daily" && rng.one_in(2) {
             setup
-                .overrides
+                .product_overrides
                 .extend(options(&[("period.unit", "day"), ("period.every", rng.choose(&["1", "2"]))]));
         }
     }

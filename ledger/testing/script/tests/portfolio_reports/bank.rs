@@ -16,14 +16,14 @@ pub(super) struct Bank {
     pub(super) book: Book,
     clock: u64,
     /// The pages of all checkpoints so far, newest version of each.
-    pages: BTreeMap<(u16, u32), Vec<u8>>,
+    checkpoint_pages: BTreeMap<(u16, u32), Vec<u8>>,
 }
 
 impl Bank {
     pub(super) fn new() -> Self {
         let mut book = Book::new();
         book.behave(Behaviour::NEWEST);
-        Self { book, clock: 1_000, pages: BTreeMap::new() }
+        Self { book, clock: 1_000, checkpoint_pages: BTreeMap::new() }
     }
 
     fn apply(&mut self, command: &Command<'_>) -> Reply {
@@ -41,7 +41,7 @@ impl Bank {
             ExecCommand::PutProducts(mut products) => {
                 self.apply(&Command::Loans(&LoanCommand::PutProduct(Box::new(products.remove(0))).encode()))
             }
-            ExecCommand::Loans(_, events) => {
+            ExecCommand::LoanEvents(_, events) => {
                 let orders = events.into_iter().map(LoanEventRequest::into_command).collect();
                 self.apply(&Command::Loans(&LoanCommand::Orders(orders).encode()))
             }
@@ -79,17 +79,22 @@ impl Bank {
         let frozen = self.book.freeze();
         let rewritten =
             fen_book::snapshot::Table::REWRITTEN_BY_EVERY_CHECKPOINT.map(fen_book::snapshot::Table::number);
-        self.pages.retain(|(table, _), _| !rewritten.contains(table));
+        self.checkpoint_pages.retain(|(table, _), _| !rewritten.contains(table));
         let mut pages = frozen.pages;
         while self.book.has_frozen() {
             pages.extend(self.book.take_frozen(1));
         }
-        self.pages.extend(pages.into_iter().map(|page| ((page.table.number(), page.page), page.bytes)));
+        self.checkpoint_pages
+            .extend(pages.into_iter().map(|page| ((page.table.number(), page.page), page.bytes)));
         let mut restore = Restore::of(&frozen.header).unwrap();
-        for ((table, page), bytes) in &self.pages {
+        for ((table, page), bytes) in &self.checkpoint_pages {
             restore.page(*table, *page, bytes).unwrap();
         }
-        let restored = Self { book: restore.finish().unwrap(), clock: self.clock, pages: self.pages.clone() };
+        let restored = Self {
+            book: restore.finish().unwrap(),
+            clock: self.clock,
+            checkpoint_pages: self.checkpoint_pages.clone(),
+        };
         assert!(
             restored.encode_collections_state() == self.encode_collections_state(),
             "a checkpoint must hold all of the collections"

@@ -45,9 +45,9 @@ struct RandomLoanHistory {
     today: Day,
     /// One book, followed after the split by its two halves.
     banks: Vec<Bank>,
-    known: BTreeMap<u128, ExpectedLoan>,
+    expected_loans: BTreeMap<u128, ExpectedLoan>,
     repayments: Vec<(u64, u64)>,
-    applied: BTreeSet<String>,
+    applied_op_names: BTreeSet<String>,
 }
 
 impl RandomLoanHistory {
@@ -65,14 +65,14 @@ impl RandomLoanHistory {
     fn send(&mut self, line: &Value) -> bool {
         let statuses: Vec<&str> = self.banks.iter_mut().map(|bank| bank.run(line)).collect();
         if statuses[0] == "created" {
-            self.applied.insert(line["op"].as_str().unwrap().to_owned());
+            self.applied_op_names.insert(line["op"].as_str().unwrap().to_owned());
         }
         statuses[0] == "created"
     }
 
     /// Lends to a new customer. The loan has the number of their account.
     fn disburse_to_new_customer(&mut self) {
-        let (loan, id) = (u64::try_from(self.known.len()).unwrap() + 1, self.new_id());
+        let (loan, id) = (u64::try_from(self.expected_loans.len()).unwrap() + 1, self.new_id());
         let (amount, is_takings) = (100_000 + self.random_below(900_000), loan % 6 == 0);
         let flags: &[&str] = if is_takings { &["debits_must_not_exceed_credits"] } else { &[] };
         self.send(&json!({"op": "create_accounts", "events": [{"id": loan, "ledger": 156, "code": 1, "flags": flags}]}));
@@ -97,19 +97,20 @@ impl RandomLoanHistory {
             officer: String::new(),
             branch: String::new(),
         };
-        self.known.insert(loan.into(), known);
+        self.expected_loans.insert(loan.into(), known);
     }
 
     fn assign_officer_and_branch(&mut self, loan: u64) {
         let (officer, branch) =
             (format!("officer {}", self.random_below(3)), format!("branch {}", self.random_below(2)));
         self.send(&json!({"op": "assign_loan", "account_id": loan, "loan_id": loan, "officer": officer, "branch": branch}));
-        let known = self.known.get_mut(&u128::from(loan)).unwrap();
+        let known = self.expected_loans.get_mut(&u128::from(loan)).unwrap();
         (known.officer, known.branch) = (officer, branch);
     }
 
     fn send_random_event(&mut self) {
-        let (loan, id) = (1 + self.random_below(u64::try_from(self.known.len()).unwrap()), self.new_id());
+        let (loan, id) =
+            (1 + self.random_below(u64::try_from(self.expected_loans.len()).unwrap()), self.new_id());
         let book = &self.banks[0].book;
         let payoff = book.loans().view(loan.into(), book.accounts()).map_or(0, |view| view.payoff.get());
         let mut line = json!({"id": id, "loan_id": loan});
@@ -136,12 +137,12 @@ impl RandomLoanHistory {
         };
         line["op"] = json!(op);
         line.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
-        let has_left = self.known[&u128::from(loan)].sold_on.is_some();
+        let has_left = self.expected_loans[&u128::from(loan)].sold_on.is_some();
         if has_left || !self.send(&line) {
             return;
         }
         if op == "sell" {
-            self.known.get_mut(&u128::from(loan)).unwrap().sold_on = Some(self.today);
+            self.expected_loans.get_mut(&u128::from(loan)).unwrap().sold_on = Some(self.today);
             self.repayments.retain(|(_, repaid)| *repaid != loan);
         } else if op == "repay" || op == "prepay" {
             self.repayments.push((id, loan));
@@ -210,14 +211,16 @@ fn assert_sums_equal(actual: &ReportSums, expected: &ReportSums, context: &str) 
 
 /// Pages through a work list, and compares it with the loans that the views show as overdue.
 fn assert_work_list(shards: &[Bank], loans: &MonthEndLoans, (sort, branch): (&str, Option<&str>)) {
-    let overdue = loans.iter().filter(|(_, loan)| loan.is_open() && loan.days > 0);
+    let overdue = loans.iter().filter(|(_, loan)| loan.is_open() && loan.days_past_due > 0);
     let mut expected: Vec<_> =
         overdue.filter(|(_, loan)| branch.is_none_or(|name| loan.branch == name)).collect();
     expected.sort_by_key(|(id, loan)| {
-        (if sort == "days" { -i128::from(loan.days) } else { -loan.principal }, **id)
+        (if sort == "days" { -i128::from(loan.days_past_due) } else { -loan.principal }, **id)
     });
-    let expected: Vec<String> =
-        expected.iter().map(|(id, loan)| format!("\"{id}\" {} \"{}\"", loan.days, loan.overdue)).collect();
+    let expected: Vec<String> = expected
+        .iter()
+        .map(|(id, loan)| format!("\"{id}\" {} \"{}\"", loan.days_past_due, loan.overdue))
+        .collect();
     let (mut listed, mut after) = (Vec::new(), Value::Null);
     loop {
         let page = query(
@@ -242,9 +245,9 @@ fn check_random_history(seed: u64) -> BTreeSet<String> {
         last_id: 1_000,
         today: day("2026-01-01"),
         banks: vec![open_bank()],
-        known: BTreeMap::new(),
+        expected_loans: BTreeMap::new(),
         repayments: Vec::new(),
-        applied: BTreeSet::new(),
+        applied_op_names: BTreeSet::new(),
     };
     let mut expected: BTreeMap<&str, ReportSums> =
         ["total", "product", "officer", "branch"].map(|by| (by, ReportSums::new())).into();
@@ -261,7 +264,7 @@ fn check_random_history(seed: u64) -> BTreeSet<String> {
             history.close_days_through(history.today.plus_days(days).unwrap());
         }
         let (now, yesterday) = (
-            capture_month_end_loans(&history.banks[0].book, &history.known),
+            capture_month_end_loans(&history.banks[0].book, &history.expected_loans),
             history.today.plus_days(-1).unwrap(),
         );
         let by = ["total", "product", "officer", "branch"][usize::try_from(month % 4).unwrap()];
@@ -280,7 +283,7 @@ fn check_random_history(seed: u64) -> BTreeSet<String> {
             );
         }
         history.close_days_through(last);
-        let current = capture_month_end_loans(&history.banks[0].book, &history.known);
+        let current = capture_month_end_loans(&history.banks[0].book, &history.expected_loans);
         for (by, sums) in &mut expected {
             add_expected_month_figures(sums, by, (&previous, &current), (&last.to_string(), (first, last)));
         }
@@ -298,7 +301,7 @@ fn check_random_history(seed: u64) -> BTreeSet<String> {
         }
     }
     assert!(expected["total"].keys().any(|key| key.ends_with("par_90")), "seed {seed} has no old arrears");
-    history.applied
+    history.applied_op_names
 }
 
 #[test]

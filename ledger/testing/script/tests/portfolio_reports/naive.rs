@@ -26,24 +26,24 @@ pub(super) struct MonthEndLoan {
     pub(super) officer: String,
     pub(super) branch: String,
     /// The bucket of an open loan, or how it left the portfolio.
-    pub(super) state: &'static str,
-    pub(super) days: u32,
+    pub(super) bucket_or_exit_reason: &'static str,
+    pub(super) days_past_due: u32,
     /// Zero unless the loan is open.
     pub(super) principal: i128,
     pub(super) overdue: i128,
     is_restructured: bool,
     vintage: String,
     drawn: i128,
-    lost: i128,
+    principal_written_off: i128,
     paid: i128,
     /// The instalments by due date, or `None` for a takings loan.
     instalments: Option<Vec<(Day, i128)>>,
-    left_on: Option<Day>,
+    left_portfolio_on: Option<Day>,
 }
 
 impl MonthEndLoan {
     pub(super) fn is_open(&self) -> bool {
-        !["", "repaid", "written_off", "sold"].contains(&self.state)
+        !["", "repaid", "written_off", "sold"].contains(&self.bucket_or_exit_reason)
     }
 
     fn group(&self, by: &str) -> String {
@@ -56,7 +56,7 @@ impl MonthEndLoan {
     }
 
     fn principal_at_risk(&self, days: u32) -> i128 {
-        if self.days > days { self.principal } else { 0 }
+        if self.days_past_due > days { self.principal } else { 0 }
     }
 }
 
@@ -66,7 +66,7 @@ fn days_past_due_bucket(days: u32) -> &'static str {
 }
 
 fn month_end_from_loan_view(view: &LoanView, first_drawn_on: Day, sold_on: Option<Day>) -> MonthEndLoan {
-    let state = match view.state {
+    let bucket_or_exit_reason = match view.state {
         _ if view.given_up.is_some() => "written_off",
         LoanState::Active => days_past_due_bucket(view.standing.days_past_due),
         LoanState::Sold => "sold",
@@ -79,19 +79,19 @@ fn month_end_from_loan_view(view: &LoanView, first_drawn_on: Day, sold_on: Optio
     let first_due = view.rows.iter().filter(|row| row.kind != RowKind::Arrears);
     MonthEndLoan {
         product: view.product_id,
-        state,
-        days: view.standing.days_past_due,
+        bucket_or_exit_reason,
+        days_past_due: view.standing.days_past_due,
         principal: if is_open { view.outstanding.principal.get() } else { 0 },
         overdue: view.overdue.total().get(),
         is_restructured: view.watched_until.is_some(),
         vintage: first_drawn_on.to_string()[..7].to_owned(),
         drawn: view.drawn.get(),
-        lost: view.given_up.map_or(0, |loss| loss.parts.principal.get()),
+        principal_written_off: view.given_up.map_or(0, |loss| loss.parts.principal.get()),
         paid: view.paid.principal.get() + view.paid.interest.get(),
         instalments: Some(
             first_due.map(|row| (row.due_on, (row.due.principal + row.due.interest).get())).collect(),
         ),
-        left_on: view.given_up.map(|loss| loss.on).or(sold_on),
+        left_portfolio_on: view.given_up.map(|loss| loss.on).or(sold_on),
         ..MonthEndLoan::default()
     }
 }
@@ -99,8 +99,12 @@ fn month_end_from_loan_view(view: &LoanView, first_drawn_on: Day, sold_on: Optio
 fn month_end_from_takings_loan(loan: &TakingsLoanSummary) -> MonthEndLoan {
     MonthEndLoan {
         product: loan.product_id,
-        state: if loan.owed.is_zero() { "repaid" } else { days_past_due_bucket(loan.days_past_due) },
-        days: loan.days_past_due,
+        bucket_or_exit_reason: if loan.owed.is_zero() {
+            "repaid"
+        } else {
+            days_past_due_bucket(loan.days_past_due)
+        },
+        days_past_due: loan.days_past_due,
         principal: loan.principal.get(),
         overdue: loan.overdue.get(),
         vintage: loan.disbursed_on.to_string()[..7].to_owned(),
@@ -139,11 +143,13 @@ fn due(before: &MonthEndLoan, now: &MonthEndLoan, (first, last): (Day, Day)) -> 
     let Some(instalments) = &now.instalments else {
         return (now.paid + now.overdue) - (before.paid + before.overdue);
     };
-    if !before.state.is_empty() && !before.is_open() && !now.is_open() {
+    if !before.bucket_or_exit_reason.is_empty() && !before.is_open() && !now.is_open() {
         return 0;
     }
     let counts = |day: Day| {
-        day >= first && (day <= last || now.state == "repaid") && now.left_on.is_none_or(|left| day < left)
+        day >= first
+            && (day <= last || now.bucket_or_exit_reason == "repaid")
+            && now.left_portfolio_on.is_none_or(|left| day < left)
     };
     instalments.iter().filter(|(day, _)| counts(*day)).map(|(_, amount)| amount).sum()
 }
@@ -158,7 +164,7 @@ pub(super) fn add_expected_month_figures(
     for (id, now) in current {
         let before = previous.get(id).cloned().unwrap_or_default();
         let prefix = format!("{label} {}", now.group(by));
-        let had_left = ["written_off", "sold"].contains(&before.state) && !now.is_open();
+        let had_left = ["written_off", "sold"].contains(&before.bucket_or_exit_reason) && !now.is_open();
         let quality = [
             ("loans", i128::from(now.is_open())),
             ("principal", now.principal),
@@ -168,14 +174,21 @@ pub(super) fn add_expected_month_figures(
             ("due", due(&before, now, days)),
             ("collected", if had_left { 0 } else { now.paid - before.paid }),
             ("disbursed", now.drawn - before.drawn),
-            ("written_off", now.lost - before.lost),
+            ("written_off", now.principal_written_off - before.principal_written_off),
         ];
         for (name, amount) in quality {
             add(sums, format!("quality {prefix} {name}"), amount);
         }
         if before.is_open() {
             for (name, amount) in [("loans", 1), ("principal", before.principal)] {
-                add(sums, format!("roll {prefix} {} {} {name}", before.state, now.state), amount);
+                add(
+                    sums,
+                    format!(
+                        "roll {prefix} {} {} {name}",
+                        before.bucket_or_exit_reason, now.bucket_or_exit_reason
+                    ),
+                    amount,
+                );
             }
         }
         let vintage = [
@@ -184,7 +197,7 @@ pub(super) fn add_expected_month_figures(
             ("principal", now.principal),
             ("par_30", now.principal_at_risk(30)),
             ("par_90", now.principal_at_risk(90)),
-            ("written_off", now.lost),
+            ("written_off", now.principal_written_off),
         ];
         for (name, amount) in vintage.into_iter().filter(|_| label != "now") {
             add(sums, format!("vintage {prefix} {} {name}", now.vintage), amount);

@@ -46,16 +46,20 @@ pub(crate) struct FenceSiteArguments {
 
 /// The site that takes this one's place.
 pub(super) struct SuccessorSite {
-    pub(super) reach: ClusterArgs,
+    pub(super) connection_args: ClusterArgs,
     pub(super) client: Client,
     /// `None` while it is still a standby.
-    pub(super) takeover: Option<wire::TakeoverStatus>,
+    pub(super) takeover_status: Option<wire::TakeoverStatus>,
 }
 
 impl SuccessorSite {
-    pub(super) async fn connect(reach: &ClusterArgs, address: &str, cluster: &str) -> Result<Self, Failure> {
-        let reach = reach.with_endpoints(address);
-        let client = reach.create_client()?;
+    pub(super) async fn connect(
+        connection_args: &ClusterArgs,
+        address: &str,
+        cluster: &str,
+    ) -> Result<Self, Failure> {
+        let connection_args = connection_args.with_endpoints(address);
+        let client = connection_args.create_client()?;
         let status = client.status().await.map_err(client_failure)?;
         let takeover = status.takeover.filter(|takeover| takeover.cluster == cluster);
         if takeover.is_none() && status.standby.is_none_or(|standby| standby.cluster != cluster) {
@@ -63,7 +67,7 @@ impl SuccessorSite {
                 "{address}: this site neither follows cluster {cluster} nor has taken over from it"
             )));
         }
-        Ok(Self { reach, client, takeover })
+        Ok(Self { connection_args, client, takeover_status: takeover })
     }
 }
 
@@ -78,7 +82,7 @@ pub(crate) fn run(arguments: &FenceSiteArguments, json: bool) -> Result<Exit, Fa
             None => None,
         };
         let successor = successor.as_ref();
-        let takeover = successor.and_then(|successor| successor.takeover.as_ref());
+        let takeover = successor.and_then(|successor| successor.takeover_status.as_ref());
         if let Some(address) = arguments.successor.as_ref().filter(|_| arguments.lost && takeover.is_none()) {
             return Err(Failure::rejected(format!(
                 "{address}: this site has not taken over from cluster {cluster}"
@@ -142,7 +146,7 @@ fn print_fence_result(
             format!("cluster {cluster} is fenced; it has no log archive, or cannot write to it\n")
         }
     })?;
-    Ok(Exit::Done)
+    Ok(Exit::Success)
 }
 
 /// Verifies, before anything is changed, that a standby can take everything.
@@ -189,9 +193,9 @@ enum StandbyError {
     #[error("standby {site} is {} s behind", behind_ms.div_ceil(1_000))]
     Behind { site: String, behind_ms: u64 },
     #[error("standby {site} cannot follow: {data_loss}")]
-    Blocked { site: String, data_loss: String },
+    BlockedByDataLoss { site: String, data_loss: String },
     #[error("no standby reports its progress")]
-    NoReports,
+    NoProgressReports,
 }
 
 /// Waits until a standby has applied everything up to `log_time`. Returns its name, or the reason why none has.
@@ -204,7 +208,7 @@ async fn await_standby_catch_up(
     loop {
         let standbys = match successor {
             Some(successor) => {
-                let status = status_from_leader(&successor.reach, &successor.client).await?;
+                let status = status_from_leader(&successor.connection_args, &successor.client).await?;
                 if let Some(takeover) = status.takeover.filter(|takeover| takeover.at >= log_time) {
                     return Ok(Ok(takeover.site));
                 }
@@ -224,10 +228,11 @@ async fn await_standby_catch_up(
                 (Some(standby), _) => {
                     StandbyError::Behind { site: standby.site.clone(), behind_ms: standby.behind_ms }
                 }
-                (None, Some(standby)) => {
-                    StandbyError::Blocked { site: standby.site.clone(), data_loss: standby.data_loss.clone() }
-                }
-                (None, None) => StandbyError::NoReports,
+                (None, Some(standby)) => StandbyError::BlockedByDataLoss {
+                    site: standby.site.clone(),
+                    data_loss: standby.data_loss.clone(),
+                },
+                (None, None) => StandbyError::NoProgressReports,
             }));
         }
         tokio::time::sleep(POLL_INTERVAL).await;

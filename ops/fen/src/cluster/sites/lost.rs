@@ -25,25 +25,25 @@ enum LostRecordKind {
     /// A pending transfer that is still open or was posted.
     Reservation,
     /// The post of a pending transfer.
-    Post,
+    ReservationPost,
     /// The void of a pending transfer that the successor still has.
-    Void,
+    ReservationVoid,
     /// A posting that the ledger made for another command.
-    LedgerPosting,
+    GeneratedPosting,
     /// A cross-shard transfer that its payee's shard rejected or never decided.
-    Incomplete,
+    IncompleteCrossShard,
 }
 
 impl LostRecordKind {
     fn from_transfer(record: &Transfer) -> Self {
         if is_clearing(record.credit_account_id) {
-            Self::Incomplete
+            Self::IncompleteCrossShard
         } else if AUTOMATIC_POSTING_CODES.contains(&record.code.get()) {
-            Self::LedgerPosting
+            Self::GeneratedPosting
         } else if record.flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
-            Self::Void
+            Self::ReservationVoid
         } else if record.flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
-            Self::Post
+            Self::ReservationPost
         } else if record.flags.contains(TransferFlags::PENDING) {
             Self::Reservation
         } else {
@@ -55,10 +55,10 @@ impl LostRecordKind {
         match self {
             Self::Payment => "payment",
             Self::Reservation => "reservation",
-            Self::Post => "post",
-            Self::Void => "void",
-            Self::LedgerPosting => "ledger_posting",
-            Self::Incomplete => "incomplete",
+            Self::ReservationPost => "post",
+            Self::ReservationVoid => "void",
+            Self::GeneratedPosting => "ledger_posting",
+            Self::IncompleteCrossShard => "incomplete",
         }
     }
 }
@@ -69,9 +69,9 @@ struct LostRecords {
     /// In the order of their timestamps.
     transfers: Vec<(LostRecordKind, Transfer)>,
     /// Lost reservations that were also voided or expired, so that nothing is left of them.
-    cancelled: Vec<TransferId>,
+    cancelled_reservations: Vec<TransferId>,
     accounts: Vec<AccountId>,
-    other_commands: u64,
+    other_command_count: u64,
 }
 
 /// Runs `fen cluster fence --lost`.
@@ -83,10 +83,10 @@ pub(super) async fn list_lost_records(
 ) -> Result<Exit, Failure> {
     let lost = LostRecords::fetch(client, successor, feed).await?;
     print_stdout(&if json { format!("{}\n", lost.to_json()) } else { lost.to_text() })?;
-    let needs_action = lost.transfers.iter().any(|(kind, _)| *kind != LostRecordKind::Incomplete)
+    let needs_action = lost.transfers.iter().any(|(kind, _)| *kind != LostRecordKind::IncompleteCrossShard)
         || !lost.accounts.is_empty()
-        || lost.other_commands > 0;
-    Ok(if needs_action { Exit::Rejected } else { Exit::Done })
+        || lost.other_command_count > 0;
+    Ok(if needs_action { Exit::Rejected } else { Exit::Success })
 }
 
 impl LostRecords {
@@ -114,7 +114,7 @@ impl LostRecords {
                 );
             }
             expired.extend(page.expired.iter().map(|id| TransferId::new(records::u128_from_wire(Some(*id)))));
-            lost.other_commands += page.others;
+            lost.other_command_count += page.others;
             if page.is_end {
                 lost.classify_missing_transfers(missing, expired);
                 return Ok(lost);
@@ -141,7 +141,7 @@ impl LostRecords {
             .map(|record| (LostRecordKind::from_transfer(&record), record))
             .collect();
         self.transfers.sort_by_key(|(_, record)| record.timestamp);
-        self.cancelled = cancelled.into_iter().collect();
+        self.cancelled_reservations = cancelled.into_iter().collect();
     }
 
     fn transfers_of_kinds<'a>(
@@ -158,14 +158,14 @@ impl LostRecords {
                 .collect::<Vec<_>>()
         };
         json!({
-            "payments": list(&[LostRecordKind::Payment, LostRecordKind::Post]),
+            "payments": list(&[LostRecordKind::Payment, LostRecordKind::ReservationPost]),
             "reservations": list(&[LostRecordKind::Reservation]),
-            "voids": list(&[LostRecordKind::Void]),
-            "ledger_postings": list(&[LostRecordKind::LedgerPosting]),
-            "incomplete": list(&[LostRecordKind::Incomplete]),
-            "cancelled_reservations": self.cancelled.iter().map(|id| id.get().to_string()).collect::<Vec<_>>(),
+            "voids": list(&[LostRecordKind::ReservationVoid]),
+            "ledger_postings": list(&[LostRecordKind::GeneratedPosting]),
+            "incomplete": list(&[LostRecordKind::IncompleteCrossShard]),
+            "cancelled_reservations": self.cancelled_reservations.iter().map(|id| id.get().to_string()).collect::<Vec<_>>(),
             "accounts": self.accounts.iter().map(|id| id.get().to_string()).collect::<Vec<_>>(),
-            "other_commands": self.other_commands,
+            "other_commands": self.other_command_count,
         })
     }
 
@@ -174,7 +174,7 @@ impl LostRecords {
             self.accounts.iter().map(|account| format!("account {account} was opened")).collect();
         lines.extend(self.transfers.iter().map(|(kind, record)| record_text(*kind, record)));
         let total = |kinds: &[LostRecordKind]| self.transfers_of_kinds(kinds).count() as u64;
-        let payments = total(&[LostRecordKind::Payment, LostRecordKind::Post]);
+        let payments = total(&[LostRecordKind::Payment, LostRecordKind::ReservationPost]);
         let advice = if payments > 0 { ": resubmit in this order, with the same ids and flags" } else { "" };
         lines.push(format!(
             "{} {} lost with this site{advice}",
@@ -183,20 +183,23 @@ impl LostRecords {
         ));
         let summaries = [
             (
-                total(&[LostRecordKind::Reservation, LostRecordKind::Void]),
+                total(&[LostRecordKind::Reservation, LostRecordKind::ReservationVoid]),
                 "reservations and voids, to resubmit with their flags and never as payments",
             ),
             (
-                total(&[LostRecordKind::LedgerPosting]),
+                total(&[LostRecordKind::GeneratedPosting]),
                 "ledger postings, which return when you repeat their loan, deposit or day-end command",
             ),
             (
-                total(&[LostRecordKind::Incomplete]),
+                total(&[LostRecordKind::IncompleteCrossShard]),
                 "incomplete cross-shard transfers, which never succeeded and need no action",
             ),
-            (self.cancelled.len() as u64, "reservations that were voided or expired, and need no action"),
             (
-                self.other_commands,
+                self.cancelled_reservations.len() as u64,
+                "reservations that were voided or expired, and need no action",
+            ),
+            (
+                self.other_command_count,
                 "other commands that may be missing, such as limits, products and loan events",
             ),
         ];
@@ -264,12 +267,12 @@ fn record_text(kind: LostRecordKind, record: &Transfer) -> String {
     let what = match kind {
         LostRecordKind::Payment => "payment".to_owned(),
         LostRecordKind::Reservation => "reservation".to_owned(),
-        LostRecordKind::Post => format!("post of reservation {}", record.pending_id),
-        LostRecordKind::Void => format!("void of reservation {}", record.pending_id),
-        LostRecordKind::LedgerPosting => {
+        LostRecordKind::ReservationPost => format!("post of reservation {}", record.pending_id),
+        LostRecordKind::ReservationVoid => format!("void of reservation {}", record.pending_id),
+        LostRecordKind::GeneratedPosting => {
             format!("ledger posting with code {}, do not resubmit", record.code.get())
         }
-        LostRecordKind::Incomplete => "incomplete, do not resubmit".to_owned(),
+        LostRecordKind::IncompleteCrossShard => "incomplete, do not resubmit".to_owned(),
     };
     let (ledger, flags) = (record.ledger.get(), flag_names(record));
     let flags = if flags.is_empty() { String::new() } else { format!("  [{}]", flags.join(", ")) };
@@ -336,11 +339,11 @@ mod tests {
         let (kinds, lost) = classify_in_commit_order(&records, &[3, 78]);
         let expected = [
             (LostRecordKind::Reservation, 9),
-            (LostRecordKind::Post, 4),
-            (LostRecordKind::Void, 5),
+            (LostRecordKind::ReservationPost, 4),
+            (LostRecordKind::ReservationVoid, 5),
             (LostRecordKind::Payment, 6),
-            (LostRecordKind::LedgerPosting, 7),
-            (LostRecordKind::Incomplete, 8),
+            (LostRecordKind::GeneratedPosting, 7),
+            (LostRecordKind::IncompleteCrossShard, 8),
         ];
         assert_eq!(kinds, expected);
         let json = lost.to_json();
@@ -368,7 +371,7 @@ mod tests {
             sample_transfer(2, POST, step(Step::Hold)),
         ];
         let (kinds, lost) = classify_in_commit_order(&records, &[]);
-        assert_eq!(kinds, [(LostRecordKind::Reservation, 1), (LostRecordKind::Post, 2)]);
+        assert_eq!(kinds, [(LostRecordKind::Reservation, 1), (LostRecordKind::ReservationPost, 2)]);
         assert_eq!(lost.transfers[1].1.pending_id, TransferId::new(1));
     }
 }

@@ -56,7 +56,7 @@ async fn switch_over(arguments: &SwitchoverArguments) -> Result<wire::TakeoverSt
             .with_help("name the primary with --endpoint, and the standby with --to"));
     }
     let successor = SuccessorSite::connect(&arguments.reach, &arguments.to, &status.cluster_id).await?;
-    let takeover = match &successor.takeover {
+    let takeover = match &successor.takeover_status {
         Some(takeover) => takeover.clone(),
         None => hand_over(arguments, (&primary, &status), &successor).await?,
     };
@@ -96,5 +96,5 @@ async fn hand_over(
         error.with_help("restore the path from the log archive to the standby, then repeat the command")
     })?;
     successor.client.promote(&site).await.map_err(client_failure)?;
-    promote::await_takeover(&successor.reach, &successor.client).await
+    promote::await_takeover(&successor.connection_args, &successor.client).await
 }

@@ -69,15 +69,15 @@ const OFFICERS_AND_BRANCHES: [(&str, &str); 5] = [
 pub(super) struct SampleProduct {
     pub(super) id: u128,
     pub(super) annual_percent: u128,
-    pub(super) months: u128,
+    pub(super) term_months: u128,
     /// The smallest loan in yuan. The largest is four times as much.
-    yuan_min: u128,
+    loan_amount_yuan_min: u128,
 }
 
 pub(super) static PRODUCTS: [SampleProduct; 3] = [
-    SampleProduct { id: 1, annual_percent: 18, months: 12, yuan_min: 10_000 },
-    SampleProduct { id: 2, annual_percent: 14, months: 24, yuan_min: 30_000 },
-    SampleProduct { id: 3, annual_percent: 21, months: 6, yuan_min: 8_000 },
+    SampleProduct { id: 1, annual_percent: 18, term_months: 12, loan_amount_yuan_min: 10_000 },
+    SampleProduct { id: 2, annual_percent: 14, term_months: 24, loan_amount_yuan_min: 30_000 },
+    SampleProduct { id: 3, annual_percent: 21, term_months: 6, loan_amount_yuan_min: 8_000 },
 ];
 
 /// A customer, by zero-based index.
@@ -132,14 +132,14 @@ impl SampleCustomer {
 
     /// Returns the amount borrowed, in fen.
     pub(super) fn principal_minor_units(self) -> u128 {
-        self.loan_product().yuan_min * u128::from(10 + self.pseudorandom_below(4, 31)) * 10
+        self.loan_product().loan_amount_yuan_min * u128::from(10 + self.pseudorandom_below(4, 31)) * 10
     }
 
     /// Returns what the borrower sets aside each week, in fen: slightly more than the instalments need.
     pub(super) fn weekly_income(self) -> u128 {
-        let SampleProduct { annual_percent, months, .. } = self.loan_product();
-        let instalment =
-            self.principal_minor_units() / months + self.principal_minor_units() * annual_percent / 2_100;
+        let SampleProduct { annual_percent, term_months, .. } = self.loan_product();
+        let instalment = self.principal_minor_units() / term_months
+            + self.principal_minor_units() * annual_percent / 2_100;
         instalment / 400 * 100
     }
 

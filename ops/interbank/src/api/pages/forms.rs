@@ -26,7 +26,7 @@ pub(super) fn render_order_form(
     fields: &FormFields,
 ) -> Markup {
     html! {
-        p { "Paid in " (engine.rules.profile.currency) " through " (engine.rules.profile.name) "." }
+        p { "Paid in " (engine.rules.scheme_profile.currency) " through " (engine.rules.scheme_profile.name) "." }
         form.order method="post" action="/new" {
             input type="hidden" name="key" value=(caller.csrf_token());
             input type="hidden" name="id" value=[fields.get("id")];
@@ -73,7 +73,7 @@ fn render_text_field(label: &str, name: &str) -> Markup {
 
 pub(super) fn render_operation_forms(caller: &ApiCaller<'_>, payment: &PaymentRecord) -> Markup {
     let (state, follow_up) = (payment.state, &payment.follow_up);
-    let is_unreturned = state.is_posted_to_settlement() && follow_up.returned_by.is_none();
+    let is_unreturned = state.is_posted_to_settlement() && follow_up.latest_return_id.is_none();
     let (is_incoming, is_recalled) =
         (payment.kind == PaymentKind::Incoming, payment.unresolved_recall().is_some());
     let mut forms: Vec<(&str, &str, Markup)> = Vec::new();
@@ -87,7 +87,11 @@ pub(super) fn render_operation_forms(caller: &ApiCaller<'_>, payment: &PaymentRe
         let outcome =
             render_select_field("Outcome", "outcome", &[("settled", "Settled"), ("rejected", "Rejected")]);
         let fields = html! { (outcome) (render_text_field("Evidence from the clearing house", "evidence")) };
-        forms.push(("resolve", if follow_up.proposal.is_some() { "Confirm" } else { "Propose" }, fields));
+        forms.push((
+            "resolve",
+            if follow_up.proposed_outcome.is_some() { "Confirm" } else { "Propose" },
+            fields,
+        ));
     }
     if payment.is_in_suspense() && is_unreturned {
         forms.push((

@@ -32,7 +32,7 @@ fn render_status_badge(payment: &PaymentRecord) -> Markup {
         span class={ "status " (payment.status_name()) } {
             (payment.status_name().replace('_', " "))
             @if payment.state.is_in_doubt() { ", sent " (format_age((now_ms() - payment.sent_ms) / 1_000)) " ago" }
-            @if payment.follow_up.returned > 0 { ", returned" }
+            @if payment.follow_up.returned_amount > 0 { ", returned" }
         }
     }
 }
@@ -88,14 +88,14 @@ pub(super) fn render_payment_list(
 }
 
 pub(super) fn render_overview(engine: &PaymentEngine) -> Result<Markup, InterbankError> {
-    let (status, currency) = (engine.status_json()?, &engine.rules.profile.currency);
+    let (status, currency) = (engine.status_json()?, &engine.rules.scheme_profile.currency);
     let rejected = engine.newest_records(StoreTable::RejectedMessages, OVERVIEW_ROWS_MAX)?;
     Ok(html! {
         @for key in ["transport_error", "failure"] {
             @if let Some(error) = status[key].as_str() { p role="alert" { (error) } }
         }
         dl {
-            dt { "Scheme" } dd { (engine.rules.profile.name) }
+            dt { "Scheme" } dd { (engine.rules.scheme_profile.name) }
             @for (key, label) in [("position", "Settlement position"), ("reserved", "Reserved"), ("available", "Available within the limit")] {
                 @if let Some(amount) = status[key].as_str() { dt { (label) } dd { (amount) " " (currency) } }
             }
@@ -152,7 +152,7 @@ pub(super) fn render_payment_details(engine: &PaymentEngine, payment: &PaymentRe
     let (terms, follow_up) = (&payment.terms, &payment.follow_up);
     let recall = follow_up.recall.as_ref().map(|recall| {
         let status = format!("{:?}", recall.status).to_lowercase();
-        format!("{}, {status}; to be answered by {}", recall.reason, recall.answer_by)
+        format!("{}, {status}; to be answered by {}", recall.reason, recall.response_deadline)
     });
     let facts = [
         ("Reason", payment.reason.as_ref().map(|reason| format!("{} {}", reason.code, reason.text))),
@@ -170,14 +170,14 @@ pub(super) fn render_payment_details(engine: &PaymentEngine, payment: &PaymentRe
         ),
         ("End-to-end id", Some(terms.end_to_end_id.clone())),
         ("Settlement date", payment.references.settlement_date.clone()),
-        ("Statement", payment.statement.clone()),
+        ("Statement", payment.settlement_statement_id.clone()),
     ];
     html! {
         @if let Some(problem) = engine.step_failure_reason(payment.id) { p role="alert" { "The next step keeps failing: " (problem) } }
         dl {
             dt { "Status" } dd { (render_status_badge(payment)) }
             @for (label, value) in &facts { @if let Some(value) = value { dt { (label) } dd { (value) } } }
-            @for (label, id) in [("Return of", follow_up.original), ("Returned by", follow_up.returned_by)] {
+            @for (label, id) in [("Return of", follow_up.original_payment_id), ("Returned by", follow_up.latest_return_id)] {
                 @if let Some(id) = id { dt { (label) } dd { (payment_link(&id.to_string())) } }
             }
         }
@@ -189,7 +189,7 @@ pub(super) fn render_payment_details(engine: &PaymentEngine, payment: &PaymentRe
                     td { time { (timestamp_from_ms(line.at_ms).strftime("%Y-%m-%d %H:%M:%S%.3f")) } }
                     td { (line.text) }
                     td {
-                        @if let Some(hash) = &line.message { (message_link(hash)) }
+                        @if let Some(hash) = &line.message_hash { (message_link(hash)) }
                         @if let Some(transfer) = &line.transfer { "Transfer " code { (transfer) } }
                     }
                 }

@@ -47,13 +47,13 @@ pub(super) enum WriteFailure {
 #[derive(Clone)]
 struct FailingLedger {
     ledger: Arc<dyn Connection>,
-    writes: Arc<AtomicUsize>,
+    write_count: Arc<AtomicUsize>,
     failure: Option<WriteFailure>,
 }
 
 impl FailingLedger {
     fn write<'a, T: Send + 'a>(&self, apply: impl FnOnce() -> T) -> LedgerCallFuture<'a, T> {
-        let is_first_attempt = self.writes.fetch_add(1, Ordering::Relaxed).is_multiple_of(2);
+        let is_first_attempt = self.write_count.fetch_add(1, Ordering::Relaxed).is_multiple_of(2);
         let failure = self.failure.filter(|_| is_first_attempt);
         let result = (failure != Some(WriteFailure::BeforeApply)).then(apply).filter(|_| failure.is_none());
         Box::pin(async { result.ok_or(ClientError::Garbled("injected failure")) })
@@ -98,9 +98,9 @@ impl LedgerClient for FailingLedger {
 pub(super) struct TestSchemeBank {
     ledger: FailingLedger,
     config: InterbankConfig,
-    running: Option<(Arc<PaymentEngine>, UnboundedReceiver<OutboundMessage>)>,
-    sent: Vec<iso::Message>,
-    starts: u32,
+    running_engine: Option<(Arc<PaymentEngine>, UnboundedReceiver<OutboundMessage>)>,
+    sent_messages: Vec<iso::Message>,
+    engine_start_count: u32,
     _directory: TempDir,
 }
 
@@ -115,9 +115,15 @@ impl TestSchemeBank {
             accounts = {{ settlement = {SETTLEMENT_ACCOUNT}, in_doubt = {IN_DOUBT_ACCOUNT}, suspense = {SUSPENSE_ACCOUNT} }}"
         );
         let config = InterbankConfig::parse(&config, directory.path()).unwrap();
-        let ledger = FailingLedger { ledger, writes: Arc::default(), failure };
-        let mut bank =
-            Self { ledger, config, running: None, sent: Vec::new(), starts: 0, _directory: directory };
+        let ledger = FailingLedger { ledger, write_count: Arc::default(), failure };
+        let mut bank = Self {
+            ledger,
+            config,
+            running_engine: None,
+            sent_messages: Vec::new(),
+            engine_start_count: 0,
+            _directory: directory,
+        };
         bank.execute_ledger_command(&json!({"op": "create_accounts", "events": [
             {"id": CASH_ACCOUNT.to_string(), "ledger": 978, "code": 1},
             {"id": ANN_ACCOUNT.to_string(), "ledger": 978, "code": 1, "flags": ["debits_must_not_exceed_credits"]},
@@ -159,7 +165,7 @@ impl TestSchemeBank {
 
     /// Returns the contents of all journal segments.
     pub(super) fn journal_bytes(&self) -> Vec<u8> {
-        let segments = std::fs::read_dir(self.config.state.join("journal")).unwrap();
+        let segments = std::fs::read_dir(self.config.state_directory.join("journal")).unwrap();
         segments.flat_map(|entry| std::fs::read(entry.unwrap().path()).unwrap()).collect()
     }
 
@@ -176,41 +182,41 @@ impl TestSchemeBank {
     }
 
     pub(super) fn ledger_write_count(&self) -> usize {
-        self.ledger.writes.load(Ordering::Relaxed)
+        self.ledger.write_count.load(Ordering::Relaxed)
     }
 
     pub(super) fn engine(&self) -> &Arc<PaymentEngine> {
-        &self.running.as_ref().unwrap().0
+        &self.running_engine.as_ref().unwrap().0
     }
 
     pub(super) async fn restart_engine(&mut self) {
-        assert!(self.starts < 100, "the engine makes no progress");
-        self.starts += 1;
-        self.running = None;
+        assert!(self.engine_start_count < 100, "the engine makes no progress");
+        self.engine_start_count += 1;
+        self.running_engine = None;
         let (rules, store) = (
             self.config.load_payment_rules().unwrap(),
-            PaymentStore::open(&self.config.state, None).unwrap().unwrap(),
+            PaymentStore::open(&self.config.state_directory, None).unwrap().unwrap(),
         );
         let client = Box::new(self.ledger.clone());
         let ledger = SchemeLedger { client, currency: LedgerCode::new(978), accounts: rules.accounts };
         ledger.ensure_scheme_accounts().await.unwrap();
-        self.running = Some(PaymentEngine::start(Arc::new(rules), store, ledger, None).await.unwrap());
+        self.running_engine = Some(PaymentEngine::start(Arc::new(rules), store, ledger, None).await.unwrap());
     }
 
     pub(super) async fn restart_with_empty_state(&mut self) {
-        self.running = None;
-        std::fs::remove_dir_all(&self.config.state).unwrap();
+        self.running_engine = None;
+        std::fs::remove_dir_all(&self.config.state_directory).unwrap();
         self.restart_engine().await;
     }
 
     /// Returns all messages that the bank has sent.
     pub(super) fn sent_messages(&mut self) -> &[iso::Message] {
-        let (engine, outbox) = self.running.as_mut().unwrap();
+        let (engine, outbox) = self.running_engine.as_mut().unwrap();
         while let Ok(message) = outbox.try_recv() {
             engine.mark_delivered(&message);
-            self.sent.push(engine.rules.profile.read(&message.bytes).unwrap());
+            self.sent_messages.push(engine.rules.scheme_profile.read(&message.bytes).unwrap());
         }
-        &self.sent
+        &self.sent_messages
     }
 
     /// Returns a payment after completing its action.
@@ -275,12 +281,12 @@ impl TestSchemeBank {
     }
 
     pub(super) async fn receive(&mut self, message_id: &str, body: IsoMessageBody) {
-        let profile = &self.engine().rules.profile;
+        let profile = &self.engine().rules.scheme_profile;
         let (from, to) = (profile.agent_from_id("CLRHDEFF"), profile.agent_from_id("COBADEFFXXX"));
         // Later than everything that the bank has done so far.
-        let created = timestamp_from_ms(now_ms() + 3_600_000);
+        let created_at = timestamp_from_ms(now_ms() + 3_600_000);
         let bytes =
-            profile.write(&iso::Message { id: message_id.to_owned(), created, from, to, body }).unwrap();
+            profile.write(&iso::Message { id: message_id.to_owned(), created_at, from, to, body }).unwrap();
         self.receive_bytes(&bytes).await;
     }
 

@@ -21,7 +21,7 @@ fn test_api(bank: &TestSchemeBank) -> InterbankApi {
         [("ann", ApiRole::Payments), ("vic", ApiRole::Viewer), ("pos", ApiRole::Cards)].map(user).into();
     InterbankApi {
         users,
-        active: Arc::new(ActiveServices { engine: bank.engine().clone(), cards: None }).into(),
+        active_services: Arc::new(ActiveServices { engine: bank.engine().clone(), cards: None }).into(),
     }
 }
 

@@ -53,9 +53,9 @@ fn backdated_events_are_validated_in_date_order() {
 /// After the reversal, every account matches a bank in which the operation never happened.
 #[test]
 fn late_reversal_restores_all_balances() {
-    let operations = ACTIONS
-        .iter()
-        .filter(|operation| reversal_request(**operation).is_some() && operation.kind() != Resolves);
+    let operations = ACTIONS.iter().filter(|operation| {
+        reversal_request(**operation).is_some() && operation.kind() != PostOrVoidReservation
+    });
     for (operation, layout) in operations.flat_map(|operation| {
         [ShardTopology::OneBook, ShardTopology::TwoShards].map(|layout| (*operation, layout))
     }) {
@@ -85,10 +85,11 @@ fn reversing_a_sale_refunds_its_discount() {
     for layout in [ShardTopology::OneBook, ShardTopology::TwoShards] {
         let [mut fixture, mut control] = [true, false].map(|is_executed| {
             let mut fixture = OperationFixture::new(layout, true);
-            fixture.set_up_prerequisites(CustomerAction::SellPart);
+            fixture.set_up_prerequisites(CustomerAction::SellClaimPart);
             if is_executed {
                 fixture.send_expecting_created(
-                    &request_for(CustomerAction::SellPart).replace(r#""price":"100""#, r#""price":"60""#),
+                    &request_for(CustomerAction::SellClaimPart)
+                        .replace(r#""price":"100""#, r#""price":"60""#),
                 );
             }
             fixture.run_day_end_through("2026-06-30");
@@ -99,7 +100,7 @@ fn reversing_a_sale_refunds_its_discount() {
             .into_iter()
             .filter(|(id, _)| fen_book::receivables::is_discount_income(*id));
         assert!(earned.map(|(_, net)| net).sum::<i128>() > 0, "some discount has been earned by now");
-        let reversal = reversal_request(CustomerAction::SellPart)
+        let reversal = reversal_request(CustomerAction::SellClaimPart)
             .unwrap()
             .replace(r#""price":"100""#, r#""price":"60""#);
         fixture.send_expecting_created(&reversal);

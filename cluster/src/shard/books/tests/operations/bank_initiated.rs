@@ -29,21 +29,26 @@ fn bank_postings_incur_no_charge_and_do_not_prevent_dormancy() {
                 "dormant_after_months":1,"charges":{"payment":"0.20"}}"#,
         );
         fixture.send_expecting_created(r#"{"op":"open_deposit","account_id":"SHOP","product_id":301}"#);
-        let before = fixture.observe_state().shop;
-        let paid = sample_transfer(1, fixture.anna, fixture.shop, 100);
+        let before = fixture.observe_state().shop_balance;
+        let paid = sample_transfer(1, fixture.customer_account, fixture.shop_account, 100);
         assert_eq!(fixture.bank.submit_transfer(paid), Status::Created);
         fixture.send_expecting_created(
             r#"{"op":"confirm_receivable","id":5,"debtor_account_id":"SHOP","supplier_account_id":"ANNA","amount":"70",
                 "due_on":"2026-01-25"}"#,
         );
         close_days_through(&mut fixture, "2026-02-10");
-        let reversal = sample_transfer(reversal_id(paid.id).get(), fixture.shop, fixture.anna, 100);
+        let reversal =
+            sample_transfer(reversal_id(paid.id).get(), fixture.shop_account, fixture.customer_account, 100);
         assert_eq!(fixture.bank.submit_transfer(Transfer { user_data_128: 1, ..reversal }), Status::Created);
         close_days_through(&mut fixture, "2026-03-05");
-        assert_eq!(fixture.observe_state().shop, before - 70, "neither counts as a payment by the shop");
+        assert_eq!(
+            fixture.observe_state().shop_balance,
+            before - 70,
+            "neither counts as a payment by the shop"
+        );
         // The shop was paid on 21 January, and only the bank has posted to its account since.
         assert_eq!(
-            fixture.bank.submit_transfer(sample_transfer(9, fixture.shop, BANK_ACCOUNT, 1)),
+            fixture.bank.submit_transfer(sample_transfer(9, fixture.shop_account, BANK_ACCOUNT, 1)),
             Status::DebitAccountIsDormant
         );
     });
@@ -52,7 +57,7 @@ fn bank_postings_incur_no_charge_and_do_not_prevent_dormancy() {
 #[test]
 fn only_a_void_reopens_an_account_closed_by_a_reservation() {
     for_each_topology(|mut fixture| {
-        let (anna, shop) = (fixture.anna, fixture.shop);
+        let (anna, shop) = (fixture.customer_account, fixture.shop_account);
         for (id, flag, status) in [
             (10, TransferFlags::CLOSING_CREDIT, Status::CreditAccountAlreadyClosed),
             (20, TransferFlags::CLOSING_DEBIT, Status::DebitAccountAlreadyClosed),

@@ -25,20 +25,20 @@ pub(super) const TESTED_OPERATION_ID: u128 = 2_000;
 /// The observable state after an operation.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(super) struct ObservedState {
-    pub(super) anna: i128,
-    pub(super) second: i128,
-    pub(super) shop: i128,
-    pub(super) bank: i128,
+    pub(super) customer_balance: i128,
+    pub(super) second_account_balance: i128,
+    pub(super) shop_balance: i128,
+    pub(super) bank_balance: i128,
     /// Anna's dollar balance.
     pub(super) usd_balance: i128,
     /// The amount reserved on Anna's account.
-    pub(super) reserved: i128,
+    pub(super) reserved_amount: i128,
     /// Her payments to others this year, in yuan.
-    pub(super) used: i128,
+    pub(super) payments_this_year: i128,
     /// The amount spent under her account's spending rule, and the number of payments.
-    pub(super) spent: (i128, i128),
+    pub(super) spending_rule_usage: (i128, i128),
     /// The total of the receivable parts that she holds.
-    pub(super) parts: i128,
+    pub(super) receivable_parts_total: i128,
 }
 
 impl std::ops::Add for ObservedState {
@@ -46,25 +46,28 @@ impl std::ops::Add for ObservedState {
 
     fn add(self, other: Self) -> Self {
         Self {
-            anna: self.anna + other.anna,
-            second: self.second + other.second,
-            shop: self.shop + other.shop,
-            bank: self.bank + other.bank,
+            customer_balance: self.customer_balance + other.customer_balance,
+            second_account_balance: self.second_account_balance + other.second_account_balance,
+            shop_balance: self.shop_balance + other.shop_balance,
+            bank_balance: self.bank_balance + other.bank_balance,
             usd_balance: self.usd_balance + other.usd_balance,
-            reserved: self.reserved + other.reserved,
-            used: self.used + other.used,
-            spent: (self.spent.0 + other.spent.0, self.spent.1 + other.spent.1),
-            parts: self.parts + other.parts,
+            reserved_amount: self.reserved_amount + other.reserved_amount,
+            payments_this_year: self.payments_this_year + other.payments_this_year,
+            spending_rule_usage: (
+                self.spending_rule_usage.0 + other.spending_rule_usage.0,
+                self.spending_rule_usage.1 + other.spending_rule_usage.1,
+            ),
+            receivable_parts_total: self.receivable_parts_total + other.receivable_parts_total,
         }
     }
 }
 
 pub(super) struct OperationFixture {
     pub(super) bank: TestBank,
-    pub(super) anna: AccountId,
-    pub(super) second: AccountId,
-    pub(super) shop: AccountId,
-    mill: AccountId,
+    pub(super) customer_account: AccountId,
+    pub(super) customer_second_account: AccountId,
+    pub(super) shop_account: AccountId,
+    receivable_debtor_account: AccountId,
 }
 
 impl OperationFixture {
@@ -75,16 +78,28 @@ impl OperationFixture {
         let customers_moving = |moves: bool| {
             (0..CUSTOMER_COUNT).map(customer_account_id).filter(move |id| moving_slots().holds(*id) == moves)
         };
-        let (anna, mut others) = (customers_moving(moves).next().unwrap(), customers_moving(!moves));
-        let second = AccountId::new(anna.get() + 1);
+        let (customer_account, mut others) =
+            (customers_moving(moves).next().unwrap(), customers_moving(!moves));
+        let customer_second_account = AccountId::new(customer_account.get() + 1);
         let flags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
-        let account =
-            Account { id: second, ledger: CNY_LEDGER, code: Code::new(1), flags, ..Account::default() };
-        let dollars = Account { id: AccountId::new(anna.get() + 9), ledger: USD_LEDGER, ..account };
+        let account = Account {
+            id: customer_second_account,
+            ledger: CNY_LEDGER,
+            code: Code::new(1),
+            flags,
+            ..Account::default()
+        };
+        let dollars =
+            Account { id: AccountId::new(customer_account.get() + 9), ledger: USD_LEDGER, ..account };
         let position = Account { id: DOLLAR_POSITION, flags: AccountFlags::NONE, ..dollars };
         bank.apply(0, book_kind::CREATE_ACCOUNTS, [account, dollars, position].as_bytes());
-        let mut fixture =
-            Self { bank, anna, second, shop: others.next().unwrap(), mill: others.next().unwrap() };
+        let mut fixture = Self {
+            bank,
+            customer_account,
+            customer_second_account,
+            shop_account: others.next().unwrap(),
+            receivable_debtor_account: others.next().unwrap(),
+        };
         fixture.run_day_end_through(LAST_CLOSED_DAY);
         fixture.send_expecting_created(
             r#"{"op":"put_deposit_product","id":300,"ledger":156,"annual_rate":"0","posting":{"every":"year"},
@@ -104,7 +119,7 @@ impl OperationFixture {
     }
 
     fn dollar_account(&self) -> AccountId {
-        AccountId::new(self.anna.get() + 9)
+        AccountId::new(self.customer_account.get() + 9)
     }
 
     /// Returns the net balance of every account across all shards, omitting zero balances.
@@ -124,11 +139,11 @@ impl OperationFixture {
         let accounts = [
             ("DOLLAR_POSITION", DOLLAR_POSITION),
             ("DOLLARS", self.dollar_account()),
-            ("ANNA", self.anna),
-            ("SECOND", self.second),
-            ("THIRD", AccountId::new(self.anna.get() + 2)),
-            ("SHOP", self.shop),
-            ("MILL", self.mill),
+            ("ANNA", self.customer_account),
+            ("SECOND", self.customer_second_account),
+            ("THIRD", AccountId::new(self.customer_account.get() + 2)),
+            ("SHOP", self.shop_account),
+            ("MILL", self.receivable_debtor_account),
             ("BANK", BANK_ACCOUNT),
             ("POOL", NO_OVERDRAFT_BANK_ACCOUNT),
         ];
@@ -141,7 +156,7 @@ impl OperationFixture {
     /// Routes a line with one event as a gateway would, and returns the status that the client receives.
     #[allow(clippy::wildcard_enum_match_arm, reason = "every line in the table is one of these commands")]
     pub(super) fn send(&mut self, line: &str) -> &'static str {
-        let home = self.bank.home_shard_index(self.anna);
+        let home = self.bank.home_shard_index(self.customer_account);
         let all_shards = 0..self.bank.shards.len();
         match self.parse(line) {
             ExecCommand::CreateTransfers(events) if events.len() == 1 => {
@@ -163,7 +178,7 @@ impl OperationFixture {
                 let status = records::unpack_results(&response).unwrap()[0].status;
                 fen_book::CreateAccountStatus::from_number(status).unwrap().name()
             }
-            ExecCommand::OpenAccounts(events) => {
+            ExecCommand::CreateAccountsWithOpening(events) => {
                 let response = self.bank.apply(home, book_kind::OPEN_ACCOUNTS, events.as_bytes());
                 let outcome = wire::Openings::decode(&response[..]).unwrap().openings.remove(0);
                 leak_status_name(if outcome.transfer_name.is_empty() {
@@ -184,7 +199,7 @@ impl OperationFixture {
                 let response = self.bank.apply(home, book_kind::END_CHAINS, events.as_bytes());
                 leak_status_name(wire::ChainResults::decode(&response[..]).unwrap().results.remove(0).name)
             }
-            ExecCommand::Loans(_, events) => {
+            ExecCommand::LoanEvents(_, events) => {
                 let commands =
                     events.into_iter().map(fen_json::loans::LoanEventRequest::into_command).collect();
                 self.apply_for_status(home, book_kind::LOANS, &LoanCommand::Orders(commands).encode())
@@ -270,7 +285,7 @@ impl OperationFixture {
             act: AgreementAction::Receivable(command),
         };
         let body = AgreementCommand::Orders(vec![command]).encode();
-        let debtor_shard = self.bank.home_shard_index(self.mill);
+        let debtor_shard = self.bank.home_shard_index(self.receivable_debtor_account);
         self.apply_for_status(debtor_shard, book_kind::AGREEMENTS, &body)
     }
 
@@ -321,22 +336,26 @@ impl OperationFixture {
             credits - debits
         };
         let signed = |sum: u128| i128::try_from(sum).unwrap();
-        let home = self.bank.home_shard_index(self.anna);
+        let home = self.bank.home_shard_index(self.customer_account);
         let (agreements, record) =
-            self.bank.shards[home].shard().book().restrictions_and_customer(self.anna).unwrap();
-        let claims = self.bank.shards.iter().flat_map(|books| books.shard().book().receivables_of(self.anna));
+            self.bank.shards[home].shard().book().restrictions_and_customer(self.customer_account).unwrap();
+        let claims = self
+            .bank
+            .shards
+            .iter()
+            .flat_map(|books| books.shard().book().receivables_of(self.customer_account));
         let parts = claims.flat_map(|claim| claim.holdings);
-        let annas_parts = parts.filter(|part| part.account_id == self.anna && !part.is_under_way);
+        let annas_parts = parts.filter(|part| part.account_id == self.customer_account && !part.is_under_way);
         ObservedState {
-            anna: net(self.anna),
-            second: net(self.second),
-            shop: net(self.shop),
-            bank: net(BANK_ACCOUNT),
+            customer_balance: net(self.customer_account),
+            second_account_balance: net(self.customer_second_account),
+            shop_balance: net(self.shop_account),
+            bank_balance: net(BANK_ACCOUNT),
             usd_balance: net(self.dollar_account()),
-            reserved: sum(self.anna)[0],
-            used: signed(record.unwrap().spent_on(Day::parse("2026-12-31").unwrap()).1),
-            spent: (signed(agreements.spent), i128::from(agreements.payments)),
-            parts: annas_parts.map(|part| signed(part.amount.get())).sum(),
+            reserved_amount: sum(self.customer_account)[0],
+            payments_this_year: signed(record.unwrap().spent_on(Day::parse("2026-12-31").unwrap()).1),
+            spending_rule_usage: (signed(agreements.spent), i128::from(agreements.payments)),
+            receivable_parts_total: annas_parts.map(|part| signed(part.amount.get())).sum(),
         }
     }
 
@@ -345,9 +364,9 @@ impl OperationFixture {
         let product = PRODUCT_JSON.replace("\"7\"", "\"8\"").replace("true", "false");
         let needs_loan_product = matches!(
             operation.kind(),
-            OperationKind::Borrows
-                | OperationKind::Repays
-                | OperationKind::Reverses
+            OperationKind::LoanDisbursement
+                | OperationKind::LoanRepayment
+                | OperationKind::Reversal
                 | OperationKind::NonMonetary
         );
         if needs_loan_product || operation == CustomerAction::RepayAhead {
@@ -360,8 +379,13 @@ impl OperationFixture {
 
     /// Withdraws all of Anna's unreserved funds.
     fn withdraw_unreserved_funds(&mut self) {
-        let [pending, debits, _, credits] = self.bank.sum_balances_across_shards(self.anna);
-        let all = sample_transfer(PREREQUISITE_ID + 1, self.anna, BANK_ACCOUNT, credits - debits - pending);
+        let [pending, debits, _, credits] = self.bank.sum_balances_across_shards(self.customer_account);
+        let all = sample_transfer(
+            PREREQUISITE_ID + 1,
+            self.customer_account,
+            BANK_ACCOUNT,
+            credits - debits - pending,
+        );
         assert_eq!(self.bank.submit_transfer(all), Status::Created);
     }
 
@@ -381,7 +405,7 @@ impl OperationFixture {
             CustomerCondition::DaysClosedAtOnce => self.run_day_end_through("2026-02-15"),
             MonthClosed => self.send_expecting_created(r#"{"op":"close_period","through":"2025-12-31"}"#),
             AccountClosed => {
-                let closes = sample_transfer(PREREQUISITE_ID + 2, self.anna, BANK_ACCOUNT, 0);
+                let closes = sample_transfer(PREREQUISITE_ID + 2, self.customer_account, BANK_ACCOUNT, 0);
                 let flags = TransferFlags::PENDING.with(TransferFlags::CLOSING_DEBIT);
                 assert_eq!(self.bank.submit_transfer(Transfer { flags, ..closes }), Status::Created);
             }
@@ -397,7 +421,7 @@ impl OperationFixture {
                 assert_eq!(
                     self.bank.submit_transfer(sample_transfer(
                         PREREQUISITE_ID + 3,
-                        self.anna,
+                        self.customer_account,
                         BANK_ACCOUNT,
                         50
                     )),
@@ -433,12 +457,12 @@ impl OperationFixture {
             CustomerAction::Post
             | CustomerAction::PostChain
             | CustomerAction::Void
-            | CustomerAction::Lapse => Some("customer_has_a_balance"),
+            | CustomerAction::ExpireReservation => Some("customer_has_a_balance"),
             CustomerAction::SetSweep | CustomerAction::EndSweep => Some("customer_has_a_deposit"),
-            CustomerAction::TakeBackPurchase
-            | CustomerAction::SellPart
-            | CustomerAction::TakeBackSale
-            | CustomerAction::PassPart => Some("customer_has_a_receivable"),
+            CustomerAction::ReversePurchase
+            | CustomerAction::SellClaimPart
+            | CustomerAction::ReverseSale
+            | CustomerAction::TransferClaimPart => Some("customer_has_a_receivable"),
             _ if requests::prerequisite_requests(operation).iter().any(|line| line.contains("disburse"))
                 && operation != CustomerAction::Recover =>
             {
@@ -463,7 +487,7 @@ impl OperationFixture {
 
     /// Executes an operation and returns the status that the client receives.
     pub(super) fn execute(&mut self, operation: CustomerAction) -> &'static str {
-        if operation == CustomerAction::Lapse {
+        if operation == CustomerAction::ExpireReservation {
             self.bank.advance_seconds(60);
             return "created";
         }
@@ -481,7 +505,16 @@ impl OperationFixture {
     pub(super) fn assert_consistent(&self, case: &str) {
         for books in &self.bank.shards {
             assert_eq!(books.shard().audit().faults, Vec::<String>::new(), "{case}");
-            history_views::check_history_views(books, &[self.anna, self.second, self.shop, self.mill], case);
+            history_views::check_history_views(
+                books,
+                &[
+                    self.customer_account,
+                    self.customer_second_account,
+                    self.shop_account,
+                    self.receivable_debtor_account,
+                ],
+                case,
+            );
         }
     }
 }

@@ -17,7 +17,7 @@ fn actions_for_command(command: &Command<'_>) -> &'static [CustomerAction] {
     match command {
         Command::CreateTransfers(_) | Command::CreateTransfersWithBalances(_) => &[
             CustomerAction::Pay,
-            CustomerAction::MoveOwn,
+            CustomerAction::MoveToOwnAccount,
             CustomerAction::Withdraw,
             CustomerAction::Exchange,
             CustomerAction::Reserve,
@@ -25,14 +25,14 @@ fn actions_for_command(command: &Command<'_>) -> &'static [CustomerAction] {
             CustomerAction::PaidByShop,
             CustomerAction::Post,
             CustomerAction::Void,
-            CustomerAction::TakeBackPayment,
+            CustomerAction::ReversePayment,
             CustomerAction::EnterLate,
         ],
         Command::EndChains(_) => &[CustomerAction::PostChain],
         Command::CreateAccounts(_) => &[CustomerAction::OpenAccount],
         Command::OpenAccounts(_) => &[CustomerAction::OpenWithBalance],
         Command::SetLimits(_) => &[CustomerAction::SetLimit],
-        Command::Pulse => &[CustomerAction::Lapse],
+        Command::Pulse => &[CustomerAction::ExpireReservation],
         // Agreement and loan commands each have their own operation, below. The others are not customer or
         // staff operations; payment files are executed through the operations above.
         Command::Agreements(_)
@@ -65,12 +65,12 @@ fn actions_for_agreement(operation: &AgreementAction) -> &'static [CustomerActio
         AgreementAction::ReopenPeriod { .. } => &[CustomerAction::ReopenPeriod],
         AgreementAction::Receivable(order) => match &order.act {
             ReceivableAction::Confirm { .. } => &[CustomerAction::ConfirmClaim],
-            ReceivableAction::Pass(_) => &[CustomerAction::PassPart],
+            ReceivableAction::Pass(_) => &[CustomerAction::TransferClaimPart],
             ReceivableAction::Sell { .. } => &[
-                CustomerAction::BuyPart,
-                CustomerAction::SellPart,
-                CustomerAction::TakeBackPurchase,
-                CustomerAction::TakeBackSale,
+                CustomerAction::BuyClaimPart,
+                CustomerAction::SellClaimPart,
+                CustomerAction::ReversePurchase,
+                CustomerAction::ReverseSale,
             ],
             // Internal: the cluster issues it for each of the above that crosses shards.
             ReceivableAction::Settle { .. } => &[],
@@ -80,15 +80,15 @@ fn actions_for_agreement(operation: &AgreementAction) -> &'static [CustomerActio
 
 fn actions_for_loan_event(operation: &LoanAction) -> &'static [CustomerAction] {
     match operation {
-        LoanAction::OpenLine(_) => &[CustomerAction::OpenLine],
-        LoanAction::Disburse(_) => &[CustomerAction::Lend, CustomerAction::LendLate],
+        LoanAction::OpenLine(_) => &[CustomerAction::OpenCreditLine],
+        LoanAction::Disburse(_) => &[CustomerAction::Disburse, CustomerAction::DisburseBackdated],
         LoanAction::Repay { .. } => {
-            &[CustomerAction::Repay, CustomerAction::RepayLate, CustomerAction::RepayAhead]
+            &[CustomerAction::Repay, CustomerAction::RepayBackdated, CustomerAction::RepayAhead]
         }
         LoanAction::Prepay { .. } => &[CustomerAction::Prepay],
         LoanAction::Charge { .. } => &[CustomerAction::Charge],
         LoanAction::Waive { .. } => &[CustomerAction::Waive],
-        LoanAction::Reverse { .. } => &[CustomerAction::TakeBackRepayment],
+        LoanAction::Reverse { .. } => &[CustomerAction::ReverseRepayment],
         LoanAction::Chargeback { .. } => &[CustomerAction::ChargeBack],
         LoanAction::Refund { .. } => &[CustomerAction::Refund],
         LoanAction::Reschedule(_) => &[CustomerAction::Reschedule],
@@ -118,18 +118,18 @@ pub(super) fn prerequisite_requests(operation: CustomerAction) -> Vec<String> {
     let repaid = || loan_event_request(PREREQUISITE_ID, "repay", r#""amount":"100""#);
     match operation {
         CustomerAction::Post | CustomerAction::PostChain | CustomerAction::Void => vec![reserved(0)],
-        CustomerAction::Lapse => vec![reserved(50)],
-        CustomerAction::TakeBackPayment | CustomerAction::ValueTransfer => vec![paid()],
-        CustomerAction::BuyPart => vec![shops_claim()],
-        CustomerAction::TakeBackPurchase => {
+        CustomerAction::ExpireReservation => vec![reserved(50)],
+        CustomerAction::ReversePayment | CustomerAction::ValueTransfer => vec![paid()],
+        CustomerAction::BuyClaimPart => vec![shops_claim()],
+        CustomerAction::ReversePurchase => {
             vec![shops_claim(), receivable_sale_request(PREREQUISITE_ID, 71, "SHOP", "ANNA")]
         }
-        CustomerAction::SellPart | CustomerAction::PassPart => vec![annas_claim()],
-        CustomerAction::TakeBackSale => {
+        CustomerAction::SellClaimPart | CustomerAction::TransferClaimPart => vec![annas_claim()],
+        CustomerAction::ReverseSale => {
             vec![annas_claim(), receivable_sale_request(PREREQUISITE_ID, 70, "ANNA", "BANK")]
         }
         CustomerAction::Repay
-        | CustomerAction::RepayLate
+        | CustomerAction::RepayBackdated
         | CustomerAction::Prepay
         | CustomerAction::Charge
         | CustomerAction::Reschedule
@@ -141,7 +141,7 @@ pub(super) fn prerequisite_requests(operation: CustomerAction) -> Vec<String> {
         CustomerAction::RepayAhead => {
             vec![disbursement_request().replacen('{', r#"{"first_due_on":"2027-01-05","#, 1)]
         }
-        CustomerAction::TakeBackRepayment | CustomerAction::ChargeBack => {
+        CustomerAction::ReverseRepayment | CustomerAction::ChargeBack => {
             vec![disbursement_request(), repaid()]
         }
         CustomerAction::Refund => {
@@ -157,16 +157,16 @@ pub(super) fn prerequisite_requests(operation: CustomerAction) -> Vec<String> {
         CustomerAction::SetSweep => vec![open_second_deposit()],
         CustomerAction::EndSweep => vec![open_second_deposit(), request_for(CustomerAction::SetSweep)],
         CustomerAction::Pay
-        | CustomerAction::MoveOwn
+        | CustomerAction::MoveToOwnAccount
         | CustomerAction::Withdraw
         | CustomerAction::Exchange
         | CustomerAction::Reserve
         | CustomerAction::PaidByBank
         | CustomerAction::PaidByShop
         | CustomerAction::OpenWithBalance
-        | CustomerAction::Lend
-        | CustomerAction::LendLate
-        | CustomerAction::OpenLine
+        | CustomerAction::Disburse
+        | CustomerAction::DisburseBackdated
+        | CustomerAction::OpenCreditLine
         | CustomerAction::OpenAccount
         | CustomerAction::SetLimit
         | CustomerAction::OpenDeposit
@@ -193,7 +193,9 @@ pub(super) fn request_for(operation: CustomerAction) -> String {
     let backdated_day = Day::parse("2025-12-20").unwrap().number().cast_unsigned();
     let line = match operation {
         CustomerAction::Pay => return payment_request(TESTED_OPERATION_ID, "ANNA", "SHOP", ""),
-        CustomerAction::MoveOwn => return payment_request(TESTED_OPERATION_ID, "ANNA", "SECOND", ""),
+        CustomerAction::MoveToOwnAccount => {
+            return payment_request(TESTED_OPERATION_ID, "ANNA", "SECOND", "");
+        }
         CustomerAction::Withdraw => return payment_request(TESTED_OPERATION_ID, "ANNA", "BANK", ""),
         CustomerAction::Exchange => {
             return currency_exchange_request(
@@ -205,10 +207,14 @@ pub(super) fn request_for(operation: CustomerAction) -> String {
         CustomerAction::Reserve => {
             return payment_request(TESTED_OPERATION_ID, "ANNA", "SHOP", r#","flags":["pending"]"#);
         }
-        CustomerAction::BuyPart => return receivable_sale_request(TESTED_OPERATION_ID, 71, "SHOP", "ANNA"),
+        CustomerAction::BuyClaimPart => {
+            return receivable_sale_request(TESTED_OPERATION_ID, 71, "SHOP", "ANNA");
+        }
         CustomerAction::PaidByBank => return payment_request(TESTED_OPERATION_ID, "BANK", "ANNA", ""),
         CustomerAction::PaidByShop => return payment_request(TESTED_OPERATION_ID, "SHOP", "ANNA", ""),
-        CustomerAction::SellPart => return receivable_sale_request(TESTED_OPERATION_ID, 70, "ANNA", "BANK"),
+        CustomerAction::SellClaimPart => {
+            return receivable_sale_request(TESTED_OPERATION_ID, 70, "ANNA", "BANK");
+        }
         CustomerAction::EnterLate => {
             return payment_request(
                 TESTED_OPERATION_ID,
@@ -218,20 +224,20 @@ pub(super) fn request_for(operation: CustomerAction) -> String {
             )
             .replace(r#""code":1,"#, "");
         }
-        CustomerAction::TakeBackPayment => return payment_reversal_request(PREREQUISITE_ID, "ANNA", "SHOP"),
-        CustomerAction::TakeBackPurchase => {
+        CustomerAction::ReversePayment => return payment_reversal_request(PREREQUISITE_ID, "ANNA", "SHOP"),
+        CustomerAction::ReversePurchase => {
             return receivable_sale_request(reversal_id_of(PREREQUISITE_ID), 71, "ANNA", "SHOP");
         }
-        CustomerAction::TakeBackSale => {
+        CustomerAction::ReverseSale => {
             return receivable_sale_request(reversal_id_of(PREREQUISITE_ID), 70, "BANK", "ANNA");
         }
-        CustomerAction::TakeBackRepayment => {
+        CustomerAction::ReverseRepayment => {
             return loan_event_request(TESTED_OPERATION_ID, "reverse", r#""event_id":"1000""#);
         }
         CustomerAction::Repay | CustomerAction::RepayAhead => {
             return loan_event_request(TESTED_OPERATION_ID, "repay", hundred);
         }
-        CustomerAction::RepayLate => {
+        CustomerAction::RepayBackdated => {
             return loan_event_request(
                 TESTED_OPERATION_ID,
                 "repay",
@@ -263,14 +269,14 @@ pub(super) fn request_for(operation: CustomerAction) -> String {
         CustomerAction::SettleLoan => return loan_event_request(TESTED_OPERATION_ID, "settle", hundred),
         CustomerAction::SellLoan => return loan_event_request(TESTED_OPERATION_ID, "sell", r#""owner":"4""#),
         CustomerAction::ConfirmClaim => return confirm_receivable_request(72, "ANNA", "SHOP"),
-        CustomerAction::Lend => {
+        CustomerAction::Disburse => {
             r#"{"op":"disburse","id":"2000","loan_id":"901","product_id":"8","account_id":"ANNA","amount":"100"}"#
         }
-        CustomerAction::LendLate => {
+        CustomerAction::DisburseBackdated => {
             r#"{"op":"disburse","id":"2000","loan_id":"901","product_id":"8","account_id":"ANNA","amount":"100",
                 "effective_on":"2025-12-20"}"#
         }
-        CustomerAction::OpenLine => {
+        CustomerAction::OpenCreditLine => {
             r#"{"op":"open_line","id":"2000","loan_id":"901","product_id":"8","account_id":"ANNA","amount":"100"}"#
         }
         CustomerAction::OpenWithBalance => {
@@ -284,7 +290,7 @@ pub(super) fn request_for(operation: CustomerAction) -> String {
         CustomerAction::Post => {
             r#"{"op":"create_transfers","events":[{"id":"2000","pending_id":"1000","amount":"100","flags":["post_pending_transfer"]}]}"#
         }
-        CustomerAction::Void | CustomerAction::Lapse => {
+        CustomerAction::Void | CustomerAction::ExpireReservation => {
             r#"{"op":"create_transfers","events":[{"id":"2000","pending_id":"1000","flags":["void_pending_transfer"]}]}"#
         }
         CustomerAction::PostChain => {
@@ -314,7 +320,7 @@ pub(super) fn request_for(operation: CustomerAction) -> String {
         CustomerAction::WithdrawConsent => r#"{"op":"withdraw_consent","account_id":"ANNA","consent":"9"}"#,
         CustomerAction::ClosePeriod => r#"{"op":"close_period","through":"2025-11-30"}"#,
         CustomerAction::ReopenPeriod => r#"{"op":"reopen_period","from":"2025-11-30"}"#,
-        CustomerAction::PassPart => {
+        CustomerAction::TransferClaimPart => {
             r#"{"op":"pass_receivable","id":"2000","receivable_id":"70","debtor_account_id":"MILL","from_account_id":"ANNA",
                 "to_account_id":"SHOP","amount":"100"}"#
         }
@@ -329,7 +335,7 @@ pub(super) fn reversal_request(operation: CustomerAction) -> Option<String> {
         CustomerAction::Pay | CustomerAction::Post | CustomerAction::PostChain => {
             payment_reversal_request(TESTED_OPERATION_ID, "ANNA", "SHOP")
         }
-        CustomerAction::MoveOwn => payment_reversal_request(TESTED_OPERATION_ID, "ANNA", "SECOND"),
+        CustomerAction::MoveToOwnAccount => payment_reversal_request(TESTED_OPERATION_ID, "ANNA", "SECOND"),
         CustomerAction::Withdraw => payment_reversal_request(TESTED_OPERATION_ID, "ANNA", "BANK"),
         CustomerAction::Exchange => {
             let references = [TESTED_OPERATION_ID, TESTED_OPERATION_ID + 1]
@@ -344,19 +350,19 @@ pub(super) fn reversal_request(operation: CustomerAction) -> Option<String> {
         CustomerAction::PaidByBank => payment_reversal_request(TESTED_OPERATION_ID, "BANK", "ANNA"),
         CustomerAction::PaidByShop => payment_reversal_request(TESTED_OPERATION_ID, "SHOP", "ANNA"),
         CustomerAction::OpenWithBalance => payment_reversal_request(TESTED_OPERATION_ID, "BANK", "THIRD"),
-        CustomerAction::BuyPart => {
+        CustomerAction::BuyClaimPart => {
             receivable_sale_request(reversal_id_of(TESTED_OPERATION_ID), 71, "ANNA", "SHOP")
         }
-        CustomerAction::SellPart => {
+        CustomerAction::SellClaimPart => {
             receivable_sale_request(reversal_id_of(TESTED_OPERATION_ID), 70, "BANK", "ANNA")
         }
-        CustomerAction::Lend | CustomerAction::LendLate => {
+        CustomerAction::Disburse | CustomerAction::DisburseBackdated => {
             loan_event_request(3_001, "reverse", r#""event_id":"2000""#).replace("\"900\"", "\"901\"")
         }
         CustomerAction::ChargeBack
         | CustomerAction::Refund
         | CustomerAction::Repay
-        | CustomerAction::RepayLate
+        | CustomerAction::RepayBackdated
         | CustomerAction::RepayAhead
         | CustomerAction::Prepay
         | CustomerAction::SettleLoan
@@ -430,14 +436,16 @@ fn every_request_maps_to_its_operation() {
     let fixture = OperationFixture::new(ShardTopology::OneBook, false);
     for operation in ACTIONS {
         let mapped: Vec<CustomerAction> = match fixture.parse(&request_for(*operation)) {
-            _ if *operation == CustomerAction::Lapse => actions_for_command(&Command::Pulse).to_vec(),
+            _ if *operation == CustomerAction::ExpireReservation => {
+                actions_for_command(&Command::Pulse).to_vec()
+            }
             ExecCommand::CreateTransfers(events) => {
                 actions_for_command(&Command::CreateTransfers(&events)).to_vec()
             }
             ExecCommand::CreateAccounts(events) => {
                 actions_for_command(&Command::CreateAccounts(&events)).to_vec()
             }
-            ExecCommand::OpenAccounts(events) => {
+            ExecCommand::CreateAccountsWithOpening(events) => {
                 actions_for_command(&Command::OpenAccounts(&events)).to_vec()
             }
             ExecCommand::SetLimits(events) => actions_for_command(&Command::SetLimits(&events)).to_vec(),
@@ -445,7 +453,7 @@ fn every_request_maps_to_its_operation() {
                 actions_for_command(&Command::EndChains(&events)).to_vec()
             }
             ExecCommand::Agreements(_, commands) => actions_for_agreement(&commands[0].act).to_vec(),
-            ExecCommand::Loans(_, events) => {
+            ExecCommand::LoanEvents(_, events) => {
                 actions_for_loan_event(&events[0].clone().into_command().act).to_vec()
             }
             other => panic!("{operation:?}: {other:?}"),

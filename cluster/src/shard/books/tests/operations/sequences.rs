@@ -23,15 +23,20 @@ fn failed_reversal_succeeds_once_funds_are_available() {
     for layout in [ShardTopology::OneBook, ShardTopology::TwoShards] {
         let mut fixture = OperationFixture::new(layout, true);
         let (paid, before) = (
-            sample_transfer(PREREQUISITE_ID, fixture.anna, fixture.shop, OPERATION_AMOUNT),
+            sample_transfer(
+                PREREQUISITE_ID,
+                fixture.customer_account,
+                fixture.shop_account,
+                OPERATION_AMOUNT,
+            ),
             fixture.observe_state(),
         );
         assert_eq!(fixture.bank.submit_transfer(paid), Status::Created);
-        let all = fixture.bank.sum_balances_across_shards(fixture.shop);
+        let all = fixture.bank.sum_balances_across_shards(fixture.shop_account);
         assert_eq!(
             fixture.bank.submit_transfer(sample_transfer(
                 PREREQUISITE_ID + 1,
-                fixture.shop,
+                fixture.shop_account,
                 BANK_ACCOUNT,
                 all[3] - all[1]
             )),
@@ -44,7 +49,7 @@ fn failed_reversal_succeeds_once_funds_are_available() {
             fixture.bank.submit_transfer(sample_transfer(
                 PREREQUISITE_ID + 2,
                 BANK_ACCOUNT,
-                fixture.shop,
+                fixture.shop_account,
                 all[3] - all[1]
             )),
             Status::Created
@@ -69,18 +74,21 @@ fn spending_rule_remainder_is_paid_across_shards() {
         assert_eq!(fixture.send(rule), "exists");
         let before = fixture.observe_state();
         fixture.run_day_end_through("2026-01-22");
-        let home = fixture.bank.home_shard_index(fixture.anna);
+        let home = fixture.bank.home_shard_index(fixture.customer_account);
         let remainders = fixture.bank.shards[home].shard().book().spending_rule_remainder_payments(10);
         assert_eq!(remainders.len(), 1);
         for _twice in 0..2 {
             let sent = steps::mark_cross_shard(
                 &steps::mark_ledger_initiated(&remainders[0]),
-                shard_number(fixture.bank.home_shard_index(fixture.shop)),
+                shard_number(fixture.bank.home_shard_index(fixture.shop_account)),
             );
             fixture.bank.apply(home, kind::RESERVE_ON_SOURCE, sent.as_bytes());
             fixture.bank.run_cross_shard_steps();
             let after = fixture.observe_state();
-            assert_eq!((after.anna, after.shop), (0, before.shop + before.anna));
+            assert_eq!(
+                (after.customer_balance, after.shop_balance),
+                (0, before.shop_balance + before.customer_balance)
+            );
             assert_eq!(fixture.bank.shards[home].shard().book().spending_rule_remainder_payments(10), []);
         }
         fixture.assert_consistent("remainder of a spending rule");
@@ -95,13 +103,15 @@ fn send_duplicated(fixture: &mut OperationFixture, operation: CustomerAction) ->
     let (number, body) = match fixture.parse(&request_for(operation)) {
         ExecCommand::CreateTransfers(events) => (book_kind::CREATE_TRANSFERS, twice(events.as_bytes())),
         ExecCommand::CreateAccounts(events) => (book_kind::CREATE_ACCOUNTS, twice(events.as_bytes())),
-        ExecCommand::OpenAccounts(events) => (book_kind::OPEN_ACCOUNTS, twice(events.as_bytes())),
+        ExecCommand::CreateAccountsWithOpening(events) => {
+            (book_kind::OPEN_ACCOUNTS, twice(events.as_bytes()))
+        }
         ExecCommand::SetLimits(events) => (book_kind::SET_LIMITS, twice(events.as_bytes())),
         ExecCommand::PostPendingChains(events) => (book_kind::END_CHAINS, twice(events.as_bytes())),
         ExecCommand::Agreements(_, commands) => {
             (book_kind::AGREEMENTS, AgreementCommand::Orders([commands.clone(), commands].concat()).encode())
         }
-        ExecCommand::Loans(_, events) => {
+        ExecCommand::LoanEvents(_, events) => {
             let commands = [events.clone(), events].concat();
             let commands =
                 commands.into_iter().map(fen_json::loans::LoanEventRequest::into_command).collect();
@@ -135,7 +145,9 @@ fn send_duplicated(fixture: &mut OperationFixture, operation: CustomerAction) ->
 /// A command that contains an event twice applies it once.
 #[test]
 fn duplicate_event_in_a_batch_is_applied_once() {
-    for operation in ACTIONS.iter().copied().filter(|operation| *operation != CustomerAction::Lapse) {
+    for operation in
+        ACTIONS.iter().copied().filter(|operation| *operation != CustomerAction::ExpireReservation)
+    {
         let mut fixture = OperationFixture::new(ShardTopology::OneBook, false);
         fixture.set_up_prerequisites(operation);
         let (before, outcomes) = (fixture.observe_state(), send_duplicated(&mut fixture, operation));
@@ -180,7 +192,7 @@ fn transfer_for_operation(fixture: &OperationFixture, operation: CustomerAction)
 fn chain_is_equivalent_to_sequential_execution() {
     let chained = [
         CustomerAction::Pay,
-        CustomerAction::MoveOwn,
+        CustomerAction::MoveToOwnAccount,
         CustomerAction::Withdraw,
         CustomerAction::PaidByBank,
         CustomerAction::PaidByShop,
@@ -225,7 +237,9 @@ fn chain_is_equivalent_to_sequential_execution() {
             assert_eq!(chain, if succeeds { sequential } else { before }, "{case}");
             let paid = [first, second]
                 .iter()
-                .filter(|operation| expected_changes(**operation, CustomerCondition::Unrestricted).used > 0)
+                .filter(|operation| {
+                    expected_changes(**operation, CustomerCondition::Unrestricted).payments_this_year > 0
+                })
                 .count();
             if limits.contains("\"150\"") {
                 assert_eq!(succeeds, paid < 2, "{case}: two payments to others exceed 150");
@@ -240,7 +254,8 @@ fn linked_opening_balances_are_summed_for_the_balance_limit() {
     for (balance_max, succeeds) in [("100199", false), ("100200", true)] {
         let mut fixture = OperationFixture::new(ShardTopology::OneBook, false);
         fixture.set_customer_record(&format!(r#","balance_max":"{balance_max}""#));
-        let ExecCommand::OpenAccounts(events) = fixture.parse(&request_for(CustomerAction::OpenWithBalance))
+        let ExecCommand::CreateAccountsWithOpening(events) =
+            fixture.parse(&request_for(CustomerAction::OpenWithBalance))
         else {
             panic!("expected an account with an opening balance")
         };
@@ -265,19 +280,19 @@ fn no_operation_mixes_currencies() {
     const TRANSFERS: &str = "accounts_must_have_the_same_ledger";
     let transfers = [
         CustomerAction::Pay,
-        CustomerAction::MoveOwn,
+        CustomerAction::MoveToOwnAccount,
         CustomerAction::Withdraw,
         CustomerAction::Reserve,
         CustomerAction::PaidByBank,
         CustomerAction::PaidByShop,
-        CustomerAction::BuyPart,
+        CustomerAction::BuyClaimPart,
     ];
     let transfers = transfers.map(|operation| (operation, "ANNA", TRANSFERS));
     let others = [
         (CustomerAction::ConfirmClaim, "ANNA", TRANSFERS),
-        (CustomerAction::Lend, "ANNA", "account_has_different_ledger"),
-        (CustomerAction::LendLate, "ANNA", "account_has_different_ledger"),
-        (CustomerAction::OpenLine, "ANNA", "account_has_different_ledger"),
+        (CustomerAction::Disburse, "ANNA", "account_has_different_ledger"),
+        (CustomerAction::DisburseBackdated, "ANNA", "account_has_different_ledger"),
+        (CustomerAction::OpenCreditLine, "ANNA", "account_has_different_ledger"),
         (CustomerAction::OpenDeposit, "SECOND", "account_must_have_the_products_ledger"),
         (CustomerAction::SetSweep, "SECOND", "sweep_account_not_allowed"),
     ];
@@ -312,9 +327,9 @@ fn no_operation_mixes_currencies() {
 fn sale_settled_by_two_gateways_is_applied_once() {
     for first_status in [Status::Created, Status::ExceedsCredits] {
         let mut fixture = OperationFixture::new(ShardTopology::TwoShards, true);
-        fixture.set_up_prerequisites(CustomerAction::BuyPart);
+        fixture.set_up_prerequisites(CustomerAction::BuyClaimPart);
         let before = fixture.observe_state();
-        let payment = fixture.submit_without_payment(&request_for(CustomerAction::BuyPart));
+        let payment = fixture.submit_without_payment(&request_for(CustomerAction::BuyClaimPart));
         let is_paid = fixture.bank.submit_transfer(steps::mark_ledger_initiated(&payment)) == Status::Created;
         assert!(is_paid);
         assert_eq!(
@@ -328,7 +343,7 @@ fn sale_settled_by_two_gateways_is_applied_once() {
         assert_eq!(outcomes, ["created", if first_status == Status::Created { "exists" } else { "created" }]);
         assert_eq!(
             fixture.observe_state(),
-            before + expected_changes(CustomerAction::BuyPart, CustomerCondition::Unrestricted),
+            before + expected_changes(CustomerAction::BuyClaimPart, CustomerCondition::Unrestricted),
             "{first_status:?}"
         );
         fixture.assert_consistent("two gateways");

@@ -43,7 +43,8 @@ impl TwoSiteRun {
             })
             .await?;
             let directory = self.cluster_directory_views(0).next().ok_or("no node is running")?;
-            let wanted = &directory.shard_entry(GroupId(group)).ok_or("the shard does not exist")?.wanted;
+            let wanted =
+                &directory.shard_entry(GroupId(group)).ok_or("the shard does not exist")?.desired_voters;
             let from = wanted
                 .iter()
                 .copied()
@@ -68,22 +69,23 @@ impl TwoSiteRun {
         node: u64,
         request: (u32, u64, &[u64]),
     ) -> Result<RecoveredShard, String> {
-        let (index, (group, until, empty_nodes)) = (host_index_of_node(node), request);
+        let (index, (group, quorum_lost_log_time, nodes_without_shard_log)) =
+            (host_index_of_node(node), request);
         let (data, archive) = (directory.join("node"), directory.join("archive"));
         export_disk(&self.sites[0].hosts[index].disk, &data).map_err(|error| error.to_string())?;
-        export_disk(&self.archive, &archive).map_err(|error| error.to_string())?;
+        export_disk(&self.primary_archive, &archive).map_err(|error| error.to_string())?;
         let config = Config {
-            data: data.clone(),
+            data_dir: data.clone(),
             archive: Some(ArchiveConfig::for_directory(&archive)),
             ..self.sites[0].node_config(index)
         };
         let request = ShardRecoveryRequest {
             config: &config,
             group,
-            until,
-            empty_nodes,
-            suspense: &[BANK_ACCOUNT],
-            installs: true,
+            quorum_lost_log_time,
+            nodes_without_shard_log,
+            suspense_accounts: &[BANK_ACCOUNT],
+            should_install_replica: true,
         };
         let recovered =
             backup::recover_shard(&directory.join("backup"), &request).map_err(|error| error.to_string())?;
@@ -115,7 +117,8 @@ impl TwoSiteRun {
         self.trace.record_fault("ShardLost", &format!("shard {group} with nodes {lost:?}"));
         for node in lost {
             self.sites[0].stop(host_index_of_node(*node), true).await;
-            self.sites[0].hosts[host_index_of_node(*node)].lost = Some("its disk is lost".to_owned());
+            self.sites[0].hosts[host_index_of_node(*node)].abandon_reason =
+                Some("its disk is lost".to_owned());
         }
         self.sites[0].start(host_index_of_node(nodes[2])).await;
         let mut replacements = Vec::new();
@@ -135,8 +138,8 @@ impl TwoSiteRun {
         let mut healthy = read_live_records(&self.sites[0]).await;
         healthy.remove(&group);
         let recovered = self.recover_shard_on_node(directory, node, (group, until, &replacements))?;
-        for transfer in &recovered.transfers {
-            self.trace.record_coverage(if transfer.suspense.is_some() {
+        for transfer in &recovered.reapplied_transfers {
+            self.trace.record_coverage(if transfer.suspense_substitution.is_some() {
                 "transfer put in suspense"
             } else {
                 "transfer reconciled"
@@ -144,13 +147,13 @@ impl TwoSiteRun {
         }
         self.sites[0].start(host_index_of_node(node)).await;
         self.wait_for_topology_changes().await?;
-        self.recovery_point_ms =
-            until_ms.saturating_sub((until - recovered.complete_until) / 1_000_000 + CLOCK_TOLERANCE_MS);
+        self.recovery_point_ms = until_ms
+            .saturating_sub((until - recovered.lossless_until_log_time) / 1_000_000 + CLOCK_TOLERANCE_MS);
         self.check_after_shard_recovery(clients).await?;
         let books = read_live_records(&self.sites[1]).await;
         check_recovered_is_prefix(&healthy, &books)?;
         let is_early = |record: &&fen_book::Transfer| {
-            record.timestamp.get() + LOG_TIME_MARGIN_NS < recovered.complete_until
+            record.timestamp.get() + LOG_TIME_MARGIN_NS < recovered.lossless_until_log_time
         };
         let early = real.get(&group).into_iter().flatten().take_while(is_early).copied().collect();
         check_recovered_is_prefix(&ShardRecords::from([(group, early)]), &books)
@@ -158,10 +161,10 @@ impl TwoSiteRun {
 
     /// Runs the two-site checks, which examine the second site, on the only one.
     async fn check_after_shard_recovery(&mut self, clients: &[JoinHandle<()>]) -> Result<(), String> {
-        let (limits, trace) = (self.sites[0].limits.clone(), self.trace.clone());
+        let (limits, trace) = (self.sites[0].node_resource_limits.clone(), self.trace.clone());
         let mut absent =
             crate::sim_cluster::SimCluster::build(0, crate::sites::NODES_PER_SITE as u64, 1, limits, trace);
-        absent.is_lost = true;
+        absent.is_site_lost = true;
         self.sites.insert(0, absent);
         self.pending_restarts.clear();
         self.check_recovered_site(clients).await.map(drop)

@@ -39,7 +39,7 @@ impl TwoSiteRun {
         self.sites[site]
             .hosts
             .iter()
-            .filter_map(|host| Some(host.running.as_ref()?.0.context().router.directory()))
+            .filter_map(|host| Some(host.running_node.as_ref()?.0.context().shard_router.directory()))
     }
 
     async fn try_request_on_random_node(
@@ -73,12 +73,15 @@ impl TwoSiteRun {
     /// Waits until the primary has carried out every change.
     pub(super) async fn wait_for_topology_changes(&mut self) -> Result<(), String> {
         // If the leader fails right after accepting a split, the other nodes do not know of it until the next election.
-        let added_shard = self.added_shard;
+        let added_shard = self.last_added_shard;
         let is_settled = |directory: Arc<Directory>| {
             directory.next_shard_number() > added_shard
-                && directory.shard_split.is_none()
-                && directory.leaving.is_empty()
-                && directory.shards.iter().all(|shard| shard.holders.len() == shard.wanted.len())
+                && directory.split_in_progress.is_none()
+                && directory.departing_nodes.is_empty()
+                && directory
+                    .shards
+                    .iter()
+                    .all(|shard| shard.replica_nodes.len() == shard.desired_voters.len())
         };
         let has_settled = |run: &Self| {
             run.cluster_directory_views(0).count() > 0 && run.cluster_directory_views(0).all(is_settled)
@@ -101,9 +104,9 @@ impl TwoSiteRun {
                 let _too_late = self.try_request_on_random_node(0, &cancel).await;
                 Ok(())
             }
-            TopologyChange::Replace if self.sites[0].hosts[0].lost.is_none() => {
+            TopologyChange::Replace if self.sites[0].hosts[0].abandon_reason.is_none() => {
                 self.sites[0].stop(0, true).await;
-                self.sites[0].hosts[0].lost = Some("its disk is lost".to_owned());
+                self.sites[0].hosts[0].abandon_reason = Some("its disk is lost".to_owned());
                 self.update_client_endpoints();
                 let request = wire::ReplaceNodeRequest { lost: 1, node: Some(self.start_new_node().await) };
                 self.retry_until_accepted(0, async |gateway| {
@@ -133,8 +136,9 @@ impl TwoSiteRun {
             .max_by_key(|directory| directory.next_shard_number())
             .ok_or("no node is running")?;
         // A node that has not yet learned of a replacement still lists the lost one.
-        let is_lost =
-            |node: &u64| self.sites[0].hosts.iter().any(|host| host.id == *node && host.lost.is_some());
+        let is_lost = |node: &u64| {
+            self.sites[0].hosts.iter().any(|host| host.node_id == *node && host.abandon_reason.is_some())
+        };
         let mut nodes: Vec<u64> = directory.nodes.keys().copied().filter(|node| !is_lost(node)).collect();
         let first = self.rng.random_index(nodes.len());
         nodes.rotate_left(first);
@@ -148,14 +152,14 @@ impl TwoSiteRun {
             Cluster::add_shard(gateway, Request::new(request.clone())).await.map(drop)
         })
         .await?;
-        self.added_shard = group;
+        self.last_added_shard = group;
         Ok(group)
     }
 
     pub(super) async fn start_new_node(&mut self) -> wire::Node {
         let index = self.sites[0].add_host();
         self.sites[0].start(index).await;
-        let id = self.sites[0].hosts[index].id;
+        let id = self.sites[0].hosts[index].node_id;
         wire::Node {
             id,
             peer_address: node_peer_address(id).to_string(),

@@ -16,8 +16,11 @@ use std::collections::BTreeSet;
 impl Book {
     /// Removes a deposit from the accrual totals before its record changes. The next day-end adds it again.
     pub(super) fn remove_from_accruals(&mut self, index: u32) {
-        let Some(through) =
-            self.deposits.accruals.through.filter(|_| self.deposits.accruals.is_in_accrual_totals(index))
+        let Some(through) = self
+            .deposits
+            .accruals
+            .accrued_until
+            .filter(|_| self.deposits.accruals.is_in_accrual_totals(index))
         else {
             return;
         };
@@ -33,8 +36,8 @@ impl Book {
         drop((own_terms, terms));
         let accruals = &mut self.deposits.accruals;
         if let Some(sums) = accruals.groups.get_mut(&key) {
-            sums.earned.add(&earned, false);
-            sums.shares.add(&shares, false);
+            sums.accrued_interest.add(&earned, false);
+            sums.balances_by_tier.add(&shares, false);
         }
         accruals.set_in_accrual_totals(index, false);
         accruals.enqueue(index);
@@ -43,7 +46,7 @@ impl Book {
     /// Advances the accrual totals to the start of a day.
     fn advance_accruals(&mut self, next_day: Day) {
         let today = next_day.plus_days(-1).unwrap_or(next_day);
-        let through = self.deposits.accruals.through.unwrap_or(next_day);
+        let through = self.deposits.accruals.accrued_until.unwrap_or(next_day);
         let before = through.plus_days(-1).unwrap_or(through);
         self.deposits.end_introductory_rates(today);
         let keys: Vec<_> = self.deposits.accruals.groups.keys().copied().collect();
@@ -59,24 +62,27 @@ impl Book {
             (self.deposits.terms_cache(), self.deposits.terms_cache());
         for (key, sums) in &mut accruals.groups {
             let terms = self.deposits.terms_for_accrual_key(*key);
-            sums.earned.add(&Accruing { terms: &terms }.earned(&sums.shares, through, today), true);
+            sums.accrued_interest
+                .add(&Accruing { terms: &terms }.earned(&sums.balances_by_tier, through, today), true);
         }
-        for index in core::mem::take(&mut accruals.changed) {
+        for index in core::mem::take(&mut accruals.changed_deposits) {
             if accruals.is_in_accrual_totals(index) {
                 let key = self.deposits.accrual_key(index, today);
                 let accruing = Accruing { terms: group_terms_cache.get(key) };
                 let (closing, current) = self.previous_and_current_balance(index);
                 let sums = accruals.groups.entry(key).or_default();
-                sums.shares.add(&accruing.shares(closing, before), false);
-                sums.shares.add(&accruing.shares(current, today), true);
+                sums.balances_by_tier.add(&accruing.shares(closing, before), false);
+                sums.balances_by_tier.add(&accruing.shares(current, today), true);
             }
         }
         for (key, sums) in &mut accruals.groups {
             let terms = self.deposits.terms_for_accrual_key(*key);
-            sums.earned
-                .add(&Accruing { terms: &terms }.earned(&sums.shares, through.max(today), next_day), true);
+            sums.accrued_interest.add(
+                &Accruing { terms: &terms }.earned(&sums.balances_by_tier, through.max(today), next_day),
+                true,
+            );
         }
-        for index in core::mem::take(&mut accruals.queued) {
+        for index in core::mem::take(&mut accruals.deposits_to_add) {
             let owner = self.accounts.get(self.deposits.record(index).account).id;
             if accruals.is_in_accrual_totals(index)
                 || !self.deposits.earns_interest_on(index, today)
@@ -104,13 +110,13 @@ impl Book {
             // These balances exclude amounts whose value date is the day that is starting. If the deposit has
             // changed for that day, mark it so that the next day-end updates its totals.
             if self.behaviour().accrues_future_dated_balances()
-                && self.deposits.record(index).since >= next_day.number()
+                && self.deposits.record(index).balance_since >= next_day.number()
             {
-                accruals.changed.push(index);
+                accruals.changed_deposits.push(index);
             }
         }
         drop((deposit_terms_cache, group_terms_cache));
-        accruals.through = Some(next_day);
+        accruals.accrued_until = Some(next_day);
         self.deposits.accruals = accruals;
     }
 
@@ -125,17 +131,18 @@ impl Book {
         if !self.deposits.has_deposits() {
             return 0;
         }
-        if !self.deposits.value_days.is_empty() {
+        if !self.deposits.value_date_movements.is_empty() {
             self.deposits
                 .accruals
-                .changed
+                .changed_deposits
                 .clone()
                 .into_iter()
                 .for_each(|index| self.refresh_uncompounded_interest(index));
         }
         self.advance_accruals(next_day);
         let accruals = &self.deposits.accruals;
-        let groups = accruals.groups.keys().map(|(group, _)| *group).chain(accruals.posted.keys().copied());
+        let groups =
+            accruals.groups.keys().map(|(group, _)| *group).chain(accruals.posted_by_group.keys().copied());
         let groups: BTreeSet<u32> = groups.collect();
         groups.into_iter().map(|group| self.post_group_accrual_change(group, timestamp, prefetch)).sum()
     }
@@ -152,7 +159,7 @@ impl Book {
         let earned: [i128; 2] = Accruing { terms: &product.terms }
             .in_minor_units(&accruals.unpaid_interest_of_group(group))
             .into();
-        let mut posted: [i128; 2] = accruals.posted.get(&group).copied().unwrap_or_default().into();
+        let mut posted: [i128; 2] = accruals.posted_by_group.get(&group).copied().unwrap_or_default().into();
         let sides = [
             (DepositRole::InterestExpense, DepositRole::InterestPayable),
             (DepositRole::InterestIncome, DepositRole::InterestReceivable),
@@ -195,9 +202,9 @@ impl Book {
             }
         }
         if posted == [0, 0] {
-            self.deposits.accruals.posted.remove(&group);
+            self.deposits.accruals.posted_by_group.remove(&group);
         } else {
-            self.deposits.accruals.posted.insert(group, posted.into());
+            self.deposits.accruals.posted_by_group.insert(group, posted.into());
         }
         transfers.len()
     }

@@ -14,12 +14,12 @@ impl Book {
         let mut count = 0_usize;
         while count < budget {
             let Some(index) = self.deposits.next_dormancy_check(next_day) else { break };
-            self.day_end_item = Some(DayEndItem::Deposit(index).into());
+            self.current_day_end_task = Some(DayEndItem::Deposit(index).into());
             count = count.saturating_add(1);
             let dormancy_date = self.deposits.would_be_dormant_on(index);
             if dormancy_date.is_some_and(|date| date <= next_day) {
                 let record = self.deposits.record_mut(index);
-                (record.state, record.dormant_on) = (record.state | FLAG_DORMANT, next_day.number());
+                (record.flags, record.dormant_on) = (record.flags | FLAG_DORMANT, next_day.number());
                 let slot = record.account;
                 self.update_account_restrictions(slot, |_state| ());
             } else {
@@ -41,7 +41,7 @@ impl Book {
         }
         let today = self.loans.today().number();
         let record = self.deposits.record_mut(index);
-        (record.state, record.dormant_on, record.last_activity_on) = (record.state & !FLAG_DORMANT, 0, today);
+        (record.flags, record.dormant_on, record.last_activity_on) = (record.flags & !FLAG_DORMANT, 0, today);
         self.deposits.schedule_dormancy_check(index);
         self.update_account_restrictions(slot, |_state| ());
         Status::Created

@@ -25,7 +25,7 @@ use fen_terms::Day;
 pub(crate) struct DepositAmountsToPost {
     pub(crate) interest: i128,
     /// Overdraft interest, if it is posted separately. Never positive.
-    pub(crate) on_overdraft: i128,
+    pub(crate) overdraft_interest: i128,
     pub(crate) tax: i128,
     pub(crate) penalty: i128,
     /// Whether this corrects previously posted interest.
@@ -39,14 +39,14 @@ impl DepositAmountsToPost {
 
     /// Returns credit interest plus overdraft interest.
     pub(crate) fn total_interest(self) -> i128 {
-        self.interest.saturating_add(self.on_overdraft)
+        self.interest.saturating_add(self.overdraft_interest)
     }
 
     /// Returns the field-by-field sum of `self` and `other`.
     pub(super) fn plus(self, other: Self) -> Self {
         Self {
             interest: self.interest.saturating_add(other.interest),
-            on_overdraft: self.on_overdraft.saturating_add(other.on_overdraft),
+            overdraft_interest: self.overdraft_interest.saturating_add(other.overdraft_interest),
             tax: self.tax.saturating_add(other.tax),
             penalty: self.penalty.saturating_add(other.penalty),
             is_correction: self.is_correction || other.is_correction,
@@ -63,8 +63,8 @@ impl DepositAmountsToPost {
         Self {
             interest: sum(PostingKind::Interest)
                 .saturating_add(sum(PostingKind::TakenBack))
-                .saturating_sub(record.interest),
-            tax: sum(PostingKind::Tax).saturating_add(record.tax),
+                .saturating_sub(record.interest_posted),
+            tax: sum(PostingKind::Tax).saturating_add(record.tax_withheld),
             penalty: sum(PostingKind::Penalty),
             ..Self::default()
         }
@@ -82,11 +82,11 @@ impl Book {
         prefetch: &Prefetch,
     ) {
         let record = *self.deposits.record(index);
-        self.deposits.record_mut(index).payments = 0;
+        self.deposits.record_mut(index).uncharged_payment_count = 0;
         let account_id = self.accounts.get(record.account).id;
-        let customer = self.purposes.customers.owner_of(account_id);
+        let customer = self.account_restrictions.customers.owner_of(account_id);
         let is_closed = customer.is_some_and(|customer| customer.record.state == CustomerState::Closed);
-        let product = self.deposits.product_version_at(record.version);
+        let product = self.deposits.product_version_at(record.product_version_index);
         let refunds_charges = self.behaviour().refunds_charges_of_reversed_payments();
         let reversed_payments = if refunds_charges { record.charge_and_refund_counts().1 } else { 0 };
         let refund = Amount::new(product.charges.payment.get().saturating_mul(u128::from(reversed_payments)));
@@ -133,7 +133,7 @@ impl Book {
             previous_balance = balance;
             Movement { on: on.max(opened_on), amount, booked_on: None }
         });
-        let terms = self.deposits.product_version_at(record.version).terms.clone();
+        let terms = self.deposits.product_version_at(record.product_version_index).terms.clone();
         Deposit { opened_on, through, closed_on: None, movements: movements.collect(), terms }
     }
 
@@ -164,13 +164,14 @@ impl Book {
         if !self.behaviour().charges_early_withdrawal_penalty_once() {
             return due;
         }
-        let details = &self.deposits.details;
+        let details = &self.deposits.sparse_details;
         let is_tracked = |line: &&InterestPosting| {
-            line.what == PostingKind::Penalty && details.penalties_from.is_none_or(|from| line.on >= from)
+            line.what == PostingKind::Penalty
+                && details.penalties_counted_from.is_none_or(|from| line.on >= from)
         };
         let lines = lines.iter().filter(is_tracked);
         let penalty = lines.fold(0_i128, |sum, line| sum.saturating_add(line.signed()));
-        let penalties_charged = details.penalties.get(&index).copied().unwrap_or_default();
+        let penalties_charged = details.early_withdrawal_penalties.get(&index).copied().unwrap_or_default();
         DepositAmountsToPost { penalty: penalty.saturating_add(penalties_charged), ..due }
     }
 
@@ -178,9 +179,12 @@ impl Book {
     /// booked on or after `from`.
     pub(super) fn next_posting_day(&self, index: u32, from: Day) -> Option<Day> {
         if !self.deposits.is_term_deposit(index) && self.behaviour().uses_product_version_of_period() {
-            let period =
-                self.interest_period_from(index, day_from_number(self.deposits.record(index).from), None);
-            return period?.end?.booked_on.plus_days(1);
+            let period = self.interest_period_from(
+                index,
+                day_from_number(self.deposits.record(index).period_start),
+                None,
+            );
+            return period?.scheduled_end?.booked_on.plus_days(1);
         }
         let mut booked = self.period_end_dates(index).map(|end| end.booked_on);
         let next = match self.deposits.maturity_date(index) {
@@ -197,7 +201,7 @@ impl Book {
     fn period_end_dates(&self, index: u32) -> impl Iterator<Item = PeriodEnd> {
         let record = self.deposits.record(index);
         let running = self.savings_calculator(
-            &self.deposits.product_version_at(record.version).terms,
+            &self.deposits.product_version_at(record.product_version_index).terms,
             day_from_number(record.opened_on),
         );
         let first = running.end_after(self.deposits.accrues_from(index));
@@ -221,7 +225,7 @@ impl Book {
                 prefetched = self.prefetch_deposits(next_day);
             }
             let Some(index) = self.deposits.pop_due_deposit(next_day) else { break };
-            self.day_end_item = Some(DayEndItem::Deposit(index).into());
+            self.current_day_end_task = Some(DayEndItem::Deposit(index).into());
             prefetched = prefetched.saturating_sub(1);
             count = count.saturating_add(1);
             let owner = self.accounts.get(self.deposits.record(index).account).id;
@@ -272,7 +276,7 @@ impl Book {
         let posted_on = if today >= matures_on { Some(today) } else { regular };
         self.add_uncompounded_interest(index, due.net_amount());
         if let Some(next) = posted_on.and_then(|on| on.plus_days(1)) {
-            self.deposits.record_mut(index).from = next.number();
+            self.deposits.record_mut(index).period_start = next.number();
         }
         if today >= matures_on && self.deposits.record(index).renews_at_maturity() {
             self.renew_term_deposit(index, matures_on);
@@ -282,7 +286,8 @@ impl Book {
 
     /// Returns whether a withdrawal is taken first from paid interest that does not compound.
     pub(crate) fn withdraws_paid_interest_first(&self, index: u32) -> bool {
-        let terms = &self.deposits.product_version_at(self.deposits.record(index).version).terms;
+        let terms =
+            &self.deposits.product_version_at(self.deposits.record(index).product_version_index).terms;
         let compounds_after_maturity = self.behaviour().compounds_interest_after_maturity();
         let is_earning = terms.after_maturity.is_some_and(|after| after.on == MaturedOn::DepositAndInterest)
             && self.deposits.maturity_date(index).is_some_and(|matures_on| matures_on <= self.loans.today());
@@ -303,7 +308,7 @@ impl Book {
                 non_earning_interest.saturating_sub(non_earning_interest.min(amount));
         }
         let record = self.deposits.record(index);
-        let terms = &self.deposits.product_version_at(record.version).terms;
+        let terms = &self.deposits.product_version_at(record.product_version_index).terms;
         let is_settled_early =
             terms.term.is_some() && terms.early.is_some() && self.deposits.earns_interest_on(index, today);
         if non_earning_interest.saturating_sub(record.non_earning_interest) < amount && is_settled_early {
@@ -314,16 +319,18 @@ impl Book {
 
     /// Renews a term deposit with its entire balance, under the product's current terms.
     fn renew_term_deposit(&mut self, index: u32, from: Day) {
-        let id = self.deposits.product_version_at(self.deposits.record(index).version).id;
+        let id = self.deposits.product_version_at(self.deposits.record(index).product_version_index).id;
         let (version, _) =
             self.deposits.current_product_version(id).expect("a deposit's product is never removed");
         self.deposits.prune_balance_history_before(index, Day::MAX);
-        self.deposits.details.penalties.remove(&index);
+        self.deposits.sparse_details.early_withdrawal_penalties.remove(&index);
         self.deposits.remove_paid_interest(index);
         self.deposits.accruals.enqueue(index);
         let record = self.deposits.record_mut(index);
-        (record.version, record.opened_on, record.from) = (version, from.number(), from.number());
-        (record.interest, record.tax, record.non_earning_interest, record.since) = (0, 0, 0, from.number());
+        (record.product_version_index, record.opened_on, record.period_start) =
+            (version, from.number(), from.number());
+        (record.interest_posted, record.tax_withheld, record.non_earning_interest, record.balance_since) =
+            (0, 0, 0, from.number());
         self.track_paid_interest(index, self.value_dated_balance(index));
     }
 
@@ -366,19 +373,20 @@ impl Book {
     ) -> bool {
         let record = *self.deposits.record(index);
         let account = *self.accounts.get(record.account);
-        let product = self.deposits.product_version_at(record.version).id;
+        let product = self.deposits.product_version_at(record.product_version_index).id;
         self.record_closing_balance(record.account);
         // Reversed interest is booked against interest expense, and refunded overdraft interest against
         // interest income.
         let is_correction = (due.is_correction || self.deposits.is_term_deposit(index))
             && self.behaviour().books_reversed_interest_as_expense();
         let interest_role = |amount: i128| {
-            let basis = if is_correction && record.interest != 0 { record.interest } else { amount };
+            let basis =
+                if is_correction && record.interest_posted != 0 { record.interest_posted } else { amount };
             if basis > 0 { DepositRole::InterestExpense } else { DepositRole::InterestIncome }
         };
         let parts = [
             (INTEREST_CODE, due.interest, interest_role(due.interest)),
-            (INTEREST_CODE, due.on_overdraft, interest_role(due.on_overdraft)),
+            (INTEREST_CODE, due.overdraft_interest, interest_role(due.overdraft_interest)),
             (TAX_CODE, due.tax, DepositRole::TaxPayable),
             (PENALTY_CODE, due.penalty, DepositRole::InterestIncome),
         ];
@@ -411,10 +419,11 @@ impl Book {
         let is_posted = outcomes.iter().all(|outcome| outcome.status == CreateTransferStatus::Created);
         if is_posted {
             let record = self.deposits.record_mut(index);
-            record.interest = record.interest.saturating_add(due.total_interest());
-            record.tax = record.tax.saturating_sub(due.tax);
+            record.interest_posted = record.interest_posted.saturating_add(due.total_interest());
+            record.tax_withheld = record.tax_withheld.saturating_sub(due.tax);
             if due.penalty != 0 && self.behaviour().charges_early_withdrawal_penalty_once() {
-                let penalties_charged = self.deposits.details.penalties.entry(index).or_default();
+                let penalties_charged =
+                    self.deposits.sparse_details.early_withdrawal_penalties.entry(index).or_default();
                 *penalties_charged = penalties_charged.saturating_sub(due.penalty);
             }
         }

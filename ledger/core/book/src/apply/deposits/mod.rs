@@ -25,10 +25,10 @@ use fen_terms::Day;
 
 /// A validated plan for opening a deposit.
 struct DepositOpeningPlan {
-    slot: AccountSlot,
-    version: u32,
-    on: Day,
-    renews: bool,
+    account_slot: AccountSlot,
+    product_version_index: u32,
+    opened_on: Day,
+    renews_at_maturity: bool,
 }
 
 impl Book {
@@ -93,7 +93,7 @@ impl Book {
     fn activate_product_version(&mut self, id: u128, posting_dates_changed: bool) {
         let Some((version, _)) = self.deposits.current_product_version(id) else { return };
         if let Some(today) = self.loans.business_date {
-            self.deposits.details.set_version_effective_date(version, today);
+            self.deposits.sparse_details.set_version_effective_date(version, today);
         }
         let savings =
             if posting_dates_changed { self.deposits.open_savings_accounts_of(id) } else { Vec::new() };
@@ -107,37 +107,43 @@ impl Book {
         &mut self,
         operation: &AgreementOrder,
         product_id: u128,
-        renews: bool,
+        renews_at_maturity: bool,
         previous_timestamp: Timestamp,
     ) -> Status {
-        let opening = match self.plan_deposit_opening(operation, product_id, renews) {
+        let opening = match self.plan_deposit_opening(operation, product_id, renews_at_maturity) {
             Ok(opening) => opening,
             Err(status) => return status,
         };
-        let DepositOpeningPlan { slot, version, on, renews } = opening;
-        self.begin_business_date(on, self.loans.days.last_timestamp_before_day(on, previous_timestamp));
+        let DepositOpeningPlan { account_slot, product_version_index, opened_on: on, renews_at_maturity } =
+            opening;
+        self.begin_business_date(
+            on,
+            self.loans.business_days.last_timestamp_before_day(on, previous_timestamp),
+        );
         self.loans.business_date = Some(on);
-        let terms = &self.deposits.product_version_at(version).terms;
+        let terms = &self.deposits.product_version_at(product_version_index).terms;
         let from = self.savings_calculator(terms, on).first_day();
         let record = DepositRecord {
-            account: slot,
-            version,
+            account: account_slot,
+            product_version_index,
             opened_on: on.number(),
-            from: from.number(),
-            since: on.number(),
+            period_start: from.number(),
+            balance_since: on.number(),
             next_processing_day: NO_PROCESSING_DAY,
-            state: if renews { FLAG_OPEN | FLAG_RENEWS_AT_MATURITY } else { FLAG_OPEN }
-                | self.monthly_fee_flag_at_reopening(slot, on),
+            flags: if renews_at_maturity { FLAG_OPEN | FLAG_RENEWS_AT_MATURITY } else { FLAG_OPEN }
+                | self.monthly_fee_flag_at_reopening(account_slot, on),
             ..DepositRecord::default()
         };
         self.deposits.open(record);
-        let index =
-            self.deposits.index_of_account(slot).expect("a deposit that was just opened has a record");
+        let index = self
+            .deposits
+            .index_of_account(account_slot)
+            .expect("a deposit that was just opened has a record");
         self.track_paid_interest(index, self.value_dated_balance(index));
         let next_processing_day = self.next_posting_day(index, on);
         self.deposits.schedule_processing_day(index, next_processing_day);
         self.deposits.schedule_dormancy_check(index);
-        let account = self.accounts.get_mut(slot);
+        let account = self.accounts.get_mut(account_slot);
         account.flags = account.flags.with(AccountFlags::INTEREST_BEARING);
         Status::Created
     }
@@ -148,10 +154,10 @@ impl Book {
         product_id: u128,
         renews: bool,
     ) -> Result<DepositOpeningPlan, Status> {
-        let (version, product) =
+        let (product_version_index, product) =
             self.deposits.current_product_version(product_id).ok_or(Status::ProductNotFound)?;
-        let slot = self.accounts.slot_of(operation.account_id).ok_or(Status::AccountNotFound)?;
-        let account = self.accounts.get(slot);
+        let account_slot = self.accounts.slot_of(operation.account_id).ok_or(Status::AccountNotFound)?;
+        let account = self.accounts.get(account_slot);
         if account.ledger != product.ledger {
             return Err(Status::AccountMustHaveTheProductsLedger);
         }
@@ -159,16 +165,19 @@ impl Book {
             return Err(Status::AccountAlreadyClosed);
         }
         let on = self.deposit_operation_date(operation);
-        if let Some(index) =
-            self.deposits.index_of_account(slot).filter(|index| self.deposits.record(*index).is_open())
+        if let Some(index) = self
+            .deposits
+            .index_of_account(account_slot)
+            .filter(|index| self.deposits.record(*index).is_open())
         {
             let record = self.deposits.record(index);
-            let is_identical = self.deposits.product_version_at(record.version).id == product_id
+            let is_identical = self.deposits.product_version_at(record.product_version_index).id
+                == product_id
                 && on.is_ok_and(|on| on.number() == record.opened_on);
             return Err(if is_identical { Status::Exists } else { Status::AccountIsADeposit });
         }
         if self.behaviour().rejects_deposits_of_closed_customers()
-            && self.purposes.customers.is_closed(operation.account_id)
+            && self.account_restrictions.customers.is_closed(operation.account_id)
         {
             return Err(Status::Payment(CreateTransferStatus::CustomerIsClosed));
         }
@@ -181,7 +190,12 @@ impl Book {
         if !matures {
             return Err(Status::Terms(DepositStatus::TermMustNotBeZero));
         }
-        Ok(DepositOpeningPlan { slot, version, on, renews: renews && product.terms.term.is_some() })
+        Ok(DepositOpeningPlan {
+            account_slot,
+            product_version_index,
+            opened_on: on,
+            renews_at_maturity: renews && product.terms.term.is_some(),
+        })
     }
 
     /// Returns the date of an operation, which must be the business date. A bank's first operation sets that
@@ -226,13 +240,13 @@ impl Book {
         self.deposits.set_dormancy_check(index, None);
         self.remove_sweep(index);
         self.deposits.prune_balance_history_before(index, Day::MAX);
-        self.deposits.details.clear_deposit(index);
+        self.deposits.sparse_details.clear_deposit(index);
         self.deposits.remove_paid_interest(index);
         let charges_month_once = self.behaviour().charges_each_month_once();
         let state = if charges_month_once { self.monthly_fee_flag_at_closure(index, today) } else { 0 };
         let record = self.deposits.record_mut(index);
-        record.state = state;
-        record.from = today.number();
+        record.flags = state;
+        record.period_start = today.number();
         let account = self.accounts.get_mut(slot);
         account.flags = account.flags.without(AccountFlags::INTEREST_BEARING);
         Status::Created

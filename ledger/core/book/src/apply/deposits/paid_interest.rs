@@ -12,7 +12,7 @@ impl Book {
     /// Returns a deposit's balance, excluding amounts with a future value date.
     pub(super) fn value_dated_balance(&self, index: u32) -> i128 {
         let account = self.accounts.get(self.deposits.record(index).account);
-        holder_balance(account).saturating_sub(self.deposits.details.future_dated_amount(index))
+        holder_balance(account).saturating_sub(self.deposits.sparse_details.future_dated_amount(index))
     }
 
     /// Starts tracking a deposit's paid interest by day, if withdrawals are taken from that interest first. For a
@@ -63,7 +63,7 @@ impl Book {
         }
         let record = *self.deposits.record(index);
         let has_overdraft_interest =
-            self.deposits.product_version_at(record.version).terms.overdraft.is_some();
+            self.deposits.product_version_at(record.product_version_index).terms.overdraft.is_some();
         if self
             .deposits
             .update_paid_interest(index, |paid| paid.clamp_non_earning_interest(has_overdraft_interest))

@@ -18,12 +18,12 @@ use fen_terms::{Day, Money};
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct UnpostedInterestPeriod {
     /// The index of the product version that applies.
-    pub(crate) version: u32,
+    pub(crate) product_version_index: u32,
     pub(crate) from: Day,
     /// The first day after the period.
     pub(crate) to: Day,
     /// The scheduled end of the period; `None` if the deposit is closed before then.
-    pub(crate) end: Option<PeriodEnd>,
+    pub(crate) scheduled_end: Option<PeriodEnd>,
 }
 
 /// Adds an amount to all balances from a day on.
@@ -45,8 +45,8 @@ pub(super) fn day_before(day: Day) -> Day {
 impl DepositRecord {
     /// Returns the last month for which the monthly fee was charged when the deposit was closed, if any.
     pub(crate) fn last_fee_month_at_closure(&self) -> Option<i32> {
-        let last = day_before(day_from_number(self.from)).max(day_from_number(self.opened_on));
-        (self.state & FLAG_MONTHLY_FEE_CHARGED != 0).then(|| year_month_number(last))
+        let last = day_before(day_from_number(self.period_start)).max(day_from_number(self.opened_on));
+        (self.flags & FLAG_MONTHLY_FEE_CHARGED != 0).then(|| year_month_number(last))
     }
 }
 
@@ -59,9 +59,9 @@ impl Book {
         from: Day,
         ends_on: Option<Day>,
     ) -> Option<UnpostedInterestPeriod> {
-        let id = self.deposits.product_version_at(self.deposits.record(index).version).id;
+        let id = self.deposits.product_version_at(self.deposits.record(index).product_version_index).id;
         let (newest, _) = self.deposits.current_product_version(id)?;
-        let in_force_since = |version| self.deposits.details.version_effective_date(version);
+        let in_force_since = |version| self.deposits.sparse_details.version_effective_date(version);
         if !self.behaviour().uses_product_version_of_period() || in_force_since(newest) <= from {
             return self.period_under_product_version(newest, index, from, ends_on).0;
         }
@@ -82,12 +82,12 @@ impl Book {
     /// apply to it.
     fn period_under_product_version(
         &self,
-        version: u32,
+        product_version_index: u32,
         index: u32,
         from: Day,
         ends_on: Option<Day>,
     ) -> (Option<UnpostedInterestPeriod>, Day) {
-        let terms = &self.deposits.product_version_at(version).terms;
+        let terms = &self.deposits.product_version_at(product_version_index).terms;
         let end = self
             .savings_calculator(terms, day_from_number(self.deposits.record(index).opened_on))
             .end_after(from);
@@ -96,7 +96,7 @@ impl Book {
         // If a single rate applies to the period, it is the rate on the day the account is closed.
         let uses_closing_day_rate = end.is_none() && terms.change_rule == ChangeRule::RateOfPostingDay;
         let last = if uses_closing_day_rate { to } else { day_before(to) };
-        (Some(UnpostedInterestPeriod { version, from, to, end }), last)
+        (Some(UnpostedInterestPeriod { product_version_index, from, to, scheduled_end: end }), last)
     }
 
     /// Calculates the interest and charges of a savings period, excluding the overdrawn days that were
@@ -108,20 +108,20 @@ impl Book {
         balances: &[(Day, i128)],
         charged: &mut OverdrawnDays,
     ) -> Result<(DepositAmountsToPost, Amount), DepositStatus> {
-        let product = self.deposits.product_version_at(period.version);
+        let product = self.deposits.product_version_at(period.product_version_index);
         let (from, to) = (period.from, period.to);
         let free = product.terms.overdraft.map_or(Money::ZERO, |overdraft| overdraft.free);
         let overdrawn = product.charges.overdraft_charges(free, balances, (from, to), charged);
         let periodic_charges = self.periodic_charges(index, product, (from, to)).saturating_add(overdrawn);
         let running =
             self.savings_calculator(&product.terms, day_from_number(self.deposits.record(index).opened_on));
-        let is_complete = period.end.is_some();
+        let is_complete = period.scheduled_end.is_some();
         let due = if self.behaviour().posts_overdraft_interest_separately() {
             let EarnedInPeriod { on_credit, on_overdraft, tax } =
                 running.earned_separately(from, to, is_complete, balances)?;
             DepositAmountsToPost {
                 interest: on_credit,
-                on_overdraft,
+                overdraft_interest: on_overdraft,
                 tax: tax.saturating_neg(),
                 ..DepositAmountsToPost::default()
             }
@@ -149,15 +149,15 @@ impl Book {
         let months = year_month_number(day_before(to))
             .saturating_sub(year_month_number(day_before(from.max(opened_on))));
         let has_partial_first_month =
-            is_first && opened_on.ymd().2 > 1 && record.state & FLAG_MONTHLY_FEE_CHARGED == 0;
+            is_first && opened_on.ymd().2 > 1 && record.flags & FLAG_MONTHLY_FEE_CHARGED == 0;
         let months = u32::try_from(months).unwrap_or(0).saturating_add(u32::from(has_partial_first_month));
         let counts_by_month = self.behaviour().counts_free_payments_by_month();
-        let payments = if from > day_from_number(record.from) {
+        let payments = if from > day_from_number(record.period_start) {
             0
         } else if counts_by_month {
             record.charge_and_refund_counts().0
         } else {
-            product.charges.chargeable_payments(months, record.payments)
+            product.charges.chargeable_payments(months, record.uncharged_payment_count)
         };
         product.charges.total_for_period(is_first, months, payments)
     }
@@ -172,15 +172,17 @@ impl Book {
     ) -> bool {
         let behaviour = self.behaviour();
         let period =
-            self.interest_period_from(index, day_from_number(self.deposits.record(index).from), None);
-        let Some((period, end)) = period.and_then(|period| Some((period, period.end?))) else { return true };
+            self.interest_period_from(index, day_from_number(self.deposits.record(index).period_start), None);
+        let Some((period, end)) = period.and_then(|period| Some((period, period.scheduled_end?))) else {
+            return true;
+        };
         if behaviour.uses_product_version_of_period() && end.booked_on >= next_day {
             // Under the current terms, the period ends later than under the terms of its first day.
             return true;
         }
         let balances = self.earning_balance_history(index);
         // Always empty before behaviour version 5.
-        let mut charged = self.deposits.details.overdrawn_days(index);
+        let mut charged = self.deposits.sparse_details.overdrawn_days(index);
         let (due, periodic_charges) = match self.interest_and_charges(index, &period, &balances, &mut charged)
         {
             Ok(interest_and_charges) => interest_and_charges,
@@ -191,9 +193,9 @@ impl Book {
             return false;
         }
         if behaviour.charges_each_month_once() {
-            self.deposits.details.record_overdrawn_days(index, charged);
+            self.deposits.sparse_details.record_overdrawn_days(index, charged);
         }
-        let first_needed_day = self.first_balance_day_needed(period.version, end.to);
+        let first_needed_day = self.first_balance_day_needed(period.product_version_index, end.to);
         let (uncompounded, net) = (self.deposits.record(index).non_earning_interest, due.net_amount());
         if behaviour.compounds_from_period_end() && end.compounds {
             // The interest compounds from the first day of the next period, however late it is booked.
@@ -205,11 +207,15 @@ impl Book {
             );
         }
         if behaviour.excludes_overdrafts_from_backdated_interest() {
-            let from = day_from_number(self.deposits.record(index).from);
-            self.deposits.details.past_overdrafts.record_overdrawn_days(index, &balances, (from, end.to));
+            let from = day_from_number(self.deposits.record(index).period_start);
+            self.deposits.sparse_details.past_overdrafts.record_overdrawn_days(
+                index,
+                &balances,
+                (from, end.to),
+            );
         }
         let record = self.deposits.record_mut(index);
-        (record.version, record.from) = (period.version, end.to.number());
+        (record.product_version_index, record.period_start) = (period.product_version_index, end.to.number());
         // Charges are debited after interest booked on the period's last day, but before interest booked on
         // the next day.
         let is_paid_first = !behaviour.tracks_paid_interest_by_day() || end.booked_on < end.to;
@@ -251,7 +257,7 @@ impl Book {
         period: &UnpostedInterestPeriod,
         balances: &[(Day, i128)],
     ) -> (DepositAmountsToPost, Amount) {
-        let product = self.deposits.product_version_at(period.version);
+        let product = self.deposits.product_version_at(period.product_version_index);
         let free = product.terms.overdraft.map_or(Money::ZERO, |overdraft| overdraft.free);
         let days = (period.from, period.to);
         let overdrawn =
@@ -274,31 +280,33 @@ impl Book {
         self.refresh_uncompounded_interest(index);
         let (record, mut balances) = (*self.deposits.record(index), self.earning_balance_history(index));
         let (mut due, mut periodic_charges, mut from) =
-            (DepositAmountsToPost::default(), Amount::ZERO, day_from_number(record.from));
+            (DepositAmountsToPost::default(), Amount::ZERO, day_from_number(record.period_start));
         let (mut charged, mut awaiting_compounding) =
-            (self.deposits.details.overdrawn_days(index), record.non_earning_interest);
+            (self.deposits.sparse_details.overdrawn_days(index), record.non_earning_interest);
         let version = loop {
             let period = self.next_period_to_settle_at_close(index, from, today);
             let (period_due, period_charges) =
                 self.interest_and_charges(index, &period, &balances, &mut charged).map_err(Status::Terms)?;
             (due, periodic_charges) = (due.plus(period_due), periodic_charges.saturating_add(period_charges));
             awaiting_compounding = awaiting_compounding.saturating_add(period_due.net_amount());
-            if period.end.is_some_and(|end| end.compounds) && self.behaviour().compounds_from_period_end() {
+            if period.scheduled_end.is_some_and(|end| end.compounds)
+                && self.behaviour().compounds_from_period_end()
+            {
                 // Interest that could not be posted in time compounds from the end of its period, whether it
                 // is positive or negative.
-                let since = self.first_balance_day_needed(period.version, period.to);
+                let since = self.first_balance_day_needed(period.product_version_index, period.to);
                 add_to_balances_from(&mut balances, since, core::mem::take(&mut awaiting_compounding));
             }
             from = period.to;
             if from >= today {
-                break period.version;
+                break period.product_version_index;
             }
         };
         if !self.post_interest_due(index, due, timestamp, prefetch) {
             return Err(Status::InterestRefused);
         }
         if self.behaviour().posts_charges_at_closure() {
-            self.deposits.record_mut(index).version = version;
+            self.deposits.record_mut(index).product_version_index = version;
             self.post_charges(index, periodic_charges, timestamp, prefetch);
         }
         Ok(())
@@ -311,14 +319,19 @@ impl Book {
         from: Day,
         today: Day,
     ) -> UnpostedInterestPeriod {
-        let version = self.deposits.record(index).version;
-        let remainder = UnpostedInterestPeriod { version, from, to: today, end: None };
+        let product_version_index = self.deposits.record(index).product_version_index;
+        let remainder =
+            UnpostedInterestPeriod { product_version_index, from, to: today, scheduled_end: None };
         if self.behaviour().uses_product_version_of_period() {
             return self.interest_period_from(index, from, Some(today)).unwrap_or(remainder);
         }
-        let newest = self.deposits.current_product_version(self.deposits.product_version_at(version).id);
+        let newest =
+            self.deposits.current_product_version(self.deposits.product_version_at(product_version_index).id);
         let newest = newest.filter(|_| self.behaviour().closes_under_newest_product_version());
-        UnpostedInterestPeriod { version: newest.map_or(version, |(newest, _)| newest), ..remainder }
+        UnpostedInterestPeriod {
+            product_version_index: newest.map_or(product_version_index, |(newest, _)| newest),
+            ..remainder
+        }
     }
 
     /// Returns [`FLAG_MONTHLY_FEE_CHARGED`] if the fee for the month of a deposit's last day has been charged, and zero
@@ -326,12 +339,13 @@ impl Book {
     pub(super) fn monthly_fee_flag_at_closure(&self, index: u32, today: Day) -> u32 {
         let record = self.deposits.record(index);
         let opened_on = day_from_number(record.opened_on);
-        let is_charged = !self.deposits.product_version_at(record.version).charges.monthly.is_zero();
+        let is_charged =
+            !self.deposits.product_version_at(record.product_version_index).charges.monthly.is_zero();
         let is_opening_month = year_month_number(day_before(today)) <= year_month_number(opened_on);
         if today > opened_on && is_charged {
             FLAG_MONTHLY_FEE_CHARGED
         } else if is_opening_month {
-            record.state & FLAG_MONTHLY_FEE_CHARGED
+            record.flags & FLAG_MONTHLY_FEE_CHARGED
         } else {
             0
         }

@@ -32,15 +32,18 @@ impl Book {
             .filter(|other| *other != deposit_index);
         let sweeps = &self.deposits.sweeps;
         let is_source_only = self.deposits.sweepable_deposit(slot).is_some()
-            && !sweeps.inbound_counts.contains_key(&deposit_index);
-        let Some(to) = other.filter(|other| is_source_only && sweeps.get(*other).is_none()) else {
+            && !sweeps.sweep_count_by_target.contains_key(&deposit_index);
+        let Some(target_deposit_index) = other.filter(|other| is_source_only && sweeps.get(*other).is_none())
+        else {
             return Status::SweepAccountNotAllowed;
         };
         if sweeps.get(deposit_index) == Some(&sweep) {
             return Status::Exists;
         }
         let today = self.loans.today();
-        self.deposits.sweeps.insert(deposit_index, SweepEntry { sweep, to, check_on: None });
+        self.deposits
+            .sweeps
+            .insert(deposit_index, SweepEntry { sweep, target_deposit_index, next_check_on: None });
         self.deposits.sweeps.mark_changed(deposit_index, today);
         Status::Created
     }
@@ -73,15 +76,15 @@ impl Book {
         while count < budget {
             let Some((deposit_index, agreement)) = self.deposits.sweeps.pop_due(starting_day) else {
                 if !self.deposits.sweeps.is_empty() {
-                    self.deposits.sweeps.through = Some(starting_day);
+                    self.deposits.sweeps.last_run_on = Some(starting_day);
                 }
                 break;
             };
             count = count.saturating_add(1);
-            self.day_end_item = Some(DayEndItem::Deposit(deposit_index).into());
+            self.current_day_end_task = Some(DayEndItem::Deposit(deposit_index).into());
             self.loans.business_date =
                 starting_day.plus_days(-1).map(|yesterday| yesterday.max(self.loans.today()));
-            if !self.deposits.record(agreement.to).is_open() {
+            if !self.deposits.record(agreement.target_deposit_index).is_open() {
                 self.deposits.sweeps.remove(deposit_index);
             } else if self.sweep_account(deposit_index, &agreement, timestamp, prefetch) {
                 self.deposits.sweeps.mark_changed(deposit_index, starting_day);
@@ -93,8 +96,8 @@ impl Book {
     /// Returns the part of an account's balance that may be swept.
     fn sweepable_amount(&self, slot: AccountSlot) -> i128 {
         let account = self.accounts.get(slot);
-        let agreements = self.purposes.get(slot);
-        let customer = self.purposes.customers.owner_of(account.id);
+        let agreements = self.account_restrictions.get(slot);
+        let customer = self.account_restrictions.customers.owner_of(account.id);
         let is_dormant =
             self.deposits.is_dormant(slot) && self.behaviour().protects_dormant_accounts_from_sweeps();
         let is_blocked = is_dormant
@@ -118,8 +121,8 @@ impl Book {
         timestamp: &mut Timestamp,
         prefetch: &Prefetch,
     ) -> bool {
-        let slots =
-            [deposit_index, agreement.to].map(|deposit_index| self.deposits.record(deposit_index).account);
+        let slots = [deposit_index, agreement.target_deposit_index]
+            .map(|deposit_index| self.deposits.record(deposit_index).account);
         let [source, other] = slots.map(|slot| *self.accounts.get(slot));
         if !self.accounts.serves(source.id) || !self.accounts.serves(other.id) {
             return false;
@@ -154,11 +157,11 @@ impl Book {
         let outcomes = run::<InternalTransferBatch>(self, &[transfer], *timestamp, prefetch);
         let is_swept = outcomes.iter().all(|outcome| outcome.status == CreateTransferStatus::Created);
         // Activity on either account counts as activity on both.
-        let last_activity_on = [deposit_index, agreement.to]
+        let last_activity_on = [deposit_index, agreement.target_deposit_index]
             .map(|deposit_index| self.deposits.record(deposit_index).last_activity_on)
             .into_iter()
             .max();
-        for deposit_index in [deposit_index, agreement.to] {
+        for deposit_index in [deposit_index, agreement.target_deposit_index] {
             self.deposits.record_mut(deposit_index).last_activity_on = last_activity_on.unwrap_or_default();
         }
         shortfall > 0 && (!is_swept || amount < shortfall)

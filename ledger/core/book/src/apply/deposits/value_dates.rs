@@ -51,22 +51,34 @@ fn has_linear_interest(terms: &DepositTerms) -> bool {
 struct ValueDateMove {
     deposit_index: u32,
     /// The transfer's id and `false`, or, for a reversal, the id of the reversed payment and `true`.
-    payment: (u128, bool),
+    payment_key: (u128, bool),
     amount: i128,
-    from: Day,
-    to: Day,
+    old_value_date: Day,
+    new_value_date: Day,
 }
 
 impl ValueDateMove {
     /// Returns the change in the end-of-day balance, and the date range to which it applies.
     fn balance_delta(&self) -> (i128, (Day, Day)) {
-        let balance_delta = if self.to < self.from { self.amount } else { self.amount.saturating_neg() };
-        (balance_delta, (self.to.min(self.from), self.to.max(self.from)))
+        let balance_delta = if self.new_value_date < self.old_value_date {
+            self.amount
+        } else {
+            self.amount.saturating_neg()
+        };
+        (
+            balance_delta,
+            (self.new_value_date.min(self.old_value_date), self.new_value_date.max(self.old_value_date)),
+        )
     }
 
     /// Returns the resulting change to the deposit's recorded daily balances.
     fn to_value_date_change(&self, paid: &NonEarningInterestState, today: Day) -> ValueDateChange {
-        paid.value_date_change(self.payment, self.amount, (self.from, self.to), today)
+        paid.value_date_change(
+            self.payment_key,
+            self.amount,
+            (self.old_value_date, self.new_value_date),
+            today,
+        )
     }
 }
 
@@ -86,7 +98,7 @@ impl Book {
         let voids = if finds_steps { TransferFlags::VOID_PENDING_TRANSFER } else { TransferFlags::NONE };
         let ids = core::iter::once(transfer_id).chain(steps.iter().map(|step| step_id(transfer_id, *step)));
         let mut transfer_record =
-            ids.filter_map(|id| self.tail.find(id).or_else(|| prefetch.find_record(id)));
+            ids.filter_map(|id| self.journal_tail.find(id).or_else(|| prefetch.find_record(id)));
         let transfer_record = transfer_record.find(|transfer_record| {
             let involves_account =
                 [transfer_record.credit_account_id, transfer_record.debit_account_id].contains(&account_id);
@@ -118,7 +130,7 @@ impl Book {
         };
         let transfer_id = transfer_record.id;
         let record = *self.deposits.record(deposit_index);
-        let (opened_on, from) = (day_from_number(record.opened_on), day_from_number(record.from));
+        let (opened_on, from) = (day_from_number(record.opened_on), day_from_number(record.period_start));
         let (today, accepts_future) = (self.loans.today(), self.behaviour().accepts_future_value_dates());
         if self.behaviour().rejects_redating_bank_postings() && is_bank_generated_id(transfer_id.get()) {
             return Status::TransferIsTheBanksOwn;
@@ -126,11 +138,11 @@ impl Book {
         if value_on < opened_on || value_on > today && !accepts_future {
             return Status::DateOutOfRange;
         }
-        if self.purposes.closed_through >= Some(value_on) {
+        if self.account_restrictions.periods_closed_through >= Some(value_on) {
             return Status::PeriodIsClosed;
         }
-        let booked_on =
-            Day::from_number(self.loans.days.day_of(transfer_record.timestamp).get()).unwrap_or(value_on);
+        let booked_on = Day::from_number(self.loans.business_days.day_of(transfer_record.timestamp).get())
+            .unwrap_or(value_on);
         let current_value_on = self
             .deposits
             .specified_value_date(deposit_index, transfer_id)
@@ -140,9 +152,14 @@ impl Book {
             return Status::Exists;
         }
         let returned = returned_payment(&transfer_record);
-        let payment = (returned.unwrap_or(transfer_id).get(), returned.is_some());
-        let movement_change =
-            ValueDateMove { deposit_index, payment, amount, from: current_value_on, to: value_on };
+        let payment_key = (returned.unwrap_or(transfer_id).get(), returned.is_some());
+        let movement_change = ValueDateMove {
+            deposit_index,
+            payment_key,
+            amount,
+            old_value_date: current_value_on,
+            new_value_date: value_on,
+        };
         let (due, posted) = match self.interest_correction(&movement_change, correction) {
             Ok(calculated) => calculated,
             Err(status) => return status,
@@ -152,7 +169,9 @@ impl Book {
         if !self.post_interest_due(deposit_index, due, &mut timestamp, prefetch) {
             return Status::InterestRefused;
         }
-        if self.deposits.product_version_at(record.version).terms.compounding != Compounding::None {
+        if self.deposits.product_version_at(record.product_version_index).terms.compounding
+            != Compounding::None
+        {
             // Interest that was overpaid or underpaid has itself earned interest since then.
             self.deposits.adjust_past_balances(deposit_index, (from, today), due.net_amount());
         } else if let Some(paid) = self.deposits.non_earning_interest_state(deposit_index) {
@@ -172,11 +191,15 @@ impl Book {
         }
         let (delta, days) = movement_change.balance_delta();
         self.deposits.adjust_past_balances(deposit_index, days, delta);
-        self.deposits.details.past_overdrafts.adjust_past_balances(deposit_index, days, delta);
+        self.deposits.sparse_details.past_overdrafts.adjust_past_balances(deposit_index, days, delta);
         self.deposits.set_value_date(deposit_index, transfer_id, value_on);
         if accepts_future {
             let future_value = (value_on > today).then_some((value_on, amount));
-            self.deposits.details.set_future_value_date(deposit_index, transfer_id.get(), future_value);
+            self.deposits.sparse_details.set_future_value_date(
+                deposit_index,
+                transfer_id.get(),
+                future_value,
+            );
             self.refresh_uncompounded_interest(deposit_index);
         }
         Status::Created
@@ -190,8 +213,10 @@ impl Book {
         specified: Option<Correction>,
     ) -> Result<(DepositAmountsToPost, Vec<(Day, i128)>), Status> {
         let record = self.deposits.record(movement_change.deposit_index);
-        let (current, from) =
-            (&self.deposits.product_version_at(record.version).terms, day_from_number(record.from));
+        let (current, from) = (
+            &self.deposits.product_version_at(record.product_version_index).terms,
+            day_from_number(record.period_start),
+        );
         let (_, (first, _)) = movement_change.balance_delta();
         if current.term.is_some() || first >= from {
             return Ok((DepositAmountsToPost::default(), Vec::new()));
@@ -206,7 +231,7 @@ impl Book {
             .deposits
             .non_earning_interest_state(movement_change.deposit_index)
             .filter(|_| terms.overdraft.is_none());
-        let overdrafts = &self.deposits.details.past_overdrafts;
+        let overdrafts = &self.deposits.sparse_details.past_overdrafts;
         let lines = match (&tracked, specified) {
             (Some(paid), None) => self
                 .correction_from_daily_history(terms, from, (movement_change, paid))
@@ -259,14 +284,16 @@ impl Book {
     /// `None` if those versions differ in more than their rates.
     fn terms_of_posted_periods(&self, index: u32, first: Day) -> Option<DepositTerms> {
         let record = self.deposits.record(index);
-        let (current, end) =
-            (&self.deposits.product_version_at(record.version).terms, day_from_number(record.from));
+        let (current, end) = (
+            &self.deposits.product_version_at(record.product_version_index).terms,
+            day_from_number(record.period_start),
+        );
         let mut terms = current.clone();
         let (mut from, mut previous) = (first, None);
         while from < end && self.behaviour().backdates_at_rates_of_each_period() {
             let period =
                 self.interest_period_from(index, from, Some(end)).filter(|period| period.to > from)?;
-            let version = period.version.min(record.version);
+            let version = period.product_version_index.min(record.product_version_index);
             let DepositTerms { tiers, changes, .. } = &self.deposits.product_version_at(version).terms;
             let with_rates =
                 DepositTerms { tiers: tiers.clone(), changes: changes.clone(), ..current.clone() };
@@ -321,12 +348,12 @@ impl Book {
     /// has been posted.
     pub(crate) fn activate_future_dated_transfers(&mut self, start: Day) {
         while let Some((deposit_index, transfer)) =
-            self.deposits.details.next_due_future_dated_transfer(start)
+            self.deposits.sparse_details.next_due_future_dated_transfer(start)
         {
             self.remove_from_accruals(deposit_index);
             let balance = holder_balance(self.accounts.get(self.deposits.record(deposit_index).account));
             self.deposits.record_closing_balance(deposit_index, balance, start);
-            self.deposits.details.set_future_value_date(deposit_index, transfer, None);
+            self.deposits.sparse_details.set_future_value_date(deposit_index, transfer, None);
         }
     }
 
@@ -347,7 +374,7 @@ impl Book {
             movements.push(movement(end, magnitude.saturating_neg()));
         }
         // The part of the amount that only changes an overdraft earns nothing.
-        for range in self.deposits.details.past_overdrafts.ranges_of(movement_change.deposit_index) {
+        for range in self.deposits.sparse_details.past_overdrafts.ranges_of(movement_change.deposit_index) {
             let (range_from, range_to) = (range.from.max(first), range.to.min(end));
             let earning = range.balance.saturating_add(amount).max(0);
             let excluded = magnitude.saturating_sub(earning);

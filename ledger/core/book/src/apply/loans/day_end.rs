@@ -99,11 +99,11 @@ impl Book {
             let next_wakes = [
                 self.loans.earliest_processing_day(),
                 self.deposits.earliest_processing_day(),
-                self.purposes.earliest_rule_remainder_date(),
+                self.account_restrictions.earliest_rule_remainder_date(),
                 self.receivables.earliest_claim_payment_date(),
                 self.microfinance.first_day_end_work_date(),
             ];
-            self.day_end_item = None;
+            self.current_day_end_task = None;
             if next_wakes.into_iter().flatten().all(|next| next > day) {
                 budget =
                     budget.saturating_sub(self.post_accrued_loan_interest(day, &mut timestamp, prefetch));
@@ -122,8 +122,11 @@ impl Book {
         self.loans.business_date = Some(target);
         // A bank's first business day starts at midnight, as it does for a first loan.
         let starts_at_midnight = self.behaviour().starts_first_day_at_midnight();
-        let before =
-            if starts_at_midnight { self.loans.days.last_timestamp_before_day(target, last) } else { last };
+        let before = if starts_at_midnight {
+            self.loans.business_days.last_timestamp_before_day(target, last)
+        } else {
+            last
+        };
         self.begin_business_date(target, before);
         reply(self, LoanStatus::Created, true, loans)
     }
@@ -149,13 +152,13 @@ impl Book {
             .earliest_processing_day()
             .into_iter()
             .chain(self.deposits.earliest_processing_day())
-            .chain(self.purposes.earliest_rule_remainder_date())
+            .chain(self.account_restrictions.earliest_rule_remainder_date())
             .chain(self.receivables.earliest_claim_payment_date())
             .chain(self.microfinance.first_day_end_work_date())
             .min();
         let is_accruing = self.deposits.has_deposits()
             || self.receivables.has_discounts()
-            || self.loans.products.values().any(|versions| !versions.accruals.is_idle());
+            || self.loans.products.values().any(|versions| !versions.unbilled_interest.is_idle());
         let tomorrow = self.loans.business_date.filter(|_| is_accruing).and_then(|today| today.plus_days(1));
         scheduled_days.into_iter().chain(tomorrow).min()
     }
@@ -168,8 +171,9 @@ impl Book {
         timestamp: &mut Timestamp,
         prefetch: &Prefetch,
     ) -> usize {
-        let earned =
-            |versions: &ProductVersions| versions.accruals.accrued_as_of(day) - versions.accruals.posted;
+        let earned = |versions: &ProductVersions| {
+            versions.unbilled_interest.accrued_as_of(day) - versions.unbilled_interest.posted
+        };
         let changes: Vec<(ProductId, Money)> = (self.loans.products.iter())
             .map(|(id, versions)| (*id, earned(versions)))
             .filter(|(_, change)| !change.is_zero())
@@ -180,8 +184,8 @@ impl Book {
             self.post_aggregate_product_change(*product, &change, closed, timestamp, prefetch);
             let versions =
                 self.loans.products.get_mut(product).expect("an accruing product is in the catalog");
-            versions.posted.add(&change);
-            versions.accruals.posted += *accrual;
+            versions.posted_position.add(&change);
+            versions.unbilled_interest.posted += *accrual;
         }
         1_usize.saturating_add(changes.len() / PRODUCT_ACCRUALS_PER_WORK_UNIT)
     }
@@ -190,7 +194,7 @@ impl Book {
     fn post_aggregate_product_change(
         &mut self,
         product_id: ProductId,
-        change: &Position,
+        control_account_change: &Position,
         day: Day,
         timestamp: &mut Timestamp,
         prefetch: &Prefetch,
@@ -202,8 +206,14 @@ impl Book {
             code: DAY_END_CODE,
             day: day.number(),
         };
-        let posting = LoanChangeToPost { product_id, change, external: None, last_leg: None, tags: &marks };
-        let posted = self.post_loan_change(&posting, TimestampPlacement::After(*timestamp), prefetch);
+        let posting = LoanChangeToPost {
+            product_id,
+            control_account_change,
+            external_account_change: None,
+            extra_final_leg: None,
+            shared_fields: &marks,
+        };
+        let posted = self.post_loan_change(&posting, TimestampPlacement::StartingAfter(*timestamp), prefetch);
         *timestamp = posted.expect("only the bank posts to control accounts or uses its reserved ids");
     }
 
@@ -234,7 +244,7 @@ impl Book {
                 }
             }
         });
-        (self.day_end_item, self.loans.register.current_slot) = (None, None);
+        (self.current_day_end_task, self.loans.register.current_day_end_slot) = (None, None);
         for (product, change) in changes {
             self.post_aggregate_product_change(product, &change, day, timestamp, prefetch);
         }
@@ -250,8 +260,8 @@ impl Book {
         (timestamp, prefetch): (&mut Timestamp, &Prefetch),
         changes: &mut BTreeMap<ProductId, Position>,
     ) {
-        self.day_end_item = Some(DayEndItem::Loan(slot).into());
-        self.loans.register.current_slot = Some(slot);
+        self.current_day_end_task = Some(DayEndItem::Loan(slot).into());
+        self.loans.register.current_day_end_slot = Some(slot);
         #[cfg(feature = "fault-injection")]
         crate::fault_injection::fail_loan_if_injected(self.loans.register.record(slot).id);
         if self.reprice_or_requeue(slot, day, timestamp, prefetch) {
@@ -277,24 +287,28 @@ impl Book {
             .and_then(|known| known.next_day_change_if_valid(loans.register.record(slot).compact_state()));
         debug_assert!(known.is_none() || known == calculate().as_ref(), "a precalculated roll is exact");
         let calculated = if known.is_none() { calculate() } else { None };
-        if let Some(CompactLoanChange { change, compact, next_processing_day, unbilled }) =
-            known.or(calculated.as_ref())
+        if let Some(CompactLoanChange {
+            control_account_change,
+            new_state,
+            next_processing_day,
+            unbilled_before_and_after,
+        }) = known.or(calculated.as_ref())
         {
-            let change = &change.to_position();
+            let control_account_change = &control_account_change.to_position();
             loans.store_compact_state(
                 slot,
-                (compact, *next_processing_day),
-                change,
-                (&unbilled.0, &unbilled.1),
+                (new_state, *next_processing_day),
+                control_account_change,
+                (&unbilled_before_and_after.0, &unbilled_before_and_after.1),
                 accounts,
             );
-            return total.add(change);
+            return total.add(control_account_change);
         }
         let loan = loans.loan_at(slot, accounts).into_owned();
         let projection = loans.evaluate_loan(&loan, &loan.events, day);
         let projection =
             projection.expect("a loan's events were folded successfully before they were accepted");
-        total.add(&projection.position.since(&loan.posted));
+        total.add(&projection.position.since(&loan.posted_position));
         loans.store_evaluation(slot, loan, &projection, day, accounts);
     }
 
@@ -308,7 +322,7 @@ impl Book {
         prefetch: &Prefetch,
     ) {
         let agreement = self.loans.register.agreement(slot);
-        let product = self.loans.product_at_version(agreement.product_id, agreement.version);
+        let product = self.loans.product_at_version(agreement.product_id, agreement.product_version);
         if !product.collects {
             return;
         }
@@ -348,7 +362,7 @@ impl Book {
         // The business date is the last day rolled, so advance it before collecting for a later day.
         self.loans.business_date = Some(yesterday.max(self.loans.today()));
         self.prefetch_next_auto_debit_ids(*timestamp);
-        let collection = precalculated.and_then(|known| Some((slot, known.collection.as_ref()?)));
+        let collection = precalculated.and_then(|known| Some((slot, known.auto_debit_repayment.as_ref()?)));
         self.apply_precalculated_operation(
             &mut operation,
             Originator::Bank,
@@ -367,7 +381,7 @@ impl Book {
     ) {
         let agreement = self.loans.register.agreement(slot);
         let Some(days_max) =
-            self.loans.product_at_version(agreement.product_id, agreement.version).write_off_days
+            self.loans.product_at_version(agreement.product_id, agreement.product_version).write_off_days
         else {
             return;
         };

@@ -20,17 +20,17 @@ pub(super) const LOANS_PER_PREFETCH: usize = 32;
 impl Book {
     /// Prefetches the data that the next loan operations will read.
     pub(super) fn prefetch_operations(&self, operations: &[LoanOrder]) {
-        let Self { loans, accounts, tail, .. } = self;
+        let Self { loans, accounts, journal_tail, .. } = self;
         let register = &loans.register;
         let operations = operations.get(..LOANS_PER_PREFETCH).unwrap_or(operations);
         for operation in operations {
             register.prefetch_index_entry(hash_of(operation.loan_id));
             register.events.prefetch_index_entry(operation.id);
-            tail.prefetch_index_entries(TransferId::new(operation.id));
+            journal_tail.prefetch_index_entries(TransferId::new(operation.id));
             if let LoanAction::Disburse(opening) = &operation.act {
                 let Opening { product_id, account_id, .. } = **opening;
                 register
-                    .borrowers
+                    .open_loans_by_borrower
                     .prefetch_index_entry(BorrowerKey { product_id, customer: customer_id_of(account_id) });
                 accounts.prefetch_index_entry(hash_of(account_id.get()));
             }
@@ -79,7 +79,7 @@ impl Book {
         let id = |offset| bank_generated_transfer_id(Timestamp::new(last.get().saturating_add(offset)));
         self.loans.register.events.prefetch_index_entry(id(1).get());
         for offset in [1, TIMESTAMPS_PER_EVENT - 1, TIMESTAMPS_PER_EVENT] {
-            self.tail.prefetch_index_entries(id(offset));
+            self.journal_tail.prefetch_index_entries(id(offset));
         }
     }
 
@@ -89,7 +89,7 @@ impl Book {
         if matches!(operation.act, LoanAction::Repay { .. }) {
             for offset in [TIMESTAMPS_PER_EVENT - 1, TIMESTAMPS_PER_EVENT] {
                 let timestamp = Timestamp::new(last.get().saturating_add(offset));
-                self.tail.prefetch_index_entries(bank_generated_transfer_id(timestamp));
+                self.journal_tail.prefetch_index_entries(bank_generated_transfer_id(timestamp));
             }
         }
     }

@@ -134,16 +134,16 @@ impl Book {
         self.apply_precalculated_operation(operation, initiator, (timestamp, prefetch), None)
     }
 
-    /// Applies an operation. If it matches the `precalculated` repayment, that result is reused, but every
+    /// Applies an operation. If it matches the `precalculated_repayment` repayment, that result is reused, but every
     /// check still runs.
     fn apply_precalculated_operation(
         &mut self,
         operation: &mut LoanOrder,
         initiator: Originator,
         (timestamp, prefetch): (Timestamp, &Prefetch),
-        precalculated: Option<(LoanSlot, &PrecalculatedRepayment)>,
+        precalculated_repayment: Option<(LoanSlot, &PrecalculatedRepayment)>,
     ) -> Outcome<LoanStatus> {
-        if self.microfinance.by_id.contains_key(&operation.loan_id) {
+        if self.microfinance.takings_loans_by_id.contains_key(&operation.loan_id) {
             let opens = matches!(operation.act, LoanAction::OpenLine(_) | LoanAction::Disburse(_));
             let status = if opens { LoanStatus::LoanExists } else { LoanStatus::LoanNotFound };
             return Outcome { timestamp, status };
@@ -154,17 +154,17 @@ impl Book {
         let planner = LoanPlanner {
             loans: &self.loans,
             accounts: &self.accounts,
-            purposes: &self.purposes,
+            account_restrictions: &self.account_restrictions,
             initiator,
             sequence: timestamp.get(),
-            precalculated,
+            precalculated_repayment,
         };
-        let records = self.tail.next_number();
+        let records = self.journal_tail.next_number();
         match planner.plan(operation) {
             Ok(plan) => match self.check_payer_and_post(operation, &plan, initiator, (timestamp, prefetch)) {
                 Ok(()) => {
                     let product_id = plan.product_id;
-                    let has_posted = self.tail.next_number() > records;
+                    let has_posted = self.journal_tail.next_number() > records;
                     self.record_event_in_loan_register(operation, plan, timestamp);
                     self.update_security_after_event(operation);
                     if !has_posted || !operation.act.operation().spec().is_recorded_as_transfers {
@@ -202,7 +202,8 @@ impl Book {
         };
         let due = self.unpaid_amount_due_through(slot, on);
         let agreement = self.loans.register.agreement(slot);
-        let in_full = self.loans.product_at_version(agreement.product_id, agreement.version).collects_in_full;
+        let in_full =
+            self.loans.product_at_version(agreement.product_id, agreement.product_version).collects_in_full;
         let borrower_slot = Some(self.loans.register.account_slot(slot)).filter(|_| account_id.is_zero());
         let payer = borrower_slot.or_else(|| self.accounts.slot_of(*account_id));
         let available = payer.map_or(due, |payer| self.spendable_amount(payer));
@@ -252,21 +253,21 @@ impl Book {
             code: EVENT_CODE.saturating_add(operation.act.number()),
             day: operation.effective_on.get(),
         };
-        let mut change = plan.change;
-        change.add(&accrued_interest_change(plan.accrued));
-        let last_leg = self.sale_gain_or_loss_leg(plan, timestamp, prefetch)?;
-        if last_leg.is_some() {
+        let mut change = plan.control_account_change;
+        change.add(&accrued_interest_change(plan.unbilled_interest_increase));
+        let extra_final_leg = self.sale_gain_or_loss_leg(plan, timestamp, prefetch)?;
+        if extra_final_leg.is_some() {
             change[Role::Sold] -= plan.sale_gain;
         }
         let relief = self.adjust_for_provision_relief(operation.loan_id, &mut change);
         let posting = LoanChangeToPost {
             product_id: plan.product_id,
-            change: &change,
-            external: plan.external,
-            last_leg,
-            tags: &marks,
+            control_account_change: &change,
+            external_account_change: plan.external_account_change,
+            extra_final_leg,
+            shared_fields: &marks,
         };
-        self.post_loan_change(&posting, TimestampPlacement::Of(timestamp), prefetch)?;
+        self.post_loan_change(&posting, TimestampPlacement::EndingAt(timestamp), prefetch)?;
         self.record_relief_reduction((plan.product_id, operation.loan_id), relief);
         Ok(())
     }
@@ -278,7 +279,7 @@ impl Book {
         let id = TransferId::new(id);
         let is_transient = [AccountAlreadyClosed, ExceedsCredits, ExceedsDebits].contains(&status)
             || matches!(status, LoanStatus::Payment(_));
-        if is_transient && self.tail.find(id).is_none() {
+        if is_transient && self.journal_tail.find(id).is_none() {
             self.mark_id_permanently_rejected(id);
         }
     }
@@ -286,13 +287,16 @@ impl Book {
     /// Records a posted event in the loan register.
     fn record_event_in_loan_register(&mut self, operation: &LoanOrder, plan: LoanPlan, timestamp: Timestamp) {
         let before = Timestamp::new(timestamp.get().saturating_sub(TIMESTAMPS_PER_EVENT));
-        self.begin_business_date(plan.today, self.loans.days.last_timestamp_before_day(plan.today, before));
+        self.begin_business_date(
+            plan.today,
+            self.loans.business_days.last_timestamp_before_day(plan.today, before),
+        );
         let Self { loans, accounts, .. } = self;
         loans.business_date = Some(plan.today);
         let versions = loans.products.get_mut(&plan.product_id).expect("a planned event's product exists");
-        versions.posted.add(&accrued_interest_change(plan.accrued));
-        versions.accruals.posted += plan.accrued;
-        match plan.entry {
+        versions.posted_position.add(&accrued_interest_change(plan.unbilled_interest_increase));
+        versions.unbilled_interest.posted += plan.unbilled_interest_increase;
+        match plan.register_update {
             LoanRegisterUpdate::CompactState {
                 target,
                 compact,
@@ -309,7 +313,7 @@ impl Book {
                 loans.store_compact_state(
                     slot,
                     (&compact, next_processing_day),
-                    &plan.change,
+                    &plan.control_account_change,
                     (&before, &after),
                     accounts,
                 );

@@ -45,10 +45,11 @@ impl Book {
                 | LoanAction::Recover { .. }
                 | LoanAction::Settle { .. }
         );
-        let (payer, moved) = plan.external.filter(|_| repays && initiator == Originator::Client)?;
+        let (payer, moved) =
+            plan.external_account_change.filter(|_| repays && initiator == Originator::Client)?;
         let account = self.accounts.get(payer);
         let is_restricted = account.flags.contains(AccountFlags::AGREED)
-            || self.purposes.customers.restricted_state(account.id).is_some();
+            || self.account_restrictions.customers.restricted_state(account.id).is_some();
         if !is_restricted || !self.behaviour().counts_voluntary_repayments_as_payments() {
             return None;
         }
@@ -80,7 +81,7 @@ impl Book {
         timestamp: Timestamp,
         prefetch: &Prefetch,
     ) -> Option<CreateTransferStatus> {
-        let view = PlanningView { book: self, prefetch, overlay: None };
+        let view = PlanningView { book: self, prefetch, planned_chain_changes: None };
         // A permanently rejected id returns its original rejection, even if the payment would now be allowed.
         if view.find_record(TransferId::new(id)).is_some() {
             return None;
@@ -108,17 +109,18 @@ impl Book {
         prefetch: &Prefetch,
     ) {
         let LoanAction::Reverse { event_id } = operation.act else { return };
-        let view = PlanningView { book: self, prefetch, overlay: None };
+        let view = PlanningView { book: self, prefetch, planned_chain_changes: None };
         let Some(paid) = view.find_record(TransferId::new(event_id)).copied() else { return };
-        let Some(slot) = self.accounts.slot_of(paid.debit_account_id).filter(|_| paid.user_data_64 > 0)
+        let Some(account_slot) =
+            self.accounts.slot_of(paid.debit_account_id).filter(|_| paid.user_data_64 > 0)
         else {
             return;
         };
         self.count_spending(&SpendingChange {
             account: paid.debit_account_id,
-            slot,
+            account_slot,
             ledger: paid.ledger,
-            is_to_others: true,
+            is_to_other_customer: true,
             today: self.spending_day(timestamp),
             paid: None,
             returned: u128::from(paid.user_data_64),

@@ -47,21 +47,21 @@ pub(super) struct SharedTransferFields {
 pub(super) struct LoanChangeToPost<'a> {
     pub(super) product_id: ProductId,
     /// The change to the product's control accounts.
-    pub(super) change: &'a Position,
+    pub(super) control_account_change: &'a Position,
     /// The external account and the amount debited (positive) or credited (negative).
-    pub(super) external: Option<(AccountSlot, Money)>,
+    pub(super) external_account_change: Option<(AccountSlot, Money)>,
     /// A further transfer that follows those of the change.
-    pub(super) last_leg: Option<TransferLeg>,
-    pub(super) tags: &'a SharedTransferFields,
+    pub(super) extra_final_leg: Option<TransferLeg>,
+    pub(super) shared_fields: &'a SharedTransferFields,
 }
 
 /// Where the consecutive timestamps of a posting's transfers lie, relative to a given timestamp.
 #[derive(Clone, Copy)]
 pub(super) enum TimestampPlacement {
     /// The last transfer has this timestamp.
-    Of(Timestamp),
+    EndingAt(Timestamp),
     /// The first transfer immediately follows this timestamp.
-    After(Timestamp),
+    StartingAfter(Timestamp),
 }
 
 impl Book {
@@ -81,17 +81,27 @@ impl Book {
             before if !before.releases_suspended_income_by_type() => legs_before_v5,
             _newest => write_legs_for_change,
         };
-        build_legs(&versions.controls, posting.change, posting.external, &mut leg_buffer);
-        leg_buffer.extend(posting.last_leg);
+        build_legs(
+            &versions.control_account_slots,
+            posting.control_account_change,
+            posting.external_account_change,
+            &mut leg_buffer,
+        );
+        leg_buffer.extend(posting.extra_final_leg);
         let count = u64::try_from(leg_buffer.len()).unwrap_or(u64::MAX);
-        let (first, last) = match timestamp {
-            TimestampPlacement::Of(last) => (last.get().saturating_add(1).saturating_sub(count), last),
-            TimestampPlacement::After(before) => {
+        let (first_timestamp, last) = match timestamp {
+            TimestampPlacement::EndingAt(last) => (last.get().saturating_add(1).saturating_sub(count), last),
+            TimestampPlacement::StartingAfter(before) => {
                 (before.get().saturating_add(1), Timestamp::new(before.get().saturating_add(count)))
             }
         };
-        let chain = PostingTransferChain { legs: &leg_buffer, tags: posting.tags, ledger, first };
-        let posted = if self.can_post_without_checks(&chain, posting.external, prefetch) {
+        let chain = PostingTransferChain {
+            legs: &leg_buffer,
+            shared_fields: posting.shared_fields,
+            ledger,
+            first_timestamp,
+        };
+        let posted = if self.can_post_without_checks(&chain, posting.external_account_change, prefetch) {
             self.post_without_checks(&chain, last, prefetch);
             Ok(last)
         } else {
@@ -118,8 +128,8 @@ impl Book {
         if !chain.legs.iter().all(|leg| accepts(leg.debit) && accepts(leg.credit)) {
             return false;
         }
-        let view = PlanningView { book: self, prefetch, overlay: None };
-        if chain.tags.first_id.is_some_and(|id| view.find_record(TransferId::new(id)).is_some()) {
+        let view = PlanningView { book: self, prefetch, planned_chain_changes: None };
+        if chain.shared_fields.first_id.is_some_and(|id| view.find_record(TransferId::new(id)).is_some()) {
             return false;
         }
         external.is_none_or(|(slot, money)| self.account_accepts_posting(slot, money))
@@ -200,36 +210,36 @@ fn plan_fields_to_compare(plan: &TransferPlan) -> (Transfer, AccountSlot, Accoun
 /// The transfers of a posting.
 struct PostingTransferChain<'a> {
     legs: &'a [TransferLeg],
-    tags: &'a SharedTransferFields,
+    shared_fields: &'a SharedTransferFields,
     ledger: LedgerCode,
     /// The timestamp of the first transfer.
-    first: u64,
+    first_timestamp: u64,
 }
 
 impl PostingTransferChain<'_> {
     /// Builds one of the transfers, without a timestamp.
     fn build_transfer(&self, book: &Book, index: usize) -> Transfer {
-        let Self { legs, tags, ledger, .. } = *self;
+        let Self { legs, shared_fields, ledger, .. } = *self;
         let leg = &legs[index];
         let generated_id = bank_generated_transfer_id(self.leg_timestamp(index));
         let is_last = index.saturating_add(1) == legs.len();
         Transfer {
-            id: tags.first_id.filter(|_| index == 0).map_or(generated_id, TransferId::new),
+            id: shared_fields.first_id.filter(|_| index == 0).map_or(generated_id, TransferId::new),
             debit_account_id: book.accounts.get(leg.debit).id,
             credit_account_id: book.accounts.get(leg.credit).id,
             amount: leg.amount.to_amount(),
-            user_data_128: tags.loan_id,
-            user_data_64: if index == 0 { tags.counted_spending } else { 0 },
-            user_data_32: tags.day.cast_unsigned(),
+            user_data_128: shared_fields.loan_id,
+            user_data_64: if index == 0 { shared_fields.counted_spending } else { 0 },
+            user_data_32: shared_fields.day.cast_unsigned(),
             ledger,
-            code: Code::new(tags.code),
+            code: Code::new(shared_fields.code),
             flags: if is_last { TransferFlags::NONE } else { TransferFlags::LINKED },
             ..Transfer::default()
         }
     }
 
     fn leg_timestamp(&self, index: usize) -> Timestamp {
-        Timestamp::new(self.first.saturating_add(u64::try_from(index).unwrap_or(u64::MAX)))
+        Timestamp::new(self.first_timestamp.saturating_add(u64::try_from(index).unwrap_or(u64::MAX)))
     }
 
     fn build_transfers(&self, book: &Book) -> Vec<Transfer> {
@@ -243,9 +253,9 @@ impl PostingTransferChain<'_> {
             record: Transfer { timestamp: self.leg_timestamp(index), ..self.build_transfer(book, index) },
             debit: leg.debit,
             credit: leg.credit,
-            chain: self.leg_timestamp(0),
+            chain_start_timestamp: self.leg_timestamp(0),
             effect: BalanceEffect::Post,
-            spending: SpendingKind::Exempt(Timestamp::ZERO),
+            spending_kind: SpendingKind::Exempt(Timestamp::ZERO),
         }
     }
 }

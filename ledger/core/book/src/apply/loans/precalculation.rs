@@ -31,28 +31,28 @@ const PRECALCULATION_LOANS_MIN: usize = if cfg!(debug_assertions) { 2 } else { 1
 /// The results for one loan.
 pub(super) struct PrecalculatedLoan {
     /// The loan's state at the start of the chunk, and the business date that was assumed.
-    before: (CompactLoanState, Day),
+    assumed_state_and_date: (CompactLoanState, Day),
     /// The amount due up to the previous day.
-    due: Money,
-    pub(super) collection: Option<PrecalculatedRepayment>,
-    roll: CompactLoanChange,
+    amount_due: Money,
+    pub(super) auto_debit_repayment: Option<PrecalculatedRepayment>,
+    next_day_change: CompactLoanChange,
 }
 
 impl PrecalculatedLoan {
     /// Starts moving the values that posting reads from the other CPU's cache to this one's.
     pub(super) fn prefetch(&self) {
-        prefetch(&self.before);
-        self.roll.prefetch();
-        if let Some(collection) = &self.collection {
-            prefetch(&collection.before);
+        prefetch(&self.assumed_state_and_date);
+        self.next_day_change.prefetch();
+        if let Some(collection) = &self.auto_debit_repayment {
+            prefetch(&collection.state_before);
             prefetch(&collection.repayment);
-            collection.step.prefetch();
+            collection.resulting_change.prefetch();
         }
     }
 
     /// Returns whether the loan is only billed or aged.
     pub(super) fn collects_nothing(&self) -> bool {
-        self.due.is_zero()
+        self.amount_due.is_zero()
     }
 
     /// Returns the amount due, if the loan has this state on this business date.
@@ -61,7 +61,7 @@ impl PrecalculatedLoan {
         state: Option<CompactLoanState>,
         today: Day,
     ) -> Option<Money> {
-        (Some(self.before) == state.map(|state| (state, today))).then_some(self.due)
+        (Some(self.assumed_state_and_date) == state.map(|state| (state, today))).then_some(self.amount_due)
     }
 
     /// Returns the roll to the next day, if the loan has this state after its collection.
@@ -69,8 +69,11 @@ impl PrecalculatedLoan {
         &self,
         state: Option<CompactLoanState>,
     ) -> Option<&CompactLoanChange> {
-        let expected = self.collection.as_ref().map_or(&self.before.0, |collection| &collection.step.compact);
-        (state.as_ref() == Some(expected)).then_some(&self.roll)
+        let expected = self
+            .auto_debit_repayment
+            .as_ref()
+            .map_or(&self.assumed_state_and_date.0, |collection| &collection.resulting_change.new_state);
+        (state.as_ref() == Some(expected)).then_some(&self.next_day_change)
     }
 }
 
@@ -80,8 +83,8 @@ pub(super) struct PrecalculationInputs {
     loans: Vec<Option<(u32, CompactLoanState)>>,
     /// The terms and the origination behaviour of each agreement.
     agreements: BTreeMap<u32, (CompactLoanTerms, Behaviour)>,
-    day: Day,
-    yesterday: Day,
+    target_day: Day,
+    day_before_target: Day,
     today: Day,
     behaviour: Behaviour,
 }
@@ -97,26 +100,27 @@ impl PrecalculatedBatches {
 }
 
 impl PrecalculationInputs {
-    /// Copies the inputs for rolling these loans to `day`. Returns `None` if that is not worthwhile.
-    pub(super) fn for_loans(loans: &Loans, slots: &[LoanSlot], day: Day) -> Option<Self> {
-        let yesterday = day.plus_days(-1).filter(|_| slots.len() >= PRECALCULATION_LOANS_MIN)?;
+    /// Copies the inputs for rolling these loans to `target_day`. Returns `None` if that is not worthwhile.
+    pub(super) fn for_loans(loans: &Loans, slots: &[LoanSlot], target_day: Day) -> Option<Self> {
+        let day_before_target =
+            target_day.plus_days(-1).filter(|_| slots.len() >= PRECALCULATION_LOANS_MIN)?;
         let mut agreements = BTreeMap::new();
         let copy = |slot: &LoanSlot| {
             let record = loans.register.record(*slot);
-            let agreement = loans.register.agreements.get(record.agreement);
+            let agreement = loans.register.agreements.get(record.agreement_number);
             let (state, terms) = record.compact_state().zip(agreement.compact_terms.as_ref())?;
             agreements
-                .entry(record.agreement)
+                .entry(record.agreement_number)
                 .or_insert_with(|| (terms.clone(), agreement.contract.behaviour));
-            Some((record.agreement, state))
+            Some((record.agreement_number, state))
         };
         let states = slots.iter().map(copy).collect();
-        let (today, behaviour) = (yesterday.max(loans.today()), loans.behaviour);
+        let (today, behaviour) = (day_before_target.max(loans.today()), loans.behaviour);
         (!agreements.is_empty()).then_some(Self {
             loans: states,
             agreements,
-            day,
-            yesterday,
+            target_day,
+            day_before_target,
             today,
             behaviour,
         })
@@ -148,30 +152,31 @@ impl PrecalculationInputs {
     fn calculate_loan(&self, (agreement, state): &(u32, CompactLoanState)) -> Option<PrecalculatedLoan> {
         let (terms, origination_behaviour) = self.agreements.get(agreement)?;
         let mut loan = CompactLoan::load(*state, terms);
-        let is_due = terms.auto_debit && loan.overdue_since(self.day).is_some();
-        let due = match is_due {
-            true if state.as_of >= self.today => loan.amount_due_through(self.yesterday),
-            true => loan.clone().amount_due_with_penalties_to(self.yesterday, self.today),
+        let is_due = terms.auto_debit && loan.overdue_since(self.target_day).is_some();
+        let amount_due = match is_due {
+            true if state.as_of >= self.today => loan.amount_due_through(self.day_before_target),
+            true => loan.clone().amount_due_with_penalties_to(self.day_before_target, self.today),
             false => Money::ZERO,
         };
-        let mut collection = None;
-        if due.is_positive() {
+        let mut auto_debit_repayment = None;
+        if amount_due.is_positive() {
             let repayment = CompactRepayment {
-                amount: due,
-                in_advance: None,
-                on: self.yesterday,
+                amount: amount_due,
+                advance_payment_rule: None,
+                value_date: self.day_before_target,
                 today: self.today,
                 origination_behaviour: *origination_behaviour,
                 current_behaviour: self.behaviour,
             };
-            let step = loan.repay(&repayment).ok()??;
-            collection = Some(PrecalculatedRepayment { before: *state, repayment, step });
+            let resulting_change = loan.repay(&repayment).ok()??;
+            auto_debit_repayment =
+                Some(PrecalculatedRepayment { state_before: *state, repayment, resulting_change });
         }
         Some(PrecalculatedLoan {
-            before: (*state, self.today),
-            due,
-            collection,
-            roll: loan.roll_forward(self.day),
+            assumed_state_and_date: (*state, self.today),
+            amount_due,
+            auto_debit_repayment,
+            next_day_change: loan.roll_forward(self.target_day),
         })
     }
 }

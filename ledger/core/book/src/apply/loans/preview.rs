@@ -39,13 +39,13 @@ impl Book {
         let planner = LoanPlanner {
             loans,
             accounts: &self.accounts,
-            purposes: &self.purposes,
+            account_restrictions: &self.account_restrictions,
             initiator: Originator::Client,
             sequence: u64::MAX,
-            precalculated: None,
+            precalculated_repayment: None,
         };
         let plan = planner.plan(&operation).map_err(|(status, _)| status)?;
-        let LoanRegisterUpdate::Expanded { mut loan, .. } = plan.entry else {
+        let LoanRegisterUpdate::Expanded { mut loan, .. } = plan.register_update else {
             unreachable!("rescheduling always rebuilds the loan from its events")
         };
         loan.behaviour = loans.behaviour;

@@ -30,7 +30,7 @@ impl Book {
         let is_due = next.is_some_and(|due| applied_on < due && due < day)
             && self.loans.register.record(slot).next_processing_day() == Some(day);
         if is_due {
-            self.loans.register.calendar.schedule(day, slot);
+            self.loans.register.day_end_schedule.schedule(day, slot);
         }
         is_due
     }
@@ -50,7 +50,8 @@ impl Book {
         self.loans.business_date = Some(yesterday.max(self.loans.today()));
         let loan_id = self.loans.register.record(slot).id;
         // A repricing starts after any closed period.
-        let first_open = self.purposes.closed_through.and_then(|closed| closed.plus_days(1));
+        let first_open =
+            self.account_restrictions.periods_closed_through.and_then(|closed| closed.plus_days(1));
         let earliest = first_open.map_or(due, |open| open.max(due)).min(yesterday);
         let attempts =
             self.loans.repricing_attempts(&self.loans.loan_at(slot, &self.accounts), earliest, yesterday);

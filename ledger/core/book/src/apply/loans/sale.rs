@@ -30,7 +30,7 @@ impl Book {
         }
         let versions = self.loans.products.get(&plan.product_id).expect("a planned event's product exists");
         let (ledger, buyers) =
-            (versions.current().ledger, versions.controls[usize::from(Role::Sold.number())]);
+            (versions.current().ledger, versions.control_account_slots[usize::from(Role::Sold.number())]);
         let (id, code) = (sale_result_account(ledger), Code::new(SALE_RESULT_CODE));
         if self.accounts.slot_of(id).is_none() {
             let first = Timestamp::new(last.get().saturating_add(1).saturating_sub(TIMESTAMPS_PER_EVENT));

@@ -93,14 +93,14 @@ impl Book {
                 product.borrowers = product.borrowers.saturating_add(1);
             }
         }
-        for (id, security) in &self.microfinance.secured {
-            if security.relief.is_zero() || !self.accounts.serves(security.borrower) {
+        for (id, security) in &self.microfinance.security_by_loan {
+            if security.provision_relief.is_zero() || !self.accounts.serves(security.borrower) {
                 continue;
             }
             let classification = self
                 .secured_loan_summary(*id)
                 .map_or((0, Class::Normal, 1, false), |loan| loan.classification);
-            let relief = Slice { provision: -security.relief, ..Slice::default() };
+            let relief = Slice { provision: -security.provision_relief, ..Slice::default() };
             add_to_portfolio_slices(
                 product_portfolio_mut(&mut portfolio, security.product_id),
                 classification,
@@ -115,14 +115,14 @@ impl Book {
     pub fn audit_microfinance(&self) -> Vec<String> {
         let mut errors = Vec::new();
         let mut sums: BTreeMap<ProductId, Position> = BTreeMap::new();
-        for loan in self.microfinance.accounts.values().flat_map(|account| &account.loans) {
+        for loan in self.microfinance.takings_accounts.values().flat_map(|account| &account.loans) {
             sums.entry(loan.product_id).or_default().add(&loan.ledger_position());
             let mut expected = loan.clone();
             expected.update_fee_and_provision(
                 loan.as_of,
                 &self.loans.product_at_version(loan.product_id, loan.product_version).classes,
             );
-            let paid: Money = loan.periods.iter().map(|paid| paid.amount).sum();
+            let paid: Money = loan.repayments_by_period.iter().map(|paid| paid.amount).sum();
             if paid != loan.repaid
                 || loan.amount_owed() < Money::ZERO
                 || expected.ledger_position() != loan.ledger_position()
@@ -131,23 +131,28 @@ impl Book {
                     .push(format!("takings loan {}: posted position does not match its repayments", loan.id));
             }
         }
-        for (id, security) in &self.microfinance.secured {
+        for (id, security) in &self.microfinance.security_by_loan {
             let sum = sums.entry(security.product_id).or_default();
-            sum[Role::Provision] += security.relief;
-            sum[Role::ProvisionExpense] -= security.relief;
+            sum[Role::Provision] += security.provision_relief;
+            sum[Role::ProvisionExpense] -= security.provision_relief;
             let is_excessive = |amount: Money, held: Money, called: Money| held + called > amount;
-            if security.guarantees.values().any(|one| is_excessive(one.amount, one.held, one.called)) {
+            if security
+                .guarantees
+                .values()
+                .any(|one| is_excessive(one.amount, one.amount_on_hold, one.paid_by_guarantor))
+            {
                 errors.push(format!("loan {id}: a guarantor is liable for more than they guaranteed"));
             }
         }
         for (id, versions) in &self.loans.products {
             let sum = sums.remove(id).unwrap_or_default();
-            for role in
-                MICROFINANCE_CONTROL_ROLES.into_iter().filter(|role| sum[*role] != versions.settled[*role])
+            for role in MICROFINANCE_CONTROL_ROLES
+                .into_iter()
+                .filter(|role| sum[*role] != versions.third_party_settlements[*role])
             {
                 errors.push(format!(
                     "product {id}: takings loans and cover total {:?} in {role}, but {:?} was posted",
-                    sum[role], versions.settled[role]
+                    sum[role], versions.third_party_settlements[role]
                 ));
             }
         }

@@ -39,13 +39,20 @@ fn divide_among_members(
 impl Book {
     /// Returns the overdue amount that no call in flight covers.
     fn arrears_not_yet_called(&self, loan: &SecuredLoanSummary) -> Result<Money, Status> {
-        let amount = loan.overdue - self.microfinance.remote.uncollected_calls_total(loan.id);
+        let amount = loan.overdue - self.microfinance.cross_shard_security.uncollected_calls_total(loan.id);
         if amount.is_positive() { Ok(amount) } else { Err(Status::NothingOverdue) }
     }
 
     /// Returns a guarantor's current liability.
     fn guarantor_liability(&self, link: &SecurityLink) -> Option<Money> {
-        Some(self.microfinance.secured.get(&link.loan_id)?.guarantees.get(&link.party)?.held)
+        Some(
+            self.microfinance
+                .security_by_loan
+                .get(&link.loan_id)?
+                .guarantees
+                .get(&link.provider_account)?
+                .amount_on_hold,
+        )
     }
 
     pub(super) fn call_guarantee(
@@ -58,7 +65,7 @@ impl Book {
         let link = loan.security_link(guarantor, SecurityProviderRole::Guarantor);
         let liability = self.guarantor_liability(&link).ok_or(Status::GuaranteeNotFound)?;
         let callable = self.callable_amount(guarantor, loan.id, liability)
-            - self.microfinance.remote.security_link_state(&link).called;
+            - self.microfinance.cross_shard_security.security_link_state(&link).called_uncollected;
         let amount = self.arrears_not_yet_called(&loan)?.min(callable);
         require(amount.is_positive(), Status::NothingToCall)?;
         self.call_on_security_provider(&loan, (link, amount), context)
@@ -70,12 +77,16 @@ impl Book {
         (mut after, prefetch): (Timestamp, &Prefetch),
     ) -> OperationResult {
         let loan = self.find_securable_loan(ids)?;
-        let leader = self.microfinance.secured.get(&loan.id).and_then(|security| security.group);
+        let leader = self
+            .microfinance
+            .security_by_loan
+            .get(&loan.id)
+            .and_then(|security| security.liable_group_leader);
         let members = self.microfinance.group_members_of(leader.ok_or(Status::GroupNotFound)?);
         let funds_of = |member: &AccountId| {
-            let link = loan.security_link(*member, SecurityProviderRole::Member);
-            let state = self.microfinance.remote.security_link_state(&link);
-            let remote = (state.available.unwrap_or_default() - state.called).or_zero();
+            let link = loan.security_link(*member, SecurityProviderRole::GroupMember);
+            let state = self.microfinance.cross_shard_security.security_link_state(&link);
+            let remote = (state.available_cover.unwrap_or_default() - state.called_uncollected).or_zero();
             (self.accounts.slot_of(*member).map_or(remote, |slot| self.free_funds(slot, Money::ZERO)), link)
         };
         let funds = members.iter().filter(|member| **member != loan.account_id).map(funds_of).collect();
@@ -94,7 +105,7 @@ impl Book {
         (link, amount): (SecurityLink, Money),
         context: (Timestamp, &Prefetch),
     ) -> OperationResult {
-        if self.is_local_account(link.party) {
+        if self.is_local_account(link.provider_account) {
             return self.repay_from_security_provider(loan, (link, amount), context);
         }
         self.request_remote_party_payment(link, amount);
@@ -109,12 +120,13 @@ impl Book {
         (link, amount): (SecurityLink, Money),
         (after, prefetch): (Timestamp, &Prefetch),
     ) -> OperationResult {
-        let is_local = self.is_local_account(link.party);
-        let account_id = if is_local { link.party } else { control_account(loan.product_id, Role::Clearing) };
+        let is_local = self.is_local_account(link.provider_account);
+        let account_id =
+            if is_local { link.provider_account } else { control_account(loan.product_id, Role::Clearing) };
         let payer = self.accounts.slot_of(account_id).ok_or(AgreementStatus::AccountNotFound)?;
         let liability = self.guarantor_liability(&link).unwrap_or_default();
         let id = bank_generated_transfer_id(Timestamp::new(after.get().saturating_add(1))).get();
-        if let Some(key) = self.microfinance.by_id.get(&loan.id).copied() {
+        if let Some(key) = self.microfinance.takings_loans_by_id.get(&loan.id).copied() {
             self.collect_for_takings_loan(key, (payer, amount), after);
         } else {
             let act = if loan.is_written_off {
@@ -127,7 +139,7 @@ impl Book {
             let last = Timestamp::new(after.get().saturating_add(TIMESTAMPS_PER_EVENT));
             let status = self.apply_loan_operation(&mut operation, Originator::Bank, last, prefetch).status;
             require(status == LoanStatus::Created, AgreementStatus::Loan(status))?;
-            self.microfinance.called_repayments.insert(id, (link, amount));
+            self.microfinance.security_call_repayments.insert(id, (link, amount));
         }
         self.record_remote_party_clearing(link, amount);
         self.record_guarantee_call_payment(link, liability, amount);
@@ -137,12 +149,17 @@ impl Book {
     /// Records that a loan took an amount from the clearing account, or returned it if it is negative. Does nothing
     /// for a party in this book.
     fn record_remote_party_clearing(&mut self, link: SecurityLink, amount: Money) {
-        if self.is_local_account(link.party) {
+        if self.is_local_account(link.provider_account) {
             return;
         }
-        self.microfinance.remote.links.entry(link).or_default().applied += amount;
+        self.microfinance
+            .cross_shard_security
+            .borrower_side_links
+            .entry(link)
+            .or_default()
+            .payments_applied += amount;
         if let Some(versions) = self.loans.products.get_mut(&link.product_id) {
-            versions.settled[Role::Clearing] += amount;
+            versions.third_party_settlements[Role::Clearing] += amount;
         }
     }
 
@@ -150,15 +167,17 @@ impl Book {
     /// liability before the loan changed.
     fn record_guarantee_call_payment(&mut self, link: SecurityLink, liability: Money, amount: Money) {
         let debt = self.secured_loan_summary(link.loan_id).map_or(Money::ZERO, |loan| loan.debt);
-        let Some(security) = self.microfinance.secured.get_mut(&link.loan_id) else { return };
-        if link.role == SecurityProviderRole::Member {
-            security.group_called += amount;
-        } else if let Some(guarantee) = security.guarantees.get_mut(&link.party) {
+        let Some(security) = self.microfinance.security_by_loan.get_mut(&link.loan_id) else { return };
+        if link.role == SecurityProviderRole::GroupMember {
+            security.paid_by_group += amount;
+        } else if let Some(guarantee) = security.guarantees.get_mut(&link.provider_account) {
             // Clamping to the guaranteed amount matters only if the guarantee was released and given again between
             // a payment and its reversal.
-            guarantee.called = (guarantee.called + amount).or_zero().min(guarantee.amount);
-            guarantee.liability = (liability - amount).or_zero().min(guarantee.amount - guarantee.called);
-            guarantee.debt = debt;
+            guarantee.paid_by_guarantor =
+                (guarantee.paid_by_guarantor + amount).or_zero().min(guarantee.amount);
+            guarantee.baseline_liability =
+                (liability - amount).or_zero().min(guarantee.amount - guarantee.paid_by_guarantor);
+            guarantee.baseline_loan_debt = debt;
         }
         self.update_security(link.loan_id);
     }
@@ -168,7 +187,7 @@ impl Book {
     #[inline]
     pub(crate) fn update_security_after_event(&mut self, operation: &LoanOrder) {
         if let LoanAction::Reverse { event_id } = &operation.act
-            && let Some((link, amount)) = self.microfinance.called_repayments.remove(event_id)
+            && let Some((link, amount)) = self.microfinance.security_call_repayments.remove(event_id)
         {
             self.record_remote_party_clearing(link, -amount);
             self.record_guarantee_call_payment(

@@ -23,15 +23,17 @@ impl Book {
     ) -> usize {
         for count in 0..budget {
             let state = &self.microfinance;
-            if let Some((_, key)) = state.calendar.first().copied().filter(|(on, _)| *on <= day) {
-                self.day_end_item = Some(DayEndTask::Borrower(key.0.get()));
+            if let Some((_, key)) = state.day_end_schedule.first().copied().filter(|(on, _)| *on <= day) {
+                self.current_day_end_task = Some(DayEndTask::Borrower(key.0.get()));
                 *timestamp = self.roll_takings_loan(key, day, *timestamp);
             } else if let Some((on, id)) =
                 state.relief_recalculations.first().copied().filter(|(on, _)| *on <= day)
             {
-                let borrower =
-                    state.secured.get(&id).and_then(|security| self.accounts.slot_of(security.borrower));
-                self.day_end_item = borrower.map(|slot| DayEndTask::Borrower(slot.get()));
+                let borrower = state
+                    .security_by_loan
+                    .get(&id)
+                    .and_then(|security| self.accounts.slot_of(security.borrower));
+                self.current_day_end_task = borrower.map(|slot| DayEndTask::Borrower(slot.get()));
                 self.microfinance.relief_recalculations.remove(&(on, id));
                 // A loan that has moved to another shard is processed there.
                 if borrower.is_some() {
@@ -44,42 +46,65 @@ impl Book {
         budget
     }
 
-    fn roll_takings_loan(&mut self, key: TakingsLoanKey, day: Day, after: Timestamp) -> Timestamp {
+    fn roll_takings_loan(
+        &mut self,
+        key: TakingsLoanKey,
+        evaluation_date: Day,
+        preceding_timestamp: Timestamp,
+    ) -> Timestamp {
         if !self.accounts.serves(self.accounts.get(key.0).id) {
             self.microfinance.unschedule_day_end(key);
-            return after;
+            return preceding_timestamp;
         }
-        let amount = self.microfinance.loan(key).arrears(day).0.min(self.free_funds(key.0, Money::ZERO));
-        let code = if amount.is_zero() { PROVISION_CODE } else { TAKINGS_REPAYMENT_CODE };
-        let details = PostingDetails { external: Some((key.0, amount)), code, day, after };
-        let closed = day.plus_days(-1).unwrap_or(day);
+        let amount =
+            self.microfinance.loan(key).arrears(evaluation_date).0.min(self.free_funds(key.0, Money::ZERO));
+        let transfer_code = if amount.is_zero() { PROVISION_CODE } else { TAKINGS_REPAYMENT_CODE };
+        let details = PostingDetails {
+            external_account_change: Some((key.0, amount)),
+            transfer_code,
+            evaluation_date,
+            preceding_timestamp,
+        };
+        let closed = evaluation_date.plus_days(-1).unwrap_or(evaluation_date);
         let mut last = self.change_takings_loan(key, details, &|loan| {
             if amount.is_positive() {
                 loan.repay(amount, closed);
             }
         });
         let loan = self.microfinance.loan(key);
-        let (id, (overdue, days_past_due)) = (loan.id, loan.arrears(day));
+        let (id, (overdue, days_past_due)) = (loan.id, loan.arrears(evaluation_date));
         let days_max = self.loans.product_at_version(loan.product_id, loan.product_version).write_off_days;
         if overdue.is_positive() && days_max.is_some_and(|days| days_past_due >= u32::from(days)) {
-            last = self.post_takings_write_off(key, day, last);
+            last = self.post_takings_write_off(key, evaluation_date, last);
         }
-        self.schedule_provision_relief(id, day);
+        self.schedule_provision_relief(id, evaluation_date);
         last
     }
 
     /// Posts the change in the part of a loan's provision that its cover makes unnecessary.
-    fn post_provision_relief(&mut self, id: LoanId, day: Day, after: Timestamp) -> Timestamp {
+    fn post_provision_relief(
+        &mut self,
+        id: LoanId,
+        evaluation_date: Day,
+        preceding_timestamp: Timestamp,
+    ) -> Timestamp {
         let relief = self.secured_loan_summary(id).map_or(Money::ZERO, |loan| {
             pro_rata(loan.provision, self.principal_exempt_from_provision(&loan), loan.principal)
         });
-        let Some(security) = self.microfinance.secured.get_mut(&id) else { return after };
-        let increase = relief - core::mem::replace(&mut security.relief, relief);
+        let Some(security) = self.microfinance.security_by_loan.get_mut(&id) else {
+            return preceding_timestamp;
+        };
+        let increase = relief - core::mem::replace(&mut security.provision_relief, relief);
         let product_id = security.product_id;
         let mut change = Position::default();
         change[Role::Provision] = increase;
         change[Role::ProvisionExpense] = -increase;
-        let details = PostingDetails { external: None, code: PROVISION_CODE, day, after };
+        let details = PostingDetails {
+            external_account_change: None,
+            transfer_code: PROVISION_CODE,
+            evaluation_date,
+            preceding_timestamp,
+        };
         self.post_to_control_accounts((product_id, id), &change, details)
     }
 
@@ -89,7 +114,7 @@ impl Book {
         {
             self.microfinance.unschedule_day_end((slot, index));
         }
-        let (borrower, secured) = (self.accounts.get(slot).id, &self.microfinance.secured);
+        let (borrower, secured) = (self.accounts.get(slot).id, &self.microfinance.security_by_loan);
         let is_other = |id: &LoanId| secured.get(id).is_none_or(|security| security.borrower != borrower);
         self.microfinance.relief_recalculations.retain(|(_, id)| is_other(id));
     }

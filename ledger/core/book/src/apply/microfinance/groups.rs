@@ -15,8 +15,11 @@ use std::collections::BTreeSet;
 impl Book {
     /// Iterates over the unpaid loans in this book that a group secures. Repaid ones may be retired.
     fn unpaid_group_loans(&self, leader: AccountId) -> impl Iterator<Item = SecuredLoanSummary> + '_ {
-        let loans = self.microfinance.groups.get(&leader).into_iter().flat_map(|group| &group.loans);
-        let owed = loans.filter(move |id| self.microfinance.secured.get(*id).is_some_and(|one| one.is_owed));
+        let loans =
+            self.microfinance.joint_liability_groups.get(&leader).into_iter().flat_map(|group| &group.loans);
+        let owed = loans.filter(move |id| {
+            self.microfinance.security_by_loan.get(*id).is_some_and(|one| one.has_outstanding_debt)
+        });
         owed.filter_map(move |id| {
             self.secured_loan_summary(*id).filter(|loan| self.is_local_account(loan.account_id))
         })
@@ -72,36 +75,40 @@ impl Book {
         let owed: BTreeSet<LoanId> = owed.map(|loan| loan.id).filter(|_| !members.is_empty()).collect();
         let state = &mut self.microfinance;
         let JointLiabilityGroup { members: previous, mut loans } =
-            state.groups.remove(&leader).unwrap_or_default();
+            state.joint_liability_groups.remove(&leader).unwrap_or_default();
         if previous.iter().any(|member| !members.contains(member)) {
             // A repaid loan can be owed again after a reversal. Its group's membership has now changed, so the
             // group no longer secures it.
             for id in loans.difference(&owed) {
-                if let Some(security) = state.secured.get_mut(id) {
-                    security.group = None;
+                if let Some(security) = state.security_by_loan.get_mut(id) {
+                    security.liable_group_leader = None;
                 }
             }
             loans = owed;
         }
         for member in previous {
-            state.leaders.remove(&(member, leader));
+            state.group_leaders_by_member.remove(&(member, leader));
         }
-        state.leaders.extend(members.iter().map(|member| (*member, leader)));
+        state.group_leaders_by_member.extend(members.iter().map(|member| (*member, leader)));
         if !members.is_empty() {
-            state.groups.insert(leader, JointLiabilityGroup { members, loans });
+            state.joint_liability_groups.insert(leader, JointLiabilityGroup { members, loans });
         }
     }
 
     pub(super) fn secure_by_group(&mut self, ids: (AccountId, LoanId)) -> OperationResult {
         let loan = self.find_securable_loan(ids)?;
         let leader = self.microfinance.group_leader_of(loan.account_id).ok_or(Status::GroupNotFound)?;
-        let is_secured = self.microfinance.secured.get(&loan.id).is_some_and(|one| one.group.is_some());
+        let is_secured = self
+            .microfinance
+            .security_by_loan
+            .get(&loan.id)
+            .is_some_and(|one| one.liable_group_leader.is_some());
         require(!is_secured, AgreementStatus::Exists)?;
         require(loan.debt.is_positive(), Status::NothingOwed)?;
         require(!loan.overdue.is_positive(), Status::GroupInArrears)?;
         self.check_group_is_current(leader)?;
-        self.security_mut(&loan).group = Some(leader);
-        if let Some(group) = self.microfinance.groups.get_mut(&leader) {
+        self.security_mut(&loan).liable_group_leader = Some(leader);
+        if let Some(group) = self.microfinance.joint_liability_groups.get_mut(&leader) {
             group.loans.insert(loan.id);
         }
         self.update_security(loan.id);

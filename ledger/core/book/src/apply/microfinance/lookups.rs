@@ -42,8 +42,18 @@ pub(super) struct SecuredLoanSummary {
 
 impl SecuredLoanSummary {
     /// Returns the link between this loan and a party.
-    pub(super) const fn security_link(&self, party: AccountId, role: SecurityProviderRole) -> SecurityLink {
-        SecurityLink { loan_id: self.id, party, role, borrower: self.account_id, product_id: self.product_id }
+    pub(super) const fn security_link(
+        &self,
+        provider_account: AccountId,
+        role: SecurityProviderRole,
+    ) -> SecurityLink {
+        SecurityLink {
+            loan_id: self.id,
+            provider_account,
+            role,
+            borrower: self.account_id,
+            product_id: self.product_id,
+        }
     }
 }
 
@@ -55,7 +65,8 @@ impl Book {
 
     /// Returns the borrower's account for a loan of either kind, even if it has moved to another shard.
     pub fn borrower_of(&self, id: LoanId) -> Option<AccountId> {
-        let takings = self.microfinance.by_id.get(&id).map(|(slot, _)| self.accounts.get(*slot).id);
+        let takings =
+            self.microfinance.takings_loans_by_id.get(&id).map(|(slot, _)| self.accounts.get(*slot).id);
         takings.or_else(|| self.loans.borrower_account(id, &self.accounts))
     }
 
@@ -93,12 +104,12 @@ impl Book {
 
     /// Iterates over the takings loans of the customers that this book serves, in order of id.
     pub fn takings_loans(&self) -> impl Iterator<Item = TakingsLoanSummary> + '_ {
-        self.microfinance.by_id.values().filter_map(|key| self.takings_summary(*key))
+        self.microfinance.takings_loans_by_id.values().filter_map(|key| self.takings_summary(*key))
     }
 
     /// Returns a takings loan as of the business date.
     pub fn takings_loan(&self, id: LoanId) -> Option<TakingsLoanView> {
-        let key = *self.microfinance.by_id.get(&id)?;
+        let key = *self.microfinance.takings_loans_by_id.get(&id)?;
         let loan = self.microfinance.loan(key);
         Some(TakingsLoanView {
             summary: self.takings_summary(key)?,
@@ -107,8 +118,8 @@ impl Book {
             written_off: loan
                 .repaid_at_write_off
                 .map_or(Money::ZERO, |repaid| loan.terms.total_repayable() - repaid),
-            expected_payment: Money::from_minor(loan.amortisation.payment),
-            expected_payments: loan.amortisation.payment_count,
+            expected_daily_payment: Money::from_minor(loan.amortisation.daily_payment),
+            expected_payment_count: loan.amortisation.payment_count,
             daily_rate: loan.amortisation.daily_rate(),
             expected_annual_cost: loan.expected_annual_cost(),
             annual_cost: loan.annual_cost_at_actual_pace(self.loans.today()),
@@ -127,7 +138,9 @@ impl Book {
     }
 
     pub(super) fn secured_loan_summary(&self, id: LoanId) -> Option<SecuredLoanSummary> {
-        let Some(key) = self.microfinance.by_id.get(&id) else { return self.ordinary_loan_summary(id) };
+        let Some(key) = self.microfinance.takings_loans_by_id.get(&id) else {
+            return self.ordinary_loan_summary(id);
+        };
         let loan = self.takings_summary(*key)?;
         Some(SecuredLoanSummary {
             id,
@@ -172,7 +185,8 @@ impl Book {
 
     /// Returns the part of a guarantor's liability that is on hold in this book.
     fn locally_held_liability(&self, guarantor: AccountId, loan_id: LoanId, liability: Money) -> Money {
-        let restrictions = self.accounts.slot_of(guarantor).and_then(|slot| self.purposes.get(slot));
+        let restrictions =
+            self.accounts.slot_of(guarantor).and_then(|slot| self.account_restrictions.get(slot));
         let hold = restrictions.and_then(|restrictions| restrictions.holds.get(&loan_id));
         Money::from_minor(hold.map_or(0, |hold| hold.amount.get()).min(liability.to_amount().get()))
     }
@@ -192,14 +206,14 @@ impl Book {
     fn remote_party_available_amount(
         &self,
         loan_id: LoanId,
-        party: AccountId,
+        provider_account: AccountId,
         role: SecurityProviderRole,
     ) -> Option<Money> {
-        let LoanSecurity { borrower, product_id, .. } = *self.microfinance.secured.get(&loan_id)?;
+        let LoanSecurity { borrower, product_id, .. } = *self.microfinance.security_by_loan.get(&loan_id)?;
         self.microfinance
-            .remote
-            .security_link_state(&SecurityLink { loan_id, party, role, borrower, product_id })
-            .available
+            .cross_shard_security
+            .security_link_state(&SecurityLink { loan_id, provider_account, role, borrower, product_id })
+            .available_cover
     }
 
     /// Returns the part of a guarantor's liability that their held savings cover, on whichever shard they are.
@@ -216,82 +230,93 @@ impl Book {
     fn guarantee_and_collateral_cover(&self, id: LoanId, security: &LoanSecurity) -> (Money, Money) {
         let guarantees = security.guarantees.iter();
         let held = guarantees
-            .map(|(guarantor, guarantee)| self.callable_amount(*guarantor, id, guarantee.held))
+            .map(|(guarantor, guarantee)| self.callable_amount(*guarantor, id, guarantee.amount_on_hold))
             .sum();
         let pledges = security.pledges.keys().filter_map(|key| self.pledge_view(id, *key));
-        (held, pledges.map(|pledge| pledge.cover).sum())
+        (held, pledges.map(|pledge| pledge.covered_amount).sum())
     }
 
     /// Returns the part of a loan's principal that its product exempts from provisioning.
     pub(super) fn principal_exempt_from_provision(&self, loan: &SecuredLoanSummary) -> Money {
         let state = &self.microfinance;
         let (Some(security), Some(policy)) =
-            (state.secured.get(&loan.id), state.policies.get(&loan.product_id))
+            (state.security_by_loan.get(&loan.id), state.provision_cover_policies.get(&loan.product_id))
         else {
             return Money::ZERO;
         };
         let (held, pledged) = self.guarantee_and_collateral_cover(loan.id, security);
-        let has_group = security.group.is_some();
+        let has_group = security.liable_group_leader.is_some();
         let by_group = if has_group { percent_of(loan.principal, policy.group) } else { Money::ZERO };
-        (percent_of(held, policy.guarantee) + percent_of(pledged, policy.collateral) + by_group)
+        (percent_of(held, policy.guarantee_weight) + percent_of(pledged, policy.collateral) + by_group)
             .min(loan.principal)
     }
 
     fn guarantee_view(&self, loan_id: LoanId, guarantor: AccountId) -> Option<GuaranteeView> {
-        let guarantee = self.microfinance.secured.get(&loan_id)?.guarantees.get(&guarantor)?;
+        let guarantee = self.microfinance.security_by_loan.get(&loan_id)?.guarantees.get(&guarantor)?;
         Some(GuaranteeView {
             loan_id,
             guarantor_account_id: guarantor,
             amount: guarantee.amount,
             held: if self.is_local_account(guarantor) {
-                self.locally_held_liability(guarantor, loan_id, guarantee.held)
+                self.locally_held_liability(guarantor, loan_id, guarantee.amount_on_hold)
             } else {
-                self.callable_amount(guarantor, loan_id, guarantee.held)
+                self.callable_amount(guarantor, loan_id, guarantee.amount_on_hold)
             },
-            called: guarantee.called,
+            paid_by_guarantor: guarantee.paid_by_guarantor,
         })
     }
 
     /// Describes a guarantee for a loan on another shard.
     fn remote_guarantee_view(
         &self,
-        SecurityProviderCommitment { link, applied }: &SecurityProviderCommitment,
+        SecurityProviderCommitment { link, fulfilled_request }: &SecurityProviderCommitment,
     ) -> GuaranteeView {
-        let SecurityLinkRequest { amount, held, paid: called, .. } = *applied;
-        let held = self.locally_held_liability(link.party, link.loan_id, held);
-        GuaranteeView { loan_id: link.loan_id, guarantor_account_id: link.party, amount, held, called }
+        let SecurityLinkRequest { amount, amount_on_hold: held, total_to_pay: paid_by_guarantor, .. } =
+            *fulfilled_request;
+        let held = self.locally_held_liability(link.provider_account, link.loan_id, held);
+        GuaranteeView {
+            loan_id: link.loan_id,
+            guarantor_account_id: link.provider_account,
+            amount,
+            held,
+            paid_by_guarantor,
+        }
     }
 
     /// Iterates over an item's pledges for loans on other shards.
     fn remote_pledge_views(&self, key: CollateralKey) -> impl Iterator<Item = PledgeView> + '_ {
-        self.microfinance.remote.commitments_of(key.0, SecurityProviderRole::Owner(key.1)).map(move |one| {
-            PledgeView {
+        self.microfinance
+            .cross_shard_security
+            .commitments_of(key.0, SecurityProviderRole::CollateralOwner(key.1))
+            .map(move |one| PledgeView {
                 loan_id: one.link.loan_id,
                 owner_account_id: key.0,
                 collateral_id: key.1,
-                amount: one.applied.amount,
-                cover: self.microfinance.pledge_cover(key, one.applied.held),
-            }
-        })
+                amount: one.fulfilled_request.amount,
+                covered_amount: self.microfinance.pledge_cover(key, one.fulfilled_request.amount_on_hold),
+            })
     }
 
     fn pledge_view(&self, loan_id: LoanId, key: CollateralKey) -> Option<PledgeView> {
-        let security = self.microfinance.secured.get(&loan_id)?;
+        let security = self.microfinance.security_by_loan.get(&loan_id)?;
         let amount = *security.pledges.get(&key)?;
-        let cover = if security.is_owed {
-            let reported =
-                self.remote_party_available_amount(loan_id, key.0, SecurityProviderRole::Owner(key.1));
+        let covered_amount = if security.has_outstanding_debt {
+            let reported = self.remote_party_available_amount(
+                loan_id,
+                key.0,
+                SecurityProviderRole::CollateralOwner(key.1),
+            );
             reported.unwrap_or_else(|| self.microfinance.pledge_cover(key, amount)).min(amount)
         } else {
             Money::ZERO
         };
-        Some(PledgeView { loan_id, owner_account_id: key.0, collateral_id: key.1, amount, cover })
+        Some(PledgeView { loan_id, owner_account_id: key.0, collateral_id: key.1, amount, covered_amount })
     }
 
     /// Returns the security of a loan of either kind, which may be empty, or `None` if there is no such loan.
     pub fn loan_security(&self, id: LoanId) -> Option<LoanSecurityView> {
         let (loan, unsecured) = (self.secured_loan_summary(id)?, LoanSecurity::default());
-        let security = self.microfinance.secured.get(&id).unwrap_or(&unsecured);
+        let security = self.microfinance.security_by_loan.get(&id).unwrap_or(&unsecured);
         let (held, pledged) = self.guarantee_and_collateral_cover(id, security);
         Some(LoanSecurityView {
             loan_id: id,
@@ -300,13 +325,13 @@ impl Book {
             ledger: loan.ledger,
             principal: loan.principal,
             overdue: loan.overdue,
-            secured: held + pledged,
-            recognised: self.principal_exempt_from_provision(&loan),
-            provision_relief: security.relief,
+            secured_amount: held + pledged,
+            provision_exempt_principal: self.principal_exempt_from_provision(&loan),
+            provision_relief: security.provision_relief,
             guarantees: security.guarantees.keys().filter_map(|one| self.guarantee_view(id, *one)).collect(),
             pledges: security.pledges.keys().filter_map(|key| self.pledge_view(id, *key)).collect(),
-            group_leader_account_id: security.group,
-            group_called: security.group_called,
+            group_leader_account_id: security.liable_group_leader,
+            paid_by_group: security.paid_by_group,
         })
     }
 
@@ -314,8 +339,8 @@ impl Book {
     pub fn account_security(&self, account_id: AccountId) -> Option<AccountSecurityView> {
         let (state, slot) = (&self.microfinance, self.accounts.slot_of(account_id)?);
         let own = (account_id, 0)..=(account_id, u128::MAX);
-        let guarantees = state.guaranteed.range(own.clone());
-        let remote = state.remote.commitments_of(account_id, SecurityProviderRole::Guarantor);
+        let guarantees = state.loans_by_guarantor.range(own.clone());
+        let remote = state.cross_shard_security.commitments_of(account_id, SecurityProviderRole::Guarantor);
         let mut guarantees: Vec<GuaranteeView> = (guarantees
             .filter_map(|(_, id)| self.guarantee_view(*id, account_id)))
         .chain(remote.map(|commitment| self.remote_guarantee_view(commitment)))

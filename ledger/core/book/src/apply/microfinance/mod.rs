@@ -55,7 +55,7 @@ impl Book {
         }
         let is_current = operation.effective_on.is_zero()
             || self.loans.business_date() == Some(operation.effective_on)
-            || action.new_loan_id().is_some_and(|id| self.microfinance.by_id.contains_key(&id));
+            || action.new_loan_id().is_some_and(|id| self.microfinance.takings_loans_by_id.contains_key(&id));
         let applied = require(is_current, AgreementStatus::EffectiveOnMustBeTheBusinessDate)
             .and_then(|()| action.payment_id().map_or(Ok(()), check_id))
             .and_then(|()| self.dispatch_microfinance(operation.account_id, action, after, prefetch));
@@ -65,7 +65,7 @@ impl Book {
             && check_id(key.1).is_ok()
             && self.borrower_of(key.0) == Some(operation.account_id)
         {
-            self.microfinance.payments.insert(key, (action.clone(), applied.is_ok()));
+            self.microfinance.requested_payments.insert(key, (action.clone(), applied.is_ok()));
         }
         applied.err().unwrap_or(AgreementStatus::Created)
     }
@@ -77,7 +77,7 @@ impl Book {
         key: (u128, u128),
         action: &Action,
     ) -> Option<AgreementStatus> {
-        let (first, is_applied) = self.microfinance.payments.get(&key)?;
+        let (first, is_applied) = self.microfinance.requested_payments.get(&key)?;
         Some(if !is_applied {
             AgreementStatus::Loan(LoanStatus::IdAlreadyFailed)
         } else if first == action && self.borrower_of(key.0).is_none_or(|borrower| borrower == account) {

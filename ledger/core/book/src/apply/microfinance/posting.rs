@@ -22,12 +22,12 @@ pub(super) const OVERFLOW_SAFE_TOTAL_MAX: u128 = 1 << 120;
 #[derive(Clone, Copy)]
 pub(super) struct PostingDetails {
     /// The customer's account and the amount debited (positive) or credited (negative).
-    pub(super) external: Option<(AccountSlot, Money)>,
-    pub(super) code: u16,
+    pub(super) external_account_change: Option<(AccountSlot, Money)>,
+    pub(super) transfer_code: u16,
     /// The day as of which the loan is evaluated.
-    pub(super) day: Day,
+    pub(super) evaluation_date: Day,
     /// The timestamp that immediately precedes the posting's first transfer.
-    pub(super) after: Timestamp,
+    pub(super) preceding_timestamp: Timestamp,
 }
 
 impl Book {
@@ -46,7 +46,7 @@ impl Book {
         if account.flags.contains(AccountFlags::CLOSED) || !self.has_overflow_safe_totals(slot) {
             return Money::ZERO;
         }
-        let held = self.purposes.get(slot).map_or(0, AccountRestrictions::total_held);
+        let held = self.account_restrictions.get(slot).map_or(0, AccountRestrictions::total_held);
         let held = held.saturating_sub(released.to_amount().get());
         let debits = account.debits_posted.get().saturating_add(account.debits_pending.get());
         Money::from_minor(account.credits_posted.get().saturating_sub(debits).saturating_sub(held))
@@ -62,12 +62,17 @@ impl Book {
     ) -> Timestamp {
         let versions = self.loans.products.get_mut(&product_id).expect("a loan's product is in the catalog");
         // Add the change to `settled`, so that the audit of the loan register expects it in the control accounts.
-        versions.settled.add(change);
+        versions.third_party_settlements.add(change);
         let ledger = versions.current().ledger;
         let mut buffer = core::mem::take(&mut self.leg_buffer);
-        write_legs_for_change(&versions.controls, change, details.external, &mut buffer);
-        let chain = Timestamp::new(details.after.get().saturating_add(1));
-        let mut timestamp = details.after;
+        write_legs_for_change(
+            &versions.control_account_slots,
+            change,
+            details.external_account_change,
+            &mut buffer,
+        );
+        let chain_start_timestamp = Timestamp::new(details.preceding_timestamp.get().saturating_add(1));
+        let mut timestamp = details.preceding_timestamp;
         for (index, leg) in buffer.iter().enumerate() {
             timestamp = Timestamp::new(timestamp.get().saturating_add(1));
             let is_last = index.saturating_add(1) == buffer.len();
@@ -77,21 +82,22 @@ impl Book {
                 credit_account_id: self.accounts.get(leg.credit).id,
                 amount: leg.amount.to_amount(),
                 user_data_128: loan_id,
-                user_data_32: details.day.number().cast_unsigned(),
+                user_data_32: details.evaluation_date.number().cast_unsigned(),
                 ledger,
-                code: Code::new(details.code),
+                code: Code::new(details.transfer_code),
                 flags: if is_last { TransferFlags::NONE } else { TransferFlags::LINKED },
                 timestamp,
                 ..Transfer::default()
             };
-            let (debit, credit, spending) = (leg.debit, leg.credit, SpendingKind::Exempt(Timestamp::ZERO));
+            let (debit, credit, spending_kind) =
+                (leg.debit, leg.credit, SpendingKind::Exempt(Timestamp::ZERO));
             self.post_transfer(&TransferPlan {
                 record,
                 debit,
                 credit,
-                chain,
+                chain_start_timestamp,
                 effect: BalanceEffect::Post,
-                spending,
+                spending_kind,
             });
         }
         self.leg_buffer = buffer;
@@ -122,8 +128,8 @@ impl Book {
         }
         self.microfinance.reduce_provision_relief(id, reduction);
         let versions = self.loans.products.get_mut(&product_id).expect("a loan's product is in the catalog");
-        versions.settled[Role::Provision] -= reduction;
-        versions.settled[Role::ProvisionExpense] += reduction;
+        versions.third_party_settlements[Role::Provision] -= reduction;
+        versions.third_party_settlements[Role::ProvisionExpense] += reduction;
     }
 
     /// Changes a takings loan, posts the difference in its position and updates everything that depends on
@@ -151,18 +157,18 @@ impl Book {
         let (woke_on, provision_before) = (loan.next_processing_day, loan.provision);
         change(loan);
         loan.update_fee_and_provision(
-            details.day,
+            details.evaluation_date,
             &self.loans.product_at_version(loan.product_id, loan.product_version).classes,
         );
         let (ids, next_processing_day) = ((loan.product_id, loan.id), loan.next_processing_day);
         let mut difference = loan.ledger_position().since(before);
-        let repaid = details.external.map_or(Money::ZERO, |(_, amount)| amount.or_zero());
-        account.update_repayment_intervals(details.after, repaid);
+        let repaid = details.external_account_change.map_or(Money::ZERO, |(_, amount)| amount.or_zero());
+        account.update_repayment_intervals(details.preceding_timestamp, repaid);
         if next_processing_day != woke_on {
             if let Some(day) = woke_on {
-                self.microfinance.calendar.remove(&(day, key));
+                self.microfinance.day_end_schedule.remove(&(day, key));
             }
-            self.microfinance.calendar.extend(next_processing_day.map(|day| (day, key)));
+            self.microfinance.day_end_schedule.extend(next_processing_day.map(|day| (day, key)));
         }
         let relief = self
             .microfinance

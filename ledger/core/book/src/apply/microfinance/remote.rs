@@ -21,7 +21,7 @@ fn message_delivery_operation(from: AccountId, to: AccountId, payload: Payload) 
 }
 
 fn reply_payload(result: Result<(), MicrofinanceStatus>) -> Payload {
-    result.map_or_else(Payload::Rejected, |()| Payload::Confirmed)
+    result.map_or_else(Payload::Rejected, |()| Payload::InquiryPassed)
 }
 
 impl Book {
@@ -32,7 +32,8 @@ impl Book {
 
     /// Returns whether another shard has confirmed that it has an account.
     pub(super) fn is_confirmed_remote_account(&self, account: AccountId) -> bool {
-        !self.is_local_account(account) && self.microfinance.remote.confirmed.contains(&account)
+        !self.is_local_account(account)
+            && self.microfinance.cross_shard_security.verified_remote_accounts.contains(&account)
     }
 
     /// Applies a message that is addressed to an account. One that is outdated or misdirected has no effect.
@@ -46,33 +47,33 @@ impl Book {
             return;
         }
         match payload {
-            Payload::Confirmed => {
-                self.microfinance.remote.confirmed.insert(*from);
+            Payload::InquiryPassed => {
+                self.microfinance.cross_shard_security.verified_remote_accounts.insert(*from);
             }
-            Payload::Request(link, request) if (link.borrower, link.party) == (*from, to) => {
+            Payload::LinkRequest(link, request) if (link.borrower, link.provider_account) == (*from, to) => {
                 self.apply_security_request(*link, *request, context.0);
             }
-            Payload::Report(link, report) if (link.party, link.borrower) == (*from, to) => {
+            Payload::LinkReport(link, report) if (link.provider_account, link.borrower) == (*from, to) => {
                 self.receive_security_report(*link, *report, context);
             }
-            Payload::Group(version, members) if members.first().is_none_or(|leader| leader == from) => {
-                let known = self.microfinance.remote.group_versions.entry(*from).or_default();
+            Payload::GroupUpdate(version, members) if members.first().is_none_or(|leader| leader == from) => {
+                let known = self.microfinance.cross_shard_security.group_versions.entry(*from).or_default();
                 if *version > *known {
                     *known = *version;
                     self.store_group(*from, members.clone());
                 }
             }
             Payload::GroupStored(version) if *version >= self.group_version(to) => {
-                self.microfinance.remote.outdated_members.remove(&(to, *from));
+                self.microfinance.cross_shard_security.outdated_members.remove(&(to, *from));
             }
-            Payload::Outbox(_)
-            | Payload::Inquiry(..)
+            Payload::ListUndelivered(_)
+            | Payload::CoverInquiry(..)
             | Payload::ArrearsInquiry(_)
             | Payload::GroupInquiry { .. }
             | Payload::Rejected(_)
-            | Payload::Request(..)
-            | Payload::Report(..)
-            | Payload::Group(..)
+            | Payload::LinkRequest(..)
+            | Payload::LinkReport(..)
+            | Payload::GroupUpdate(..)
             | Payload::GroupStored(_) => {}
         }
     }
@@ -86,8 +87,8 @@ impl Book {
             return Some(self.security_inquiries(to, action).unwrap_or_default());
         };
         let reply = match payload {
-            Payload::Outbox(loan_id) => return Some(self.outbox_for_account_and_loan(to, *loan_id)),
-            Payload::Inquiry(link, amount) => reply_payload(self.check_security_party(link, *amount)),
+            Payload::ListUndelivered(loan_id) => return Some(self.outbox_for_account_and_loan(to, *loan_id)),
+            Payload::CoverInquiry(link, amount) => reply_payload(self.check_security_party(link, *amount)),
             Payload::ArrearsInquiry(leader) => reply_payload(self.check_group_is_current(*leader)),
             Payload::GroupInquiry { ledger, is_member, has_leavers } => {
                 let may_join = if *is_member { self.check_group_member(*from, to, *ledger) } else { Ok(()) };
@@ -97,9 +98,12 @@ impl Book {
                     Ok(())
                 }))
             }
-            Payload::Request(link, _) => Payload::Report(*link, self.build_security_report(link)),
-            Payload::Group(..) => Payload::GroupStored(self.group_version(*from)),
-            Payload::Confirmed | Payload::Rejected(_) | Payload::Report(..) | Payload::GroupStored(_) => {
+            Payload::LinkRequest(link, _) => Payload::LinkReport(*link, self.build_security_report(link)),
+            Payload::GroupUpdate(..) => Payload::GroupStored(self.group_version(*from)),
+            Payload::InquiryPassed
+            | Payload::Rejected(_)
+            | Payload::LinkReport(..)
+            | Payload::GroupStored(_) => {
                 return Some(Vec::new());
             }
         };
@@ -109,24 +113,25 @@ impl Book {
     /// Returns all messages that other shards have not acknowledged. Each is an operation for the shard of its
     /// account.
     pub fn security_outbox(&self) -> Vec<AgreementOrder> {
-        let remote = &self.microfinance.remote;
-        let requests = remote.unacknowledged.iter().filter_map(|link| self.security_request_message(link));
+        let remote = &self.microfinance.cross_shard_security;
+        let requests =
+            remote.unacknowledged_links.iter().filter_map(|link| self.security_request_message(link));
         let groups =
             remote.outdated_members.iter().filter_map(|accounts| self.group_membership_message(*accounts));
         requests
             .chain(groups)
-            .chain(remote.revalued.iter().filter_map(|key| self.security_report_message(key)))
+            .chain(remote.revalued_pledges.iter().filter_map(|key| self.security_report_message(key)))
             .collect()
     }
 
     /// Returns the part of the outbox that an operation on an account and a loan can have added.
     fn outbox_for_account_and_loan(&self, account: AccountId, loan_id: LoanId) -> Vec<AgreementOrder> {
-        let remote = &self.microfinance.remote;
-        let links = remote.unacknowledged.range(SecurityLink::first_key_for_loan(loan_id)..);
+        let remote = &self.microfinance.cross_shard_security;
+        let links = remote.unacknowledged_links.range(SecurityLink::first_key_for_loan(loan_id)..);
         let links = links.take_while(|link| link.loan_id == loan_id);
         let members = remote.outdated_members.range((account, AccountId::ZERO)..);
         let members = members.take_while(|(leader, _)| *leader == account);
-        let pledges = remote.revalued.range((account, SecurityProviderRole::Guarantor, 0)..);
+        let pledges = remote.revalued_pledges.range((account, SecurityProviderRole::Guarantor, 0)..);
         let pledges = pledges.take_while(|(owner, ..)| *owner == account);
         (links.filter_map(|link| self.security_request_message(link)))
             .chain(members.filter_map(|accounts| self.group_membership_message(*accounts)))
@@ -137,26 +142,31 @@ impl Book {
     // After a split, both books have a copy of the outbox. Each sends only the messages of its own customers.
 
     fn security_request_message(&self, link: &SecurityLink) -> Option<AgreementOrder> {
-        let payload = Payload::Request(*link, self.microfinance.remote.security_link_state(link).request);
+        let payload = Payload::LinkRequest(
+            *link,
+            self.microfinance.cross_shard_security.security_link_state(link).request,
+        );
         self.is_local_account(link.borrower)
-            .then(|| message_delivery_operation(link.borrower, link.party, payload))
+            .then(|| message_delivery_operation(link.borrower, link.provider_account, payload))
     }
 
     fn group_membership_message(&self, (leader, member): (AccountId, AccountId)) -> Option<AgreementOrder> {
-        let payload =
-            Payload::Group(self.group_version(leader), self.microfinance.group_members_of(leader).to_vec());
+        let payload = Payload::GroupUpdate(
+            self.group_version(leader),
+            self.microfinance.group_members_of(leader).to_vec(),
+        );
         self.is_local_account(leader).then(|| message_delivery_operation(leader, member, payload))
     }
 
     fn security_report_message(&self, key: &SecurityCommitmentKey) -> Option<AgreementOrder> {
-        let link = self.microfinance.remote.commitments.get(key)?.link;
-        let payload = Payload::Report(link, self.build_security_report(&link));
-        self.is_local_account(link.party)
-            .then(|| message_delivery_operation(link.party, link.borrower, payload))
+        let link = self.microfinance.cross_shard_security.provider_commitments.get(key)?.link;
+        let payload = Payload::LinkReport(link, self.build_security_report(&link));
+        self.is_local_account(link.provider_account)
+            .then(|| message_delivery_operation(link.provider_account, link.borrower, payload))
     }
 
     fn group_version(&self, leader: AccountId) -> u64 {
-        self.microfinance.remote.group_versions.get(&leader).copied().unwrap_or(0)
+        self.microfinance.cross_shard_security.group_versions.get(&leader).copied().unwrap_or(0)
     }
 
     /// Sends a changed group to those of its former and current members who are on other shards.
@@ -164,7 +174,7 @@ impl Book {
         let outdated: Vec<AccountId> =
             members.iter().copied().filter(|one| !self.is_local_account(*one)).collect();
         let version = self.group_version(leader).saturating_add(1);
-        let remote = &mut self.microfinance.remote;
+        let remote = &mut self.microfinance.cross_shard_security;
         if !outdated.is_empty() || version > 1 {
             remote.group_versions.insert(leader, version);
             remote.outdated_members.extend(outdated.into_iter().map(|member| (leader, member)));

@@ -75,11 +75,12 @@ impl<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>> BatchProcessor
         let refund =
             if transfer.user_data_128 == 0 { None } else { plan_sale_reversal_refund(view, transfer) };
         let refunded = refund.map(|(slot, refund)| {
-            let mut overlay = view.overlay.cloned().unwrap_or_default();
+            let mut overlay = view.planned_chain_changes.cloned().unwrap_or_default();
             overlay.record_takings_repayment(view.book, slot, -refund.amount);
             overlay
         });
-        let view = PlanningView { overlay: refunded.as_ref().or(view.overlay), ..view };
+        let view =
+            PlanningView { planned_chain_changes: refunded.as_ref().or(view.planned_chain_changes), ..view };
         Ok((B::plan(view, events, position)?, refund.map(|(_, refund)| Box::new(refund))))
     }
 
@@ -140,7 +141,7 @@ impl<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>> BatchProcessor
 }
 
 const fn is_posted(plan: &TransferPlan) -> bool {
-    matches!(plan.effect, BalanceEffect::Post | BalanceEffect::Settle { .. })
+    matches!(plan.effect, BalanceEffect::Post | BalanceEffect::PostReservation { .. })
 }
 
 /// Returns the borrower's account and the refund if a transfer reverses a sale that repaid a loan.
@@ -154,11 +155,12 @@ fn plan_sale_reversal_refund(
     if transfer.flags.intersects(FLAGS_EXCLUDING_EXACT_REVERSAL) || !book.has_overflow_safe_totals(slot) {
         return None;
     }
-    let (timestamp, chain) = (Timestamp::ZERO, Timestamp::ZERO);
-    let request = TransferRequest { transfer, timestamp, chain, initiator: Originator::Client };
+    let (timestamp, chain_start_timestamp) = (Timestamp::ZERO, Timestamp::ZERO);
+    let request =
+        TransferRequest { transfer, timestamp, chain_start_timestamp, initiator: Originator::Client };
     let Ok(SpendingKind::Reversal(_)) = view.classify_spending(request) else { return None };
     // A sale of the same chain has repaid nothing yet, and reversing it there refunds nothing.
-    let posted = PlanningView { overlay: None, ..view };
+    let posted = PlanningView { planned_chain_changes: None, ..view };
     let is_credit = |record: &&Transfer| record.credit_account_id == transfer.debit_account_id;
     let sale = posted.find_record(payment).filter(is_credit);
     let refund = match sale.or_else(|| posted.find_record(step_id(payment, Step::Leg)).filter(is_credit)) {
@@ -167,9 +169,10 @@ fn plan_sale_reversal_refund(
         None => None,
     }?;
     // Earlier refunds of the chain may already return a part of what the loan has received.
-    let (planned, _) =
-        view.overlay.map_or((Money::ZERO, false), |overlay| overlay.planned_takings_repayment(slot));
-    let amount = refund.amount.min(account.loans[refund.loan].repaid + planned.min(Money::ZERO));
+    let (planned, _) = view
+        .planned_chain_changes
+        .map_or((Money::ZERO, false), |overlay| overlay.planned_takings_repayment(slot));
+    let amount = refund.amount.min(account.loans[refund.loan_index].repaid + planned.min(Money::ZERO));
     amount.is_positive().then_some((slot, SaleReversalRefund { amount, ..refund }))
 }
 
@@ -220,39 +223,57 @@ impl Book {
         // only the payer's shard knows.
         let is_unidentified =
             is_clearing(sale.debit_account_id) && sale.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
-        let paid_on = (!is_unidentified).then(|| self.loans.today());
-        self.post_sale_share(slot, SaleReversalRefund { loan: index, amount, paid_on }, sale.timestamp);
+        let sale_date = (!is_unidentified).then(|| self.loans.today());
+        self.post_sale_share(
+            slot,
+            SaleReversalRefund { loan_index: index, amount, sale_date },
+            sale.timestamp,
+        );
     }
 
     /// Posts the share of a sale that repays a loan. `share` holds the loan, amount and day in the form of the
     /// refund that would reverse this repayment.
-    fn post_sale_share(&mut self, slot: AccountSlot, share: SaleReversalRefund, after: Timestamp) {
-        let (amount, day) = (share.amount, self.loans.today());
+    fn post_sale_share(
+        &mut self,
+        slot: AccountSlot,
+        share: SaleReversalRefund,
+        preceding_timestamp: Timestamp,
+    ) {
+        let (amount, evaluation_date) = (share.amount, self.loans.today());
         if !amount.is_positive() || !self.has_overflow_safe_totals(slot) {
             return;
         }
-        let details = PostingDetails { external: Some((slot, amount)), code: TAKINGS_SHARE_CODE, day, after };
-        self.change_takings_loan((slot, share.loan), details, &|loan: &mut TakingsLoan| {
-            loan.repay(amount, share.paid_on.unwrap_or(day));
-            if share.paid_on.is_none() {
-                loan.repaid_unidentified += amount;
+        let details = PostingDetails {
+            external_account_change: Some((slot, amount)),
+            transfer_code: TAKINGS_SHARE_CODE,
+            evaluation_date,
+            preceding_timestamp,
+        };
+        self.change_takings_loan((slot, share.loan_index), details, &|loan: &mut TakingsLoan| {
+            loan.repay(amount, share.sale_date.unwrap_or(evaluation_date));
+            if share.sale_date.is_none() {
+                loan.repaid_via_other_shards += amount;
             }
         });
     }
 
     #[cold]
     fn post_refund(&mut self, reversal: &TransferPlan, refund: SaleReversalRefund) {
-        let (slot, day) = (reversal.debit, self.loans.today());
-        let amount = refund.amount.min(self.microfinance.loan((slot, refund.loan)).repaid);
-        let after =
+        let (slot, evaluation_date) = (reversal.debit, self.loans.today());
+        let amount = refund.amount.min(self.microfinance.loan((slot, refund.loan_index)).repaid);
+        let preceding_timestamp =
             Timestamp::new(reversal.record.timestamp.get().saturating_sub(REFUND_TIMESTAMP_COUNT + 1));
-        let details =
-            PostingDetails { external: Some((slot, -amount)), code: TAKINGS_REFUND_CODE, day, after };
-        self.change_takings_loan((slot, refund.loan), details, &|loan: &mut TakingsLoan| {
-            if refund.paid_on.is_none() {
-                loan.repaid_unidentified = (loan.repaid_unidentified - amount).or_zero();
+        let details = PostingDetails {
+            external_account_change: Some((slot, -amount)),
+            transfer_code: TAKINGS_REFUND_CODE,
+            evaluation_date,
+            preceding_timestamp,
+        };
+        self.change_takings_loan((slot, refund.loan_index), details, &|loan: &mut TakingsLoan| {
+            if refund.sale_date.is_none() {
+                loan.repaid_via_other_shards = (loan.repaid_via_other_shards - amount).or_zero();
             }
-            loan.reverse_repayment(amount, refund.paid_on.unwrap_or(day));
+            loan.reverse_repayment(amount, refund.sale_date.unwrap_or(evaluation_date));
         });
         if reversal.record.flags.contains(TransferFlags::TO_OTHER_SHARD) {
             let in_flight = &mut self.microfinance.account_mut(slot).refunds_in_flight;
@@ -269,7 +290,8 @@ impl Book {
         }
         let refund = self.microfinance.account_mut(plan.debit).refunds_in_flight.remove(&plan.record.id);
         if let (Some(refund), BalanceEffect::Release { .. }) = (refund, plan.effect) {
-            let amount = refund.amount.min(self.microfinance.loan((plan.debit, refund.loan)).amount_owed());
+            let amount =
+                refund.amount.min(self.microfinance.loan((plan.debit, refund.loan_index)).amount_owed());
             self.post_sale_share(plan.debit, SaleReversalRefund { amount, ..refund }, plan.record.timestamp);
         }
     }

@@ -32,7 +32,7 @@ impl Book {
 
     /// Returns a loan's security, which is created if necessary.
     pub(super) fn security_mut(&mut self, loan: &SecuredLoanSummary) -> &mut LoanSecurity {
-        self.microfinance.secured.entry(loan.id).or_insert_with(|| LoanSecurity {
+        self.microfinance.security_by_loan.entry(loan.id).or_insert_with(|| LoanSecurity {
             borrower: loan.account_id,
             product_id: loan.product_id,
             ..LoanSecurity::default()
@@ -42,7 +42,7 @@ impl Book {
     /// Updates a loan's security after any change to the loan.
     #[inline]
     pub(crate) fn update_security(&mut self, id: LoanId) {
-        if self.microfinance.secured.contains_key(&id) {
+        if self.microfinance.security_by_loan.contains_key(&id) {
             self.update_guarantee_holds(id);
         }
     }
@@ -51,12 +51,13 @@ impl Book {
     #[cold]
     fn update_guarantee_holds(&mut self, id: LoanId) {
         let debt = self.secured_loan_summary(id).map_or(Money::ZERO, |exposure| exposure.debt);
-        let Some(security) = self.microfinance.secured.get_mut(&id) else { return };
-        let was_owed = core::mem::replace(&mut security.is_owed, debt.is_positive());
+        let Some(security) = self.microfinance.security_by_loan.get_mut(&id) else { return };
+        let was_owed = core::mem::replace(&mut security.has_outstanding_debt, debt.is_positive());
         let mut changes = Vec::new();
         for (guarantor, guarantee) in &mut security.guarantees {
             let liability = guarantee.liability_for(debt);
-            changes.push((*guarantor, liability - core::mem::replace(&mut guarantee.held, liability)));
+            changes
+                .push((*guarantor, liability - core::mem::replace(&mut guarantee.amount_on_hold, liability)));
         }
         // Loans that are secured by the same item of collateral share its value, so their cover changes when this
         // loan is repaid or becomes owed again.
@@ -83,14 +84,14 @@ impl Book {
     /// the loan is not secured.
     #[inline]
     pub(crate) fn schedule_provision_relief(&mut self, id: LoanId, day: Day) {
-        if self.microfinance.secured.contains_key(&id) {
+        if self.microfinance.security_by_loan.contains_key(&id) {
             self.microfinance.relief_recalculations.insert((day, id));
         }
     }
 
     pub(super) fn schedule_relief_for_collateral(&mut self, key: CollateralKey) {
         if self.is_local_account(key.0) {
-            self.microfinance.remote.queue_collateral_cover_reports(key);
+            self.microfinance.cross_shard_security.queue_collateral_cover_reports(key);
         }
         let day = self.next_business_date();
         let loans = self.microfinance.collateral.get(&key).into_iter().flat_map(|item| &item.loans);
@@ -120,11 +121,11 @@ impl Book {
         ledger: LedgerCode,
         amount: Money,
     ) -> Result<(), Status> {
-        let slot = self.eligible_account_slot(link.party).ok();
+        let slot = self.eligible_account_slot(link.provider_account).ok();
         let slot = slot.filter(|slot| self.accounts.get(*slot).ledger == ledger);
         let slot = slot.ok_or(Status::GuarantorNotFound)?;
-        let holds = self.purposes.get(slot).map(|restrictions| &restrictions.holds);
-        if customer_id_of(link.party) == customer_id_of(link.borrower) {
+        let holds = self.account_restrictions.get(slot).map(|restrictions| &restrictions.holds);
+        if customer_id_of(link.provider_account) == customer_id_of(link.borrower) {
             Err(Status::GuarantorIsTheBorrower)
         } else if holds.is_some_and(|holds| holds.len() >= HOLDS_MAX || holds.contains_key(&link.loan_id)) {
             Err(Status::GuarantorCannotBeHeld)
@@ -160,7 +161,8 @@ impl Book {
         amount: Amount,
     ) -> OperationResult {
         let (loan, amount) = (self.find_securable_loan(ids)?, require_positive(amount)?);
-        let guarantees = self.microfinance.secured.get(&loan.id).map(|security| &security.guarantees);
+        let guarantees =
+            self.microfinance.security_by_loan.get(&loan.id).map(|security| &security.guarantees);
         if let Some(existing) = guarantees.and_then(|guarantees| guarantees.get(&guarantor)) {
             require(existing.amount == amount, Status::SecurityHasDifferentAmount)?;
             return Err(AgreementStatus::Exists);
@@ -177,10 +179,15 @@ impl Book {
             guarantees.is_none_or(|guarantees| guarantees.len() < SECURITIES_PER_LOAN_MAX),
             Status::TooMuchSecurity,
         )?;
-        let guarantee =
-            Guarantee { amount, liability: amount, debt: loan.debt, held: Money::ZERO, called: Money::ZERO };
+        let guarantee = Guarantee {
+            amount,
+            baseline_liability: amount,
+            baseline_loan_debt: loan.debt,
+            amount_on_hold: Money::ZERO,
+            paid_by_guarantor: Money::ZERO,
+        };
         self.security_mut(&loan).guarantees.insert(guarantor, guarantee);
-        self.microfinance.guaranteed.insert((guarantor, loan.id));
+        self.microfinance.loans_by_guarantor.insert((guarantor, loan.id));
         self.update_security(loan.id);
         Ok(())
     }
@@ -191,11 +198,11 @@ impl Book {
         guarantor: AccountId,
     ) -> OperationResult {
         let loan = self.find_securable_loan(ids)?;
-        let security = self.microfinance.secured.get_mut(&loan.id);
+        let security = self.microfinance.security_by_loan.get_mut(&loan.id);
         let guarantee = security.and_then(|security| security.guarantees.remove(&guarantor));
         let guarantee = guarantee.ok_or(Status::GuaranteeNotFound)?;
-        self.microfinance.guaranteed.remove(&(guarantor, loan.id));
-        self.adjust_guarantee_hold(guarantor, loan.id, -guarantee.held);
+        self.microfinance.loans_by_guarantor.remove(&(guarantor, loan.id));
+        self.adjust_guarantee_hold(guarantor, loan.id, -guarantee.amount_on_hold);
         self.sync_remote_security_link(loan.security_link(guarantor, SecurityProviderRole::Guarantor));
         self.update_security(loan.id);
         Ok(())
@@ -232,7 +239,7 @@ impl Book {
         amount: Amount,
     ) -> OperationResult {
         let (loan, amount) = (self.find_securable_loan(ids)?, require_positive(amount)?);
-        let pledges = self.microfinance.secured.get(&loan.id).map(|security| &security.pledges);
+        let pledges = self.microfinance.security_by_loan.get(&loan.id).map(|security| &security.pledges);
         if let Some(existing) = pledges.and_then(|pledges| pledges.get(&key)) {
             require(*existing == amount, Status::SecurityHasDifferentAmount)?;
             return Err(AgreementStatus::Exists);
@@ -259,13 +266,15 @@ impl Book {
         key: CollateralKey,
     ) -> OperationResult {
         let loan = self.find_securable_loan(ids)?;
-        let security = self.microfinance.secured.get_mut(&loan.id);
+        let security = self.microfinance.security_by_loan.get_mut(&loan.id);
         security.and_then(|security| security.pledges.remove(&key)).ok_or(Status::PledgeNotFound)?;
         self.schedule_relief_for_collateral(key);
         if let Some(item) = self.microfinance.collateral.get_mut(&key) {
             item.loans.remove(&loan.id);
         }
-        self.sync_remote_security_link(loan.security_link(key.0, SecurityProviderRole::Owner(key.1)));
+        self.sync_remote_security_link(
+            loan.security_link(key.0, SecurityProviderRole::CollateralOwner(key.1)),
+        );
         self.schedule_provision_relief(loan.id, self.next_business_date());
         Ok(())
     }
@@ -275,14 +284,15 @@ impl Book {
         product_id: ProductId,
         policy: ProvisionCoverPolicy,
     ) -> OperationResult {
-        let weights = [policy.guarantee, policy.collateral, policy.group];
+        let weights = [policy.guarantee_weight, policy.collateral, policy.group];
         require(!weights.iter().any(|weight| weight.exceeds_hundred()), Status::WeightAboveHundred)?;
         require(self.loans.product(product_id).is_some(), AgreementStatus::ProductNotFound)?;
-        let previous = self.microfinance.policies.insert(product_id, policy);
+        let previous = self.microfinance.provision_cover_policies.insert(product_id, policy);
         require(previous != Some(policy), AgreementStatus::Exists)?;
         let day = self.next_business_date();
-        let loans = self.microfinance.secured.iter();
-        let loans = loans.filter(|(_, security)| security.is_owed && security.product_id == product_id);
+        let loans = self.microfinance.security_by_loan.iter();
+        let loans =
+            loans.filter(|(_, security)| security.has_outstanding_debt && security.product_id == product_id);
         self.microfinance.relief_recalculations.extend(loans.map(|(id, _)| (day, *id)));
         Ok(())
     }

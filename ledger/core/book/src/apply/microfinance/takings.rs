@@ -35,7 +35,8 @@ impl Book {
     pub(super) fn eligible_account_slot(&self, id: AccountId) -> Result<AccountSlot, AgreementStatus> {
         let slot = self.accounts.slot_of(id).ok_or(AgreementStatus::AccountNotFound)?;
         let flags = self.accounts.get(slot).flags;
-        let is_closed = flags.contains(AccountFlags::CLOSED) || self.purposes.customers.is_closed(id);
+        let is_closed =
+            flags.contains(AccountFlags::CLOSED) || self.account_restrictions.customers.is_closed(id);
         require(!is_closed, AgreementStatus::AccountAlreadyClosed)?;
         let is_eligible = home(id) != Home::Everywhere
             && !flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS)
@@ -48,10 +49,10 @@ impl Book {
         account_id: AccountId,
         (loan_id, product_id): (LoanId, ProductId),
         terms: &TakingsTerms,
-        after: Timestamp,
+        preceding_timestamp: Timestamp,
     ) -> OperationResult {
         check_id(loan_id)?;
-        if let Some(key) = self.microfinance.by_id.get(&loan_id) {
+        if let Some(key) = self.microfinance.takings_loans_by_id.get(&loan_id) {
             let loan = self.microfinance.loan(*key);
             let is_same = (self.accounts.get(key.0).id, loan.product_id, loan.terms)
                 == (account_id, product_id, *terms);
@@ -79,8 +80,13 @@ impl Book {
         let version = self.loans.product_version(product_id).unwrap_or(0);
         let key =
             self.microfinance.add_loan(slot, TakingsLoan::new(loan_id, (product_id, version), *terms, today));
-        let external = Some((slot, -amount));
-        let details = PostingDetails { external, code: TAKINGS_DISBURSEMENT_CODE, day: today, after };
+        let external_account_change = Some((slot, -amount));
+        let details = PostingDetails {
+            external_account_change,
+            transfer_code: TAKINGS_DISBURSEMENT_CODE,
+            evaluation_date: today,
+            preceding_timestamp,
+        };
         self.post_takings_loan(key, &Position::default(), details, &|_| {});
         Ok(())
     }
@@ -93,7 +99,7 @@ impl Book {
         amount: Money,
         today: Day,
     ) -> Option<LoanStatus> {
-        let (limits, customers) = (&product.limits, &self.purposes.customers);
+        let (limits, customers) = (&product.limits, &self.account_restrictions.customers);
         let versions = self.loans.products.get(&product.id)?;
         let borrower = BorrowerKey { product_id: product.id, customer: customer_id_of(account) };
         let ordinary = self.loans.register.principal_owed_by(borrower, &self.accounts);
@@ -114,7 +120,8 @@ impl Book {
             }
         }
         let is_new = ordinary.is_none() && !borrowers.contains(&borrower.customer);
-        let count = versions.borrowers.saturating_add(u32::try_from(borrowers.len()).unwrap_or(u32::MAX));
+        let count =
+            versions.borrower_count.saturating_add(u32::try_from(borrowers.len()).unwrap_or(u32::MAX));
         let may_owe = customers.may_increase_debt(
             (&self.accounts, &self.loans),
             account,
@@ -143,7 +150,7 @@ impl Book {
         &self,
         (account, loan_id): (AccountId, LoanId),
     ) -> Result<TakingsLoanKey, AgreementStatus> {
-        let key = self.microfinance.by_id.get(&loan_id).copied();
+        let key = self.microfinance.takings_loans_by_id.get(&loan_id).copied();
         let key = key.filter(|key| self.accounts.slot_of(account) == Some(key.0));
         key.ok_or(AgreementStatus::Loan(LoanStatus::LoanNotFound))
     }
@@ -171,8 +178,8 @@ impl Book {
                 today,
                 repays_own_debt: true,
             };
-            if let Some(status) =
-                (PlanningView { book: self, prefetch, overlay: None }).first_violated_restriction(&check)
+            if let Some(status) = (PlanningView { book: self, prefetch, planned_chain_changes: None })
+                .first_violated_restriction(&check)
             {
                 return Err(AgreementStatus::Payment(status));
             }
@@ -191,12 +198,16 @@ impl Book {
         &mut self,
         key: TakingsLoanKey,
         (payer, amount): (AccountSlot, Money),
-        after: Timestamp,
+        preceding_timestamp: Timestamp,
     ) {
-        let day = self.loans.today();
-        let details =
-            PostingDetails { external: Some((payer, amount)), code: TAKINGS_REPAYMENT_CODE, day, after };
-        self.change_takings_loan(key, details, &|loan| loan.repay(amount, day));
+        let evaluation_date = self.loans.today();
+        let details = PostingDetails {
+            external_account_change: Some((payer, amount)),
+            transfer_code: TAKINGS_REPAYMENT_CODE,
+            evaluation_date,
+            preceding_timestamp,
+        };
+        self.change_takings_loan(key, details, &|loan| loan.repay(amount, evaluation_date));
     }
 
     pub(super) fn write_off_takings_loan(
@@ -215,10 +226,15 @@ impl Book {
     pub(super) fn post_takings_write_off(
         &mut self,
         key: TakingsLoanKey,
-        day: Day,
-        after: Timestamp,
+        evaluation_date: Day,
+        preceding_timestamp: Timestamp,
     ) -> Timestamp {
-        let details = PostingDetails { external: None, code: TAKINGS_WRITE_OFF_CODE, day, after };
+        let details = PostingDetails {
+            external_account_change: None,
+            transfer_code: TAKINGS_WRITE_OFF_CODE,
+            evaluation_date,
+            preceding_timestamp,
+        };
         self.change_takings_loan(key, details, &|loan| loan.repaid_at_write_off = Some(loan.repaid))
     }
 }

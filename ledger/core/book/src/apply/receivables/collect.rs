@@ -35,26 +35,26 @@ const TIMESTAMPS_PER_DAY_END_WORK_UNIT: u64 = 64;
 
 /// A payment for one part of a claim.
 struct ClaimPartPayment {
-    claim: u32,
-    kind: Hand,
+    claim_index: u32,
+    assignment_kind: Hand,
     holder: AccountId,
     payer: AccountId,
-    guarantor: u32,
+    guarantor_link: u32,
     amount: u128,
     /// The total paid, including penalty interest.
-    price: u128,
+    total_paid: u128,
 }
 
 /// The penalty interest terms of a claim on the payment date.
 #[derive(Clone, Copy)]
 struct LatePenalty {
     terms: LatePaymentTerms,
-    days: u32,
+    days_late: u32,
 }
 
 impl LatePenalty {
     fn penalty_on(self, amount: u128) -> u128 {
-        self.terms.penalty(amount, self.days)
+        self.terms.penalty(amount, self.days_late)
     }
 
     /// Returns the largest part of `amount` that `money` covers, including penalty interest.
@@ -66,7 +66,7 @@ impl LatePenalty {
         // If the funds do not cover everything, both values are far below 2^64. Estimate, then adjust for
         // rounding.
         let denominator = LatePaymentTerms::PENALTY_RATE_DENOMINATOR
-            .saturating_add(self.terms.penalty_rate_numerator(self.days));
+            .saturating_add(self.terms.penalty_rate_numerator(self.days_late));
         let mut payable_max = money
             .saturating_mul(LatePaymentTerms::PENALTY_RATE_DENOMINATOR)
             .checked_div(denominator)
@@ -111,8 +111,8 @@ impl Book {
         let in_flight = self.receivables.in_flight_count();
         while used < budget {
             let Some(claim_index) = self.receivables.next_due_claim(starting_day) else { break };
-            self.day_end_item = Some(DayEndItem::Receivable(claim_index).into());
-            let parts = self.receivables.claim_at(claim_index).parts;
+            self.current_day_end_task = Some(DayEndItem::Receivable(claim_index).into());
+            let parts = self.receivables.claim_at(claim_index).part_count;
             // Each part needs at most two payments, plus one for the bank's parts after conversion to a loan.
             // The per-product loan accruals are posted afterwards.
             let needed = u64::from(parts).saturating_mul(3).saturating_add(TIMESTAMPS_PER_EVENT);
@@ -151,19 +151,19 @@ impl Book {
             return false;
         }
         let parts: Vec<(AccountId, u32, u128)> = (self.receivables.parts_of(claim_index))
-            .filter(|part| part.reserved_for == 0)
-            .map(|part| (part.holder, part.guarantor, part.amount))
+            .filter(|part| part.reserving_assignment_link == 0)
+            .map(|part| (part.holder, part.guarantor_link, part.amount))
             .collect();
         let total = parts.iter().fold(0_u128, |sum, (_, _, amount)| sum.saturating_add(*amount));
         let late = LatePenalty {
             terms: claim.late_terms(),
-            days: u32::try_from(day_from_number(claim.due_on).days_until(on)).unwrap_or(0),
+            days_late: u32::try_from(day_from_number(claim.due_on).days_until(on)).unwrap_or(0),
         };
         let payable = late.affordable_amount(self.debtor_funds_for_claim(&claim), total);
         // Each share is the difference between two cumulative amounts, so nothing is lost to rounding.
         let cumulative_share = |sum: u128| payable.saturating_mul(sum).checked_div(total).unwrap_or(0);
         let mut before = 0_u128;
-        for (holder, guarantor, amount) in parts {
+        for (holder, guarantor_link, amount) in parts {
             let after = before.saturating_add(amount);
             let share = cumulative_share(after).saturating_sub(cumulative_share(before));
             let penalty = late
@@ -171,28 +171,28 @@ impl Book {
                 .saturating_sub(late.penalty_on(cumulative_share(before)));
             before = after;
             let due = ClaimPartPayment {
-                claim: claim_index,
-                kind: Hand::Paid,
+                claim_index,
+                assignment_kind: Hand::Paid,
                 holder,
                 payer: claim.debtor,
-                guarantor,
+                guarantor_link,
                 amount: share,
-                price: share.saturating_add(penalty),
+                total_paid: share.saturating_add(penalty),
             };
             let is_paid = self.pay_claim_part(&due, on, timestamp, prefetch);
             let unpaid = if is_paid { amount.saturating_sub(share) } else { amount };
-            let payer = self.receivables.guarantors_of(guarantor).next();
+            let payer = self.receivables.guarantors_of(guarantor_link).next();
             if let Some(payer) = payer {
                 let amount = late.affordable_amount(self.collectable_amount_max(payer), unpaid);
-                let price = amount.saturating_add(late.penalty_on(amount));
+                let total_paid = amount.saturating_add(late.penalty_on(amount));
                 let recourse = ClaimPartPayment {
-                    claim: claim_index,
-                    kind: Hand::Returned,
+                    claim_index,
+                    assignment_kind: Hand::Returned,
                     holder,
                     payer,
-                    guarantor,
+                    guarantor_link,
                     amount,
-                    price,
+                    total_paid,
                 };
                 self.pay_claim_part(&recourse, on, timestamp, prefetch);
             }
@@ -211,12 +211,13 @@ impl Book {
         prefetch: &Prefetch,
     ) {
         let claim = *self.receivables.claim_at(claim_index);
-        let Some(product) = self.loans.product(claim.product) else { return };
+        let Some(product) = self.loans.product(claim.overdue_loan_product_id) else { return };
         let periods = (product.terms.periods.is_none() && product.terms.due_dates.is_none()).then_some(1);
         let terms = SpecifiedTerms { periods, first_due_on: on.plus_days(1), ..SpecifiedTerms::default() };
         let parts: Vec<ClaimPart> = self.receivables.parts_of(claim_index).copied().collect();
-        let bank_parts =
-            parts.into_iter().filter(|part| part.reserved_for == 0 && self.is_bank_account(part.holder));
+        let bank_parts = parts
+            .into_iter()
+            .filter(|part| part.reserving_assignment_link == 0 && self.is_bank_account(part.holder));
         let bank_parts: Vec<ClaimPart> = bank_parts.collect();
         let amount = bank_parts.iter().fold(0_u128, |sum, part| sum.saturating_add(part.amount));
         if amount == 0 {
@@ -231,7 +232,7 @@ impl Book {
             loan_id: if is_id_unused { claim.id } else { id },
             effective_on: BusinessDate::new(on.number()),
             act: LoanAction::Disburse(Box::new(Opening {
-                product_id: claim.product,
+                product_id: claim.overdue_loan_product_id,
                 account_id: claim.debtor,
                 amount: Amount::new(amount),
                 terms,
@@ -244,16 +245,16 @@ impl Book {
             // The claim remains overdue, and the next day-end retries.
             return;
         }
-        for ClaimPart { holder, guarantor, amount, .. } in bank_parts {
+        for ClaimPart { holder, guarantor_link, amount, .. } in bank_parts {
             let payer = claim.debtor;
             let due = ClaimPartPayment {
-                claim: claim_index,
-                kind: Hand::Paid,
+                claim_index,
+                assignment_kind: Hand::Paid,
                 holder,
                 payer,
-                guarantor,
+                guarantor_link,
                 amount,
-                price: amount,
+                total_paid: amount,
             };
             self.pay_claim_part(&due, on, timestamp, prefetch);
         }
@@ -272,7 +273,9 @@ impl Book {
     fn debtor_funds_for_claim(&self, claim: &Claim) -> u128 {
         let payable_max = self.collectable_amount_max(claim.debtor);
         let slot = self.accounts.slot_of(claim.debtor).filter(|_| claim.amount_on_hold() > 0);
-        let held = slot.and_then(|slot| self.purposes.get(slot)).map_or(0, AccountRestrictions::total_held);
+        let held = slot
+            .and_then(|slot| self.account_restrictions.get(slot))
+            .map_or(0, AccountRestrictions::total_held);
         let (Some(slot), true) = (slot, held > 0) else { return payable_max };
         let free = available_balance(self.accounts.get(slot))
             .saturating_sub_unsigned(held.min(u128::from(claim.amount_on_hold())));
@@ -310,7 +313,7 @@ impl Book {
             return false;
         }
         *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
-        let claim = *self.receivables.claim_at(due.claim);
+        let claim = *self.receivables.claim_at(due.claim_index);
         let is_local = |account| self.accounts.slot_of(account).is_some();
         let is_same_shard = is_local(due.holder) && is_local(due.payer);
         let id = if is_same_shard {
@@ -323,10 +326,14 @@ impl Book {
                 id: TransferId::new(id),
                 debit_account_id: due.payer,
                 credit_account_id: due.holder,
-                amount: Amount::new(due.price),
+                amount: Amount::new(due.total_paid),
                 user_data_128: claim.id,
                 ledger: claim.ledger,
-                code: Code::new(if due.kind == Hand::Paid { CLAIM_DUE_PAYMENT_CODE } else { RECOURSE_CODE }),
+                code: Code::new(if due.assignment_kind == Hand::Paid {
+                    CLAIM_DUE_PAYMENT_CODE
+                } else {
+                    RECOURSE_CODE
+                }),
                 ..Transfer::default()
             };
             let paid = run::<InternalTransferBatch>(self, &[payment], *timestamp, prefetch);
@@ -341,14 +348,14 @@ impl Book {
             from: due.holder,
             to: due.payer,
             amount: due.amount,
-            price: due.price,
-            claim: due.claim,
-            on: on.number(),
-            kind: u16::from(due.kind.number()),
-            state: if is_same_shard { 0 } else { FLAG_PAYMENT_IN_FLIGHT | value_dated },
+            price: due.total_paid,
+            claim_index: due.claim_index,
+            assigned_on: on.number(),
+            kind: u16::from(due.assignment_kind.number()),
+            flags: if is_same_shard { 0 } else { FLAG_PAYMENT_IN_FLIGHT | value_dated },
             ..Assignment::default()
         });
-        self.reserve_claim_parts(assignment, Some(due.guarantor));
+        self.reserve_claim_parts(assignment, Some(due.guarantor_link));
         if is_same_shard {
             self.complete_assignment(assignment, true);
             self.update_discounts(assignment);

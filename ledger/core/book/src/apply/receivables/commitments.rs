@@ -24,7 +24,7 @@ use crate::status::CreateTransferStatus;
 impl Book {
     /// Returns the amount on hold on an account.
     pub(super) fn amount_on_hold(&self, slot: AccountSlot) -> u128 {
-        self.purposes.get(slot).map_or(0, AccountRestrictions::total_held)
+        self.account_restrictions.get(slot).map_or(0, AccountRestrictions::total_held)
     }
 
     /// Returns whether the account's holder has any restrictions to check. Earlier behaviour versions did not
@@ -32,7 +32,7 @@ impl Book {
     fn is_restricted(&self, slot: AccountSlot) -> bool {
         let account = self.accounts.get(slot);
         let has_agreements = account.flags.contains(AccountFlags::RESTRICTED)
-            || self.purposes.customers.restricted_state(account.id).is_some();
+            || self.account_restrictions.customers.restricted_state(account.id).is_some();
         has_agreements && self.behaviour().checks_commitments_as_payments()
     }
 
@@ -47,13 +47,15 @@ impl Book {
             return None;
         }
         let code = self.accounts.slot_of(payee).map(|payee| self.accounts.get(payee).code);
-        PlanningView { book: self, prefetch, overlay: None }.first_violated_restriction(&PaymentToCheck {
-            payer: (slot, self.accounts.get(slot)),
-            payee: (payee, code),
-            amount,
-            today: self.spending_day(timestamp),
-            repays_own_debt: false,
-        })
+        PlanningView { book: self, prefetch, planned_chain_changes: None }.first_violated_restriction(
+            &PaymentToCheck {
+                payer: (slot, self.accounts.get(slot)),
+                payee: (payee, code),
+                amount,
+                today: self.spending_day(timestamp),
+                repays_own_debt: false,
+            },
+        )
     }
 
     /// Counts a commitment as a payment. The amount that later falls due is not counted again.
@@ -78,7 +80,7 @@ impl Book {
         if self.deposits.is_dormant(slot) {
             return Some(CreateTransferStatus::DebitAccountIsDormant);
         }
-        if !self.purposes.customers.may_pay(request.from) {
+        if !self.account_restrictions.customers.may_pay(request.from) {
             return Some(CreateTransferStatus::CustomerMayNotPay);
         }
         // A hold on an amount applies only to money. A recourse liability, however, is collected when due,

@@ -36,7 +36,7 @@ impl Book {
         prefetch: &Prefetch,
     ) -> usize {
         let day = starting_day.number();
-        let earned = self.receivables.discounts.iter();
+        let earned = self.receivables.discount_income.iter();
         let due: Vec<(AccountId, i128)> =
             earned.map(|(holder, earned)| (*holder, earned.amount_to_post(day))).collect();
         for (holder, amount) in &due {

@@ -29,7 +29,7 @@ struct ConfirmedClaimTerms {
     amount: Amount,
     due_on: Day,
     is_on_other_shard: bool,
-    late: LatePaymentTerms,
+    late_payment_terms: LatePaymentTerms,
 }
 
 impl Book {
@@ -54,7 +54,7 @@ impl Book {
                     amount: *amount,
                     due_on: *due_on,
                     is_on_other_shard: *is_on_other_shard,
-                    late: *late,
+                    late_payment_terms: *late,
                 };
                 return self.confirm_receivable(debtor, id, &request, (timestamp, prefetch));
             }
@@ -112,7 +112,7 @@ impl Book {
             }
             ReceivableAction::Settle { .. } => return None,
         };
-        let customers = &self.purposes.customers;
+        let customers = &self.account_restrictions.customers;
         if is_retry || customers.is_empty() {
             return None;
         }
@@ -127,7 +127,7 @@ impl Book {
 
     /// Returns the business date at a timestamp.
     fn business_date_at(&self, timestamp: Timestamp) -> Day {
-        day_from_number(self.loans.days.day_of(timestamp).get())
+        day_from_number(self.loans.business_days.day_of(timestamp).get())
     }
 
     /// Checks that an account can hold a part: it exists on this shard in the claim's currency, or was found
@@ -165,7 +165,7 @@ impl Book {
         let held =
             if self.behaviour().records_holds_at_confirmation() { self.amount_on_hold(slot) } else { 0 };
         let amount = request.amount.get();
-        let on = self.business_date_at(timestamp).number();
+        let assigned_on = self.business_date_at(timestamp).number();
         let claim = Claim {
             id,
             amount,
@@ -173,10 +173,10 @@ impl Book {
             debtor,
             ledger,
             due_on: request.due_on.number(),
-            confirmed_on: on,
+            confirmed_on: assigned_on,
             next_processing_day: request.due_on.plus_days(1).map_or(NO_PROCESSING_DAY, Day::number),
-            penalty_rate: request.late.penalty_rate,
-            product: request.late.product_id,
+            penalty_rate_millionths: request.late_payment_terms.penalty_rate,
+            overdue_loan_product_id: request.late_payment_terms.product_id,
             ..Claim::default()
         };
         let claim_index = self.receivables.insert_receivable(claim.with_amount_on_hold(held));
@@ -185,8 +185,8 @@ impl Book {
             from: debtor,
             to: request.supplier,
             amount,
-            claim: claim_index,
-            on,
+            claim_index,
+            assigned_on,
             kind: u16::from(Hand::Confirmed.number()),
             ..Assignment::default()
         });
@@ -217,7 +217,7 @@ impl Book {
                 Status::ExistsWithDifferentAmount
             } else if existing.due_on != request.due_on.number() {
                 Status::ExistsWithDifferentDueOn
-            } else if existing.late_terms() != request.late {
+            } else if existing.late_terms() != request.late_payment_terms {
                 Status::ExistsWithDifferentLateTerms
             } else {
                 Status::Exists
@@ -235,11 +235,11 @@ impl Book {
         if request.amount > AMOUNT_MAX {
             return Err(Status::AmountIsTooLarge);
         }
-        if request.late.penalty_rate > LatePaymentTerms::PENALTY_RATE_MAX {
+        if request.late_payment_terms.penalty_rate > LatePaymentTerms::PENALTY_RATE_MAX {
             return Err(Status::PenaltyRateOutOfRange);
         }
-        let product = self.loans.product(request.late.product_id).map(|product| product.ledger);
-        if request.late.product_id != 0 && product != Some(ledger) {
+        let product = self.loans.product(request.late_payment_terms.product_id).map(|product| product.ledger);
+        if request.late_payment_terms.product_id != 0 && product != Some(ledger) {
             return Err(Status::ProductNotFound);
         }
         if request.due_on < self.business_date_at(timestamp) {
@@ -296,7 +296,7 @@ impl Book {
             0 => Err(Status::AccountHoldsNothing),
             held if held < request.amount.get() => Err(Status::ExceedsHolding),
             // One part can split into as many parts as the holder has guarantors.
-            _ if claim.parts.saturating_mul(2) > CLAIM_PARTS_MAX => Err(Status::TooManyParts),
+            _ if claim.part_count.saturating_mul(2) > CLAIM_PARTS_MAX => Err(Status::TooManyParts),
             _ => Ok(claim_index),
         }
     }
@@ -312,7 +312,7 @@ impl Book {
         let kind = if price.is_some() { Hand::Sold } else { Hand::Passed };
         if existing.has_state_flag(FLAG_PAYMENT_REJECTED) {
             Status::IdAlreadyFailed
-        } else if self.receivables.claim_at(existing.claim).id != id {
+        } else if self.receivables.claim_at(existing.claim_index).id != id {
             Status::ExistsWithDifferentReceivableId
         } else if (existing.from, existing.to) != (request.from, request.to) {
             Status::ExistsWithDifferentAccounts
@@ -343,10 +343,10 @@ impl Book {
             to: request.to,
             amount: request.amount.get(),
             price: price.get(),
-            claim: claim_index,
-            on: self.business_date_at(timestamp).number(),
+            claim_index,
+            assigned_on: self.business_date_at(timestamp).number(),
             kind: u16::from(kind.number()),
-            state: state | recourse,
+            flags: state | recourse,
             ..Assignment::default()
         });
         self.reserve_claim_parts(assignment, None);
@@ -380,31 +380,34 @@ impl Book {
 
     /// Reserves the parts covered by an assignment, for all guarantors or for one.
     pub(super) fn reserve_claim_parts(&mut self, assignment: u32, guarantor: Option<u32>) {
-        let Assignment { claim, from, amount, .. } = *self.receivables.assignment_at(assignment);
+        let Assignment { claim_index, from, amount, .. } = *self.receivables.assignment_at(assignment);
         let taken = self.receivables.remove_from_oldest_parts(
-            claim,
-            ClaimPartFilter { holder: from, guarantor, reserved_for: 0 },
+            claim_index,
+            ClaimPartFilter { holder: from, guarantor, reserving_assignment_link: 0 },
             amount,
         );
         for (guarantor, amount) in taken {
-            self.receivables.add_part(claim, (from, guarantor, assignment.saturating_add(1)), amount);
+            self.receivables.add_part(claim_index, (from, guarantor, assignment.saturating_add(1)), amount);
         }
     }
 
     /// Transfers the reserved parts to their new holder, or returns them if the payment failed.
     pub(super) fn complete_assignment(&mut self, assignment: u32, is_paid: bool) {
-        let Assignment { claim, from, to, amount, .. } = *self.receivables.assignment_at(assignment);
+        let Assignment { claim_index, from, to, amount, .. } = *self.receivables.assignment_at(assignment);
         let existing = *self.receivables.assignment_at(assignment);
-        let selector =
-            ClaimPartFilter { holder: from, guarantor: None, reserved_for: assignment.saturating_add(1) };
-        for (guarantor, amount) in self.receivables.remove_from_oldest_parts(claim, selector, amount) {
+        let selector = ClaimPartFilter {
+            holder: from,
+            guarantor: None,
+            reserving_assignment_link: assignment.saturating_add(1),
+        };
+        for (guarantor, amount) in self.receivables.remove_from_oldest_parts(claim_index, selector, amount) {
             if !is_paid {
-                self.receivables.add_part(claim, (from, guarantor, 0), amount);
+                self.receivables.add_part(claim_index, (from, guarantor, 0), amount);
                 continue;
             }
             let guarantor = match existing.kind() {
                 Some(Hand::Paid) => {
-                    self.receivables.record_debtor_payment(claim, amount);
+                    self.receivables.record_debtor_payment(claim_index, amount);
                     continue;
                 }
                 Some(Hand::Returned) => self.receivables.previous_guarantor(guarantor),
@@ -414,7 +417,7 @@ impl Book {
                 _ => guarantor,
             };
             let guarantor = self.receivables.skip_holder_as_guarantor(to, guarantor);
-            self.receivables.add_part(claim, (to, guarantor, 0), amount);
+            self.receivables.add_part(claim_index, (to, guarantor, 0), amount);
         }
     }
 
@@ -464,7 +467,7 @@ impl Book {
         if existing.has_state_flag(FLAG_PAYMENT_REJECTED)
             && is_paid
             && self.behaviour().settles_sales_paid_after_failure()
-            && self.receivables.amount_held_by(existing.claim, existing.from) >= amount
+            && self.receivables.amount_held_by(existing.claim_index, existing.from) >= amount
         {
             // Two gateways paid concurrently, and the one that received a rejection reported first. The part
             // was paid for, so it belongs to the buyer.

@@ -17,7 +17,7 @@ use crate::transfer::Transfer;
 impl Book {
     /// Builds the payment for a sold part.
     pub(crate) fn build_sale_payment(&self, sale: &Assignment) -> Transfer {
-        let claim = self.receivables.claim_at(sale.claim);
+        let claim = self.receivables.claim_at(sale.claim_index);
         let tracks_reversals = self.behaviour().tracks_reversed_sales();
         let reversed =
             if tracks_reversals { self.receivables.find_reversed_sale_payment(sale) } else { None };

@@ -11,15 +11,15 @@ use std::borrow::Cow;
 /// deposits opened on the same day are usually processed consecutively.
 pub(crate) struct TermsCache<'a> {
     deposits: &'a Deposits,
-    last: Option<(AccrualKey, Cow<'a, DepositTerms>)>,
+    cached_terms: Option<(AccrualKey, Cow<'a, DepositTerms>)>,
 }
 
 impl TermsCache<'_> {
     /// A cached [`Deposits::terms_for_accrual_key`]. For a group and an opening day, these are the terms of a single
     /// deposit.
     pub(crate) fn get(&mut self, key: AccrualKey) -> &DepositTerms {
-        let last = self.last.take().filter(|(cached_key, _)| *cached_key == key);
-        &self.last.insert(last.unwrap_or_else(|| (key, self.deposits.terms_for_accrual_key(key)))).1
+        let last = self.cached_terms.take().filter(|(cached_key, _)| *cached_key == key);
+        &self.cached_terms.insert(last.unwrap_or_else(|| (key, self.deposits.terms_for_accrual_key(key)))).1
     }
 }
 
@@ -27,7 +27,7 @@ impl Deposits {
     /// Returns the deposit's accrual group, identified by a product version index. All savings accounts of a
     /// product share one group, while term deposits are grouped by their own version.
     pub(crate) fn accrual_group_of(&self, index: u32) -> u32 {
-        let version = self.record(index).version;
+        let version = self.record(index).product_version_index;
         let product = self.product_version_at(version);
         if product.terms.term.is_some() { version } else { self.first_savings_version(product.id) }
     }
@@ -61,7 +61,7 @@ impl Deposits {
 
     /// Returns a cache for looking up the terms of many deposits in sequence.
     pub(crate) fn terms_cache(&self) -> TermsCache<'_> {
-        TermsCache { deposits: self, last: None }
+        TermsCache { deposits: self, cached_terms: None }
     }
 
     /// Returns the terms under which one deposit has accrued since it was opened.
@@ -83,7 +83,9 @@ impl Deposits {
         let expired: Vec<AccrualKey> =
             self.accruals.groups.keys().filter(|key| is_expired(key)).copied().collect();
         for key in expired {
-            for index in self.accruals.groups.remove(&key).map(|totals| totals.members).unwrap_or_default() {
+            for index in
+                self.accruals.groups.remove(&key).map(|totals| totals.deposit_indices).unwrap_or_default()
+            {
                 let is_member =
                     self.accruals.is_in_accrual_totals(index) && self.record(index).opened_on == key.1;
                 if is_member && self.accrual_group_of(index) == key.0 {
@@ -97,9 +99,9 @@ impl Deposits {
     /// Returns the first day whose interest has not been posted yet.
     pub(crate) fn accrues_from(&self, index: u32) -> Day {
         let record = self.record(index);
-        let terms = &self.product_version_at(record.version).terms;
-        let from = day_from_number(record.from);
-        if terms.term.is_none() || record.from <= record.opened_on {
+        let terms = &self.product_version_at(record.product_version_index).terms;
+        let from = day_from_number(record.period_start);
+        if terms.term.is_none() || record.period_start <= record.opened_on {
             return from;
         }
         Accruing { terms }.first_unposted_day(from.plus_days(-1).unwrap_or(from))

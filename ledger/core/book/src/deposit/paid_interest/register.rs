@@ -7,24 +7,24 @@ use fen_terms::Day;
 impl Deposits {
     /// Returns whether non-earning interest is tracked for a deposit.
     pub(crate) fn tracks_paid_interest(&self, index: u32) -> bool {
-        self.value_days.contains(index)
+        self.value_date_movements.contains(index)
     }
 
     /// Returns a deposit's tracked state.
     pub(crate) fn non_earning_interest_state(&self, index: u32) -> Option<NonEarningInterestState> {
-        let reversals = self.details.reversals_of(index);
-        self.value_days.get(index).map(|paid| NonEarningInterestState { reversals, ..paid })
+        let reversals = self.sparse_details.reversals_of(index);
+        self.value_date_movements.get(index).map(|paid| NonEarningInterestState { reversals, ..paid })
     }
 
     /// Stores a deposit's tracked state.
     pub(crate) fn store_paid_interest(&mut self, index: u32, paid: &NonEarningInterestState) {
-        self.value_days.insert(index, paid);
+        self.value_date_movements.insert(index, paid);
         let mut reversals = paid.reversals.clone();
         if !reversals.is_empty() {
-            let first = self.value_days.first_day(index);
+            let first = self.value_date_movements.first_day(index);
             reversals.retain(|(_, reversal)| Some(reversal.since()) >= first);
         }
-        self.details.set_reversals(index, &reversals);
+        self.sparse_details.set_reversals(index, &reversals);
     }
 
     /// Updates a deposit's state if it is tracked.
@@ -41,14 +41,14 @@ impl Deposits {
 
     /// Stops tracking a deposit.
     pub(crate) fn remove_paid_interest(&mut self, index: u32) {
-        self.value_days.remove(index);
-        self.details.set_reversals(index, &[]);
+        self.value_date_movements.remove(index);
+        self.sparse_details.set_reversals(index, &[]);
     }
 
     /// Returns the part of a balance that is non-earning interest.
     pub(in crate::deposit) fn non_earning_interest(&self, index: u32, balance: i128) -> i128 {
-        let value_dated_balance = balance.saturating_sub(self.details.future_dated_amount(index));
-        self.value_days
+        let value_dated_balance = balance.saturating_sub(self.sparse_details.future_dated_amount(index));
+        self.value_date_movements
             .non_earning_amount(index, value_dated_balance)
             .unwrap_or_else(|| self.record(index).non_earning_interest)
     }
@@ -64,8 +64,8 @@ impl Deposits {
     /// Updates the record before a balance change, and completes the previous day if it has ended.
     pub(in crate::deposit) fn prepare_for_balance_change(&mut self, index: u32, balance: i128, today: Day) {
         self.refresh_non_earning_interest(index, balance);
-        if self.value_days.has_day_ended(index, today) {
-            let value_dated_balance = balance.saturating_sub(self.details.future_dated_amount(index));
+        if self.value_date_movements.has_day_ended(index, today) {
+            let value_dated_balance = balance.saturating_sub(self.sparse_details.future_dated_amount(index));
             self.update_paid_interest(index, |paid| paid.advance_to_day(today, value_dated_balance));
         }
     }

@@ -17,13 +17,13 @@ use zerocopy::IntoBytes;
 
 impl Deposits {
     fn is_empty(&self) -> bool {
-        self.versions.is_empty()
+        self.product_versions.is_empty()
     }
 
     pub(crate) fn freeze(&mut self) {
         self.records.freeze();
-        self.steps.freeze();
-        self.value_days.table.freeze();
+        self.closing_balances.freeze();
+        self.value_date_movements.table.freeze();
     }
 
     pub(crate) fn take_frozen(&mut self, pages_max: usize, pages: &mut Vec<TablePage>) {
@@ -31,13 +31,19 @@ impl Deposits {
         let remaining = pages_max.saturating_sub(pages.len());
         pages.extend(self.records.take_frozen(remaining).into_iter().map(to_page(Table::DepositRecords)));
         let remaining = pages_max.saturating_sub(pages.len());
-        pages.extend(self.steps.take_frozen(remaining).into_iter().map(to_page(Table::DepositSteps)));
+        pages.extend(
+            self.closing_balances.take_frozen(remaining).into_iter().map(to_page(Table::DepositSteps)),
+        );
         let remaining = pages_max.saturating_sub(pages.len());
-        pages.extend(self.value_days.table.take_frozen(remaining).into_iter().map(to_page(Table::ValueDays)));
+        pages.extend(
+            self.value_date_movements.table.take_frozen(remaining).into_iter().map(to_page(Table::ValueDays)),
+        );
     }
 
     pub(crate) fn has_frozen(&self) -> bool {
-        self.records.has_frozen() || self.steps.has_frozen() || self.value_days.table.has_frozen()
+        self.records.has_frozen()
+            || self.closing_balances.has_frozen()
+            || self.value_date_movements.table.has_frozen()
     }
 
     /// Serializes the products and table lengths in a self-delimiting format. Empty for a book without
@@ -47,13 +53,13 @@ impl Deposits {
         if self.is_empty() {
             return writer.bytes;
         }
-        writer.u32(to_u32(self.versions.len()));
-        self.versions.iter().for_each(|product| writer.deposit_product(product));
+        writer.u32(to_u32(self.product_versions.len()));
+        self.product_versions.iter().for_each(|product| writer.deposit_product(product));
         writer.u32(to_u32(self.records.len()));
-        writer.u32(to_u32(self.steps.len()));
-        writer.u32(self.free);
-        writer.u32(to_u32(self.accruals.posted.len()));
-        for (group, (payable, receivable)) in &self.accruals.posted {
+        writer.u32(to_u32(self.closing_balances.len()));
+        writer.u32(self.free_list_head);
+        writer.u32(to_u32(self.accruals.posted_by_group.len()));
+        for (group, (payable, receivable)) in &self.accruals.posted_by_group {
             writer.u32(*group);
             writer.u128(payable.cast_unsigned());
             writer.u128(receivable.cast_unsigned());
@@ -70,16 +76,17 @@ impl Deposits {
 
     /// Writes the fields added after the original deposit format. Writes nothing if none is in use.
     fn write_extensions(&self, writer: &mut FieldWriter) {
-        let extended = self.versions.iter().enumerate().filter(|(_, product)| product.has_extended_fields());
+        let extended =
+            self.product_versions.iter().enumerate().filter(|(_, product)| product.has_extended_fields());
         let extended: Vec<(usize, &DepositProduct)> = extended.collect();
-        let value_days = self.value_days.table.len();
+        let value_days = self.value_date_movements.table.len();
         let has_details = value_days > 0
-            || !self.details.is_empty()
-            || self.versions.iter().any(|product| product.terms.has_extended_fields());
+            || !self.sparse_details.is_empty()
+            || self.product_versions.iter().any(|product| product.terms.has_extended_fields());
         if extended.is_empty() && self.sweeps.is_empty() && !has_details {
             return;
         }
-        let has_overdrafts = !self.details.past_overdrafts.is_empty();
+        let has_overdrafts = !self.sparse_details.past_overdrafts.is_empty();
         writer.u8(match (has_details, has_overdrafts) {
             (_, true) => 4,
             (true, false) => 3,
@@ -91,12 +98,12 @@ impl Deposits {
         });
         self.sweeps.write(writer);
         if has_details {
-            self.details.write(writer, &self.versions);
-            self.details.write_reversals(writer);
+            self.sparse_details.write(writer, &self.product_versions);
+            self.sparse_details.write_reversals(writer);
             writer.u32(to_u32(value_days));
         }
         if has_overdrafts {
-            self.details.past_overdrafts.write(writer);
+            self.sparse_details.past_overdrafts.write(writer);
         }
     }
 
@@ -109,7 +116,7 @@ impl Deposits {
             return value_days.restore_len(0).then_some(());
         }
         let format_version = reader.u8().filter(|format_version| (1..=4).contains(format_version))?;
-        let versions = &mut self.versions;
+        let versions = &mut self.product_versions;
         reader.list(PRODUCTS_MAX, |reader| {
             let position = to_usize(reader.u32()?);
             let product = reader.read_extended_product_fields(versions.get(position)?.clone())?;
@@ -118,31 +125,31 @@ impl Deposits {
         })?;
         self.sweeps = Sweeps::read(reader)?;
         if format_version > 1 {
-            self.details = DepositDetails::read(reader, &mut self.versions)?;
+            self.sparse_details = DepositDetails::read(reader, &mut self.product_versions)?;
         }
         let mut len = 0;
         if format_version >= 3 {
-            self.details.read_reversals(reader)?;
+            self.sparse_details.read_reversals(reader)?;
             len = reader.u32()?;
         }
         if format_version == 4 {
-            self.details.past_overdrafts = PastOverdrafts::read(reader)?;
+            self.sparse_details.past_overdrafts = PastOverdrafts::read(reader)?;
         }
         if !value_days.restore_len(to_usize(len)) {
             return None;
         }
-        self.value_days = ValueDays::restore(value_days)?;
+        self.value_date_movements = ValueDays::restore(value_days)?;
         if format_version == 2 {
             // In this format, each deposit's value days were stored inline rather than in their own pages.
             let paid = reader.map(|reader| Some((reader.u32()?, NonEarningInterestState::read(reader)?)))?;
             for (index, paid) in &paid {
-                self.value_days.insert(*index, paid);
+                self.value_date_movements.insert(*index, paid);
             }
         }
         let deposits = self.records.len();
         let fits = self.sweeps.indexes_in_bounds(deposits)
-            && self.details.has_valid_indices(deposits)
-            && self.value_days.indexes_in_bounds(deposits);
+            && self.sparse_details.has_valid_indices(deposits)
+            && self.value_date_movements.indexes_in_bounds(deposits);
         fits.then_some(())
     }
 
@@ -156,46 +163,50 @@ impl Deposits {
         steps: ClosingBalanceTable,
         value_days: PackedValueDaysTable,
     ) -> Result<Self, RestoreError> {
-        Self::read(bytes, records, steps, value_days).ok_or(RestoreError::Deposits)
+        Self::read(bytes, records, steps, value_days).ok_or(RestoreError::CorruptDeposits)
     }
 
     fn read(
         bytes: &[u8],
         records: DepositTable,
-        steps: ClosingBalanceTable,
+        closing_balances: ClosingBalanceTable,
         value_days: PackedValueDaysTable,
     ) -> Option<Self> {
-        let mut deposits = Self { records, steps, ..Self::default() };
+        let mut deposits = Self { records, closing_balances, ..Self::default() };
         let mut reader = FieldReader::new(bytes);
         if !reader.is_at_end() {
             for _ in 0..reader.u32()? {
-                deposits.versions.push(reader.deposit_product()?);
+                deposits.product_versions.push(reader.deposit_product()?);
             }
-            let (records, steps) = (reader.u32()?, reader.u32()?);
-            deposits.free = reader.u32()?;
+            let (records, closing_balances) = (reader.u32()?, reader.u32()?);
+            deposits.free_list_head = reader.u32()?;
             for _ in 0..reader.u32()? {
                 let (group, posted) = (reader.u32()?, (reader.u128()?, reader.u128()?));
-                deposits.accruals.posted.insert(group, (posted.0.cast_signed(), posted.1.cast_signed()));
+                deposits
+                    .accruals
+                    .posted_by_group
+                    .insert(group, (posted.0.cast_signed(), posted.1.cast_signed()));
             }
             if !deposits.records.restore_len(to_usize(records))
-                || !deposits.steps.restore_len(to_usize(steps))
+                || !deposits.closing_balances.restore_len(to_usize(closing_balances))
             {
                 return None;
             }
         }
-        if !deposits.versions.is_empty() {
+        if !deposits.product_versions.is_empty() {
             for _ in 0..reader.u32()? {
                 let (index, transfer, on) = (reader.u32()?, reader.u128()?, reader.day()?);
                 deposits.specified_value_date.insert((index, transfer), on.number());
             }
             deposits.read_extensions(&mut reader, value_days)?;
         }
-        let versions = deposits.versions.len();
-        if deposits.accruals.posted.keys().any(|group| to_usize(*group) >= versions) {
+        let versions = deposits.product_versions.len();
+        if deposits.accruals.posted_by_group.keys().any(|group| to_usize(*group) >= versions) {
             return None;
         }
         let is_valid = |record: &DepositRecord| {
-            to_usize(record.version) < versions && to_usize(record.last_balance_link) <= deposits.steps.len()
+            to_usize(record.product_version_index) < versions
+                && to_usize(record.last_balance_link) <= deposits.closing_balances.len()
         };
         if !deposits.records.iter().all(is_valid) || !reader.has_only_zeros() {
             return None;
@@ -211,7 +222,7 @@ impl Deposits {
         }
         sink(&self.to_bytes());
         self.records.values().for_each(|record| sink(record.as_bytes()));
-        self.steps.iter().for_each(|step| sink(step.as_bytes()));
-        self.value_days.table.iter().for_each(|record| sink(record.as_bytes()));
+        self.closing_balances.iter().for_each(|step| sink(step.as_bytes()));
+        self.value_date_movements.table.iter().for_each(|record| sink(record.as_bytes()));
     }
 }

@@ -9,13 +9,14 @@ impl LoanLifecycle<'_> {
     /// Returns whether an instalment's interest is fixed at the outset and accrues evenly.
     pub(in crate::loan) fn is_interest_fixed(&self) -> bool {
         self.terms.interest == InterestMethod::Flat
-            || (self.terms.amortisation == Amortisation::Bullet && self.bullet == BulletInterestMethod::Fixed)
+            || (self.terms.amortisation == Amortisation::Bullet
+                && self.bullet_interest_method == BulletInterestMethod::Fixed)
     }
 
     /// Switches a bullet loan to daily accrual. Has no effect on other loans.
     pub(in crate::loan) fn switch_bullet_to_daily(&mut self) {
         if supports_daily_accrual(self.contract) {
-            self.bullet = BulletInterestMethod::Daily;
+            self.bullet_interest_method = BulletInterestMethod::Daily;
         }
     }
 

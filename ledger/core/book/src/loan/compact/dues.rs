@@ -8,25 +8,25 @@ impl CompactLoanState {
     /// Returns the due date of the oldest unsettled instalment, without calculating any instalment.
     #[inline]
     pub(crate) fn oldest_unpaid_due_date(&self, terms: &CompactLoanTerms) -> Option<Day> {
-        if usize::from(self.settled) >= terms.plain.row_count() {
+        if usize::from(self.settled_instalment_count) >= terms.schedule_terms.row_count() {
             return None;
         }
-        terms.plain.due_on(self.disbursed_on, self.settled)
+        terms.schedule_terms.due_on(self.disbursed_on, self.settled_instalment_count)
     }
 }
 
 impl CompactLoan<'_> {
     /// Returns the principal and interest scheduled from `first` up to, but excluding, `end`.
     pub(crate) fn scheduled_amount_between(&mut self, first: Day, end: Day) -> Money {
-        self.rows.calculate_through(0, end);
-        let rows = self.rows.iter().filter(|row| (first..end).contains(&row.due));
+        self.instalments.calculate_through(0, end);
+        let rows = self.instalments.iter().filter(|row| (first..end).contains(&row.due_on));
         rows.map(|row| row.principal + row.interest).sum()
     }
 
     /// Returns the date and unpaid amount of the first unsettled instalment due on or after `day`.
     pub(crate) fn next_due_date_and_amount(&mut self, day: Day) -> Option<(Day, Money)> {
-        self.rows.calculate_through(0, day);
-        let due_on = self.unsettled_instalments().map(|row| row.due).find(|due_on| *due_on >= day)?;
+        self.instalments.calculate_through(0, day);
+        let due_on = self.unsettled_instalments().map(|row| row.due_on).find(|due_on| *due_on >= day)?;
         let earlier = self.amount_due_through(due_on.plus_days(-1)?);
         Some((due_on, self.amount_due_through(due_on) - earlier))
     }

@@ -31,14 +31,14 @@ pub(super) struct PenaltyRate {
 /// The parameters that all compact loans of one contract share.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct CompactLoanTerms {
-    pub(super) plain: Plain,
+    pub(super) schedule_terms: Plain,
     pub(super) penalty_rate: Option<PenaltyRate>,
     pub(super) rounding: Rounding,
     /// The allocation order of the components, for each age.
-    components: [[Component; 4]; 3],
-    pub(super) in_advance: InAdvance,
+    allocation_order: [[Component; 4]; 3],
+    pub(super) advance_payment_rule: InAdvance,
     pub(crate) auto_debit: bool,
-    pub(super) classes: Classes,
+    pub(super) classification_rules: Classes,
     pub(super) write_off_days: Option<u16>,
 }
 
@@ -103,13 +103,13 @@ impl CompactLoanTerms {
             return None;
         }
         Some(Self {
-            plain: Plain::of(terms)?,
+            schedule_terms: Plain::of(terms)?,
             penalty_rate: daily_penalty_rate(contract)?,
             rounding: terms.rounding,
-            components: component_order_by_age(allocation)?,
-            in_advance: *in_advance,
+            allocation_order: component_order_by_age(allocation)?,
+            advance_payment_rule: *in_advance,
             auto_debit: *auto_debit,
-            classes: *classes,
+            classification_rules: *classes,
             write_off_days: *write_off_days,
         })
     }
@@ -118,7 +118,7 @@ impl CompactLoanTerms {
     pub(crate) fn can_calculate_schedule(&self, principal: Money, disbursed_on: fen_terms::Day) -> bool {
         let is_bounded = principal.is_positive() && principal.get() <= COMPACT_PRINCIPAL_MAX;
         is_bounded
-            && (self.plain.is_sure(disbursed_on)
+            && (self.schedule_terms.is_sure(disbursed_on)
                 || self.calculate_instalments(principal, disbursed_on).is_some())
     }
 
@@ -131,8 +131,8 @@ impl CompactLoanTerms {
         if !principal.is_positive() || principal.get() > COMPACT_PRINCIPAL_MAX {
             return None;
         }
-        let mut rows = vec![Instalment::EMPTY; self.plain.row_count()];
-        let written = self.plain.rows(
+        let mut rows = vec![Instalment::EMPTY; self.schedule_terms.row_count()];
+        let written = self.schedule_terms.rows(
             crate::loan::conversion::to_schedule_money(principal),
             disbursed_on,
             &mut rows,
@@ -144,24 +144,24 @@ impl CompactLoanTerms {
     pub(super) fn classify_days_past_due(&self, days: u32) -> Classification {
         Classification {
             days_past_due: days,
-            class: self.classes.class(days),
-            stage: self.classes.stage(days),
-            is_non_accrual: self.classes.is_non_accrual(days),
+            class: self.classification_rules.class(days),
+            stage: self.classification_rules.stage(days),
+            is_non_accrual: self.classification_rules.is_non_accrual(days),
         }
     }
 
     /// Returns the rate per tick of an instalment and the amount on which its interest accrues.
     pub(super) fn accrual_basis(&self, row: &Instalment) -> (TickRate, Money) {
-        let (rate, sum) = self.plain.running(row);
+        let (rate, sum) = self.schedule_terms.running(row);
         (rate, crate::loan::conversion::from_schedule_money(sum))
     }
 
     /// Returns the allocation order of the components for a row of the given age.
     pub(super) fn allocation_order(&self, age: Age) -> [Component; 4] {
         match age {
-            Age::PastDue => self.components[0],
-            Age::Due => self.components[1],
-            Age::InAdvance => self.components[2],
+            Age::PastDue => self.allocation_order[0],
+            Age::Due => self.allocation_order[1],
+            Age::InAdvance => self.allocation_order[2],
         }
     }
 

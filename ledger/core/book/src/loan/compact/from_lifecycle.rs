@@ -32,11 +32,11 @@ impl CompactLoanState {
             draws,
             later_schedules: _,
             rates,
-            movements: _,
-            bullet: _,
+            principal_movements: _,
+            bullet_interest_method: _,
             charges,
             overpaid,
-            overpaid_from: _,
+            overpayment_sources: _,
             effects: _,
             charged_off,
             written_off_on,
@@ -44,15 +44,15 @@ impl CompactLoanState {
             sold,
             penalties_accrued_to: _,
             is_settled_early,
-            settlements: _,
-            settled_draws: _,
+            early_settlements: _,
+            settled_draw_count: _,
             paid_by_settlement: _,
-            arrears_key: _,
+            arrears_row_key: _,
             watched,
             posting_behaviour: _,
             event_behaviour: _,
             // Set only if interest follows the balance, which the compact state does not support.
-            billed_before: _,
+            instalments_final_before: _,
             // The next four are set only by a prepayment, a waiver, or an event that changes the terms or the rates.
             changed_periods: _,
             fixed_subsidies: _,
@@ -63,12 +63,12 @@ impl CompactLoanState {
             penalty_days_past_due_max: _,
             waived_penalties: _,
             owed_at_write_off: _,
-            concessions,
+            forgiven_debt,
             // The next three are set only with a sale, a fee, or a change of rate.
             sale_price: _,
-            fee_schedules: _,
+            fee_amortisations: _,
             plan_before_rate_change: _,
-            next_key: _,
+            next_row_key: _,
         } = lifecycle;
         let [draw] = draws.as_slice() else { return None };
         let is_standard = rates.len() == 1
@@ -80,8 +80,8 @@ impl CompactLoanState {
             && sold.is_none()
             && !is_settled_early
             && watched.is_none()
-            && *concessions == ForgivenDebt::default()
-            && !lifecycle.depends_on_peak_days_past_due(&compact_terms.classes, as_of)
+            && *forgiven_debt == ForgivenDebt::default()
+            && !lifecycle.depends_on_peak_days_past_due(&compact_terms.classification_rules, as_of)
             && *terms == contract.terms;
         let principal = from_schedule_money(draw.amount);
         if !is_standard || principal.get() > COMPACT_PRINCIPAL_MAX {
@@ -100,7 +100,7 @@ impl CompactLoanState {
 fn compact_from_rows(
     contract: &Contract,
     compact_terms: &CompactLoanTerms,
-    (principal, disbursed_on): (Money, Day),
+    (disbursed_principal, disbursed_on): (Money, Day),
     rows: &[Row],
     as_of: Day,
 ) -> Option<CompactLoanState> {
@@ -122,14 +122,14 @@ fn compact_from_rows(
     }
     Some(CompactLoanState {
         disbursed_on,
-        principal,
-        owed: principal - paid.principal,
+        disbursed_principal,
+        outstanding_principal: disbursed_principal - paid.principal,
         interest_paid: paid.interest,
         settled_penalty_interest: settled_rows.iter().map(|row| row.paid.penalties).sum(),
         current_penalty_paid: current.map_or(Money::ZERO, |row| row.paid.penalties),
         overdue_principal_days: current
             .map_or(Some(0), |row| overdue_principal_days(contract, row, compact_terms))?,
-        settled: u16::try_from(settled).ok()?,
+        settled_instalment_count: u16::try_from(settled).ok()?,
         as_of,
     })
 }

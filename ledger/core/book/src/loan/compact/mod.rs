@@ -40,9 +40,9 @@ pub(crate) struct CompactLoanState {
     /// The disbursement date.
     pub(crate) disbursed_on: Day,
     /// The amount disbursed.
-    pub(crate) principal: Money,
+    pub(crate) disbursed_principal: Money,
     /// The outstanding principal.
-    pub(crate) owed: Money,
+    pub(crate) outstanding_principal: Money,
     /// The total interest paid.
     pub(crate) interest_paid: Money,
     /// The penalty interest of the settled instalments, all of which is paid.
@@ -52,23 +52,23 @@ pub(crate) struct CompactLoanState {
     /// The current instalment's overdue principal multiplied by the days overdue, accumulated up to `as_of`.
     pub(crate) overdue_principal_days: u128,
     /// Number of settled instalments. The next one is the current instalment.
-    pub(crate) settled: u16,
+    pub(crate) settled_instalment_count: u16,
     /// The date as of which these values are valid.
     pub(crate) as_of: Day,
 }
 
 impl CompactLoanState {
     /// Creates the state of a newly disbursed loan.
-    pub(crate) const fn new(principal: Money, disbursed_on: Day) -> Self {
+    pub(crate) const fn new(disbursed_principal: Money, disbursed_on: Day) -> Self {
         Self {
             disbursed_on,
-            principal,
-            owed: principal,
+            disbursed_principal,
+            outstanding_principal: disbursed_principal,
             interest_paid: Money::ZERO,
             settled_penalty_interest: Money::ZERO,
             current_penalty_paid: Money::ZERO,
             overdue_principal_days: 0,
-            settled: 0,
+            settled_instalment_count: 0,
             as_of: disbursed_on,
         }
     }
@@ -77,13 +77,13 @@ impl CompactLoanState {
 /// A compact state together with its instalments, ready to be advanced.
 #[derive(Clone)]
 pub(crate) struct CompactLoan<'a> {
-    pub(crate) compact: CompactLoanState,
+    pub(crate) state: CompactLoanState,
     compact_terms: &'a CompactLoanTerms,
     /// Calculated up to the instalment after the current one, and at least up to the first one due after
     /// `as_of`.
-    rows: LazyInstalments<'a>,
+    instalments: LazyInstalments<'a>,
     /// The total principal and interest of the settled instalments.
-    settled: (Money, Money),
+    settled_principal_interest: (Money, Money),
 }
 
 fn principal_of(row: &Instalment) -> Money {
@@ -102,37 +102,39 @@ fn principal_days(principal: Money, from: Day, to: Day) -> u128 {
 
 impl<'a> CompactLoan<'a> {
     /// Loads a compact state and calculates the instalments that it needs.
-    pub(crate) fn load(compact: CompactLoanState, compact_terms: &'a CompactLoanTerms) -> Self {
-        let mut rows = LazyInstalments::for_loan(compact_terms, compact.principal, compact.disbursed_on);
-        let settled = usize::from(compact.settled);
-        rows.calculate_through(settled.saturating_add(1), compact.as_of);
+    pub(crate) fn load(state: CompactLoanState, compact_terms: &'a CompactLoanTerms) -> Self {
+        let mut instalments =
+            LazyInstalments::for_loan(compact_terms, state.disbursed_principal, state.disbursed_on);
+        let settled = usize::from(state.settled_instalment_count);
+        instalments.calculate_through(settled.saturating_add(1), state.as_of);
         let mut sums = (Money::ZERO, Money::ZERO);
-        for row in rows.iter().take(settled) {
+        for row in instalments.iter().take(settled) {
             sums.0 += row.principal;
             sums.1 += row.interest;
         }
-        let mut run = Self { compact, compact_terms, rows, settled: sums };
+        let mut run = Self { state, compact_terms, instalments, settled_principal_interest: sums };
         run.skip_settled_instalments();
         run
     }
 
     /// Returns the current instalment, or `None` if all are settled.
     fn current_instalment(&self) -> Option<&CompactInstalment> {
-        self.rows.get(usize::from(self.compact.settled))
+        self.instalments.get(usize::from(self.state.settled_instalment_count))
     }
 
     /// Returns the calculated instalments from the current one on.
     fn unsettled_instalments(&self) -> impl Iterator<Item = &CompactInstalment> {
-        self.rows.iter().skip(usize::from(self.compact.settled))
+        self.instalments.iter().skip(usize::from(self.state.settled_instalment_count))
     }
 
     /// Returns the outstanding amounts of the current instalment.
     #[inline]
     fn outstanding(&self, row: &CompactInstalment) -> Parts {
-        let compact = &self.compact;
+        let compact = &self.state;
         Parts {
-            principal: row.principal + self.settled.0 - (compact.principal - compact.owed),
-            interest: row.interest + self.settled.1 - compact.interest_paid,
+            principal: row.principal + self.settled_principal_interest.0
+                - (compact.disbursed_principal - compact.outstanding_principal),
+            interest: row.interest + self.settled_principal_interest.1 - compact.interest_paid,
             fees: Money::ZERO,
             penalties: self.penalty_interest(compact.overdue_principal_days) - compact.current_penalty_paid,
         }
@@ -154,18 +156,18 @@ impl<'a> CompactLoan<'a> {
 
     /// Advances the state to the day `to`.
     pub(crate) fn advance_to(&mut self, to: Day) {
-        if to <= self.compact.as_of {
+        if to <= self.state.as_of {
             return;
         }
         if let Some(row) = self.current_instalment()
             && self.compact_terms.has_penalty_interest()
         {
-            let from = row.due.max(self.compact.as_of);
+            let from = row.due_on.max(self.state.as_of);
             let days = principal_days(self.outstanding(row).principal, from, to);
-            self.compact.overdue_principal_days = self.compact.overdue_principal_days.saturating_add(days);
+            self.state.overdue_principal_days = self.state.overdue_principal_days.saturating_add(days);
         }
-        self.compact.as_of = to;
-        self.rows.calculate_through(0, to);
+        self.state.as_of = to;
+        self.instalments.calculate_through(0, to);
     }
 
     /// Advances past the instalments that are settled.
@@ -173,16 +175,18 @@ impl<'a> CompactLoan<'a> {
         while let Some(&row) = self.current_instalment()
             && self.outstanding(&row).total().is_zero()
         {
-            self.settled.0 += row.principal;
-            self.settled.1 += row.interest;
-            self.compact.settled_penalty_interest += self.compact.current_penalty_paid;
-            self.compact.current_penalty_paid = Money::ZERO;
-            self.compact.settled = self.compact.settled.saturating_add(1);
-            self.rows
-                .calculate_through(usize::from(self.compact.settled).saturating_add(1), self.compact.as_of);
-            self.compact.overdue_principal_days = match self.current_instalment() {
+            self.settled_principal_interest.0 += row.principal;
+            self.settled_principal_interest.1 += row.interest;
+            self.state.settled_penalty_interest += self.state.current_penalty_paid;
+            self.state.current_penalty_paid = Money::ZERO;
+            self.state.settled_instalment_count = self.state.settled_instalment_count.saturating_add(1);
+            self.instalments.calculate_through(
+                usize::from(self.state.settled_instalment_count).saturating_add(1),
+                self.state.as_of,
+            );
+            self.state.overdue_principal_days = match self.current_instalment() {
                 Some(next) if self.compact_terms.has_penalty_interest() => {
-                    principal_days(next.principal, next.due, self.compact.as_of)
+                    principal_days(next.principal, next.due_on, self.state.as_of)
                 }
                 Some(_) | None => 0,
             };
@@ -192,11 +196,11 @@ impl<'a> CompactLoan<'a> {
     /// Applies a repayment on the state's `as_of` date. Returns `None` if the compact state cannot represent
     /// it: an overpayment, or an advance payment to instalments other than the next ones.
     pub(crate) fn apply_repayment(&mut self, amount: Money, in_advance: Option<InAdvance>) -> Option<()> {
-        let in_advance = in_advance.unwrap_or(self.compact_terms.in_advance);
+        let in_advance = in_advance.unwrap_or(self.compact_terms.advance_payment_rule);
         let mut rest = amount;
         while rest.is_positive() {
             let row = *self.current_instalment()?;
-            let age = match row.due.cmp(&self.compact.as_of) {
+            let age = match row.due_on.cmp(&self.state.as_of) {
                 core::cmp::Ordering::Less => Age::PastDue,
                 core::cmp::Ordering::Equal => Age::Due,
                 core::cmp::Ordering::Greater if in_advance != InAdvance::NextInstalments => return None,
@@ -207,9 +211,9 @@ impl<'a> CompactLoan<'a> {
                 let part = outstanding[component].min(rest);
                 rest -= part;
                 match component {
-                    Component::Principal => self.compact.owed -= part,
-                    Component::Interest => self.compact.interest_paid += part,
-                    Component::Penalty => self.compact.current_penalty_paid += part,
+                    Component::Principal => self.state.outstanding_principal -= part,
+                    Component::Interest => self.state.interest_paid += part,
+                    Component::Penalty => self.state.current_penalty_paid += part,
                     Component::Fee => {}
                 }
             }
@@ -220,9 +224,9 @@ impl<'a> CompactLoan<'a> {
 
     /// Returns the unpaid amount due on or before a day.
     pub(crate) fn amount_due_through(&mut self, day: Day) -> Money {
-        self.rows.calculate_through(0, day);
+        self.instalments.calculate_through(0, day);
         let mut sum = Money::ZERO;
-        for (index, row) in self.unsettled_instalments().take_while(|row| row.due <= day).enumerate() {
+        for (index, row) in self.unsettled_instalments().take_while(|row| row.due_on <= day).enumerate() {
             sum += if index == 0 {
                 self.outstanding(row).total()
             } else {
@@ -240,7 +244,7 @@ impl<'a> CompactLoan<'a> {
 
     /// Returns the penalty interest of an instalment after the current one.
     fn penalty_interest_of_later_row(&self, row: &CompactInstalment) -> Money {
-        self.penalty_interest(principal_days(row.principal, row.due, self.compact.as_of))
+        self.penalty_interest(principal_days(row.principal, row.due_on, self.state.as_of))
     }
 
     /// Returns whether the loan is fully repaid.
@@ -250,26 +254,26 @@ impl<'a> CompactLoan<'a> {
 
     /// Returns the due date of the current instalment, if it is before `as_of`.
     pub(crate) fn overdue_since(&self, as_of: Day) -> Option<Day> {
-        self.current_instalment().map(|row| row.due).filter(|due| *due < as_of)
+        self.current_instalment().map(|row| row.due_on).filter(|due| *due < as_of)
     }
 
     /// Returns the days past due of the current instalment.
     fn days_past_due(&self) -> u32 {
-        let days = self.current_instalment().map_or(0, |row| row.due.days_until(self.compact.as_of));
+        let days = self.current_instalment().map_or(0, |row| row.due_on.days_until(self.state.as_of));
         days.max(0).unsigned_abs()
     }
 
     /// Returns whether the loan is in non-accrual.
     pub(crate) fn is_non_accrual(&self) -> bool {
-        self.compact_terms.classes.is_non_accrual(self.days_past_due())
+        self.compact_terms.classification_rules.is_non_accrual(self.days_past_due())
     }
 
     /// Returns the total penalty interest charged.
     fn total_penalty_interest(&self) -> Money {
-        let mut sum = self.compact.settled_penalty_interest
-            + self.penalty_interest(self.compact.overdue_principal_days);
+        let mut sum =
+            self.state.settled_penalty_interest + self.penalty_interest(self.state.overdue_principal_days);
         if self.compact_terms.has_penalty_interest() {
-            for row in self.unsettled_instalments().skip(1).take_while(|row| row.due < self.compact.as_of) {
+            for row in self.unsettled_instalments().skip(1).take_while(|row| row.due_on < self.state.as_of) {
                 sum += self.penalty_interest_of_later_row(row);
             }
         }
@@ -283,33 +287,34 @@ impl<'a> CompactLoan<'a> {
     }
 
     fn compact_position(&self) -> CompactLoanPosition {
-        let compact = &self.compact;
+        let compact = &self.state;
         let billed = self
-            .rows
+            .instalments
             .iter()
-            .take_while(|row| row.due <= compact.as_of)
+            .take_while(|row| row.due_on <= compact.as_of)
             .map(|row| row.interest)
             .sum::<Money>();
         let interest = (billed - compact.interest_paid).or_zero();
         let penalty_interest = self.total_penalty_interest();
         let penalties = penalty_interest - compact.settled_penalty_interest - compact.current_penalty_paid;
         let days = self.days_past_due();
-        let (suspended_interest, suspended_penalties) = if self.compact_terms.classes.is_non_accrual(days) {
-            (interest, penalties)
-        } else {
-            (Money::ZERO, Money::ZERO)
-        };
-        let class = self.compact_terms.classes.class(days);
+        let (suspended_interest, suspended_penalties) =
+            if self.compact_terms.classification_rules.is_non_accrual(days) {
+                (interest, penalties)
+            } else {
+                (Money::ZERO, Money::ZERO)
+            };
+        let class = self.compact_terms.classification_rules.class(days);
         CompactLoanPosition {
-            principal: compact.owed,
+            principal: compact.outstanding_principal,
             interest_receivable: interest,
             interest_income: suspended_interest - billed.max(compact.interest_paid),
             penalty_receivable: penalties,
             penalty_income: suspended_penalties - penalty_interest,
-            suspense: -(suspended_interest + suspended_penalties),
+            interest_in_suspense: -(suspended_interest + suspended_penalties),
             provision: accrual::calculate_provision(
-                compact.owed,
-                self.compact_terms.classes.provision_of(class),
+                compact.outstanding_principal,
+                self.compact_terms.classification_rules.provision_of(class),
             ),
         }
     }
@@ -317,18 +322,18 @@ impl<'a> CompactLoan<'a> {
     /// Returns the interest that accrues but is not billed yet; see
     /// [`LoanLifecycle::unbilled_accrual`](super::lifecycle::LoanLifecycle::unbilled_accrual).
     pub(crate) fn unbilled_accrual(&self) -> UnbilledAccrual {
-        let compact = &self.compact;
+        let compact = &self.state;
         if self.is_closed() || self.is_non_accrual() {
             return UnbilledAccrual::default();
         }
-        let billed = self.rows.iter().take_while(|row| row.due <= compact.as_of);
+        let billed = self.instalments.iter().take_while(|row| row.due_on <= compact.as_of);
         let billed = billed.map(|row| row.interest).sum::<Money>();
-        let Some(current) = self.rows.iter().find(|row| row.due > compact.as_of) else {
+        let Some(current) = self.instalments.iter().find(|row| row.due_on > compact.as_of) else {
             return UnbilledAccrual::default();
         };
-        let (rate, sum) = self.compact_terms.accrual_basis(&current.build_instalment());
+        let (rate, amount) = self.compact_terms.accrual_basis(&current.build_instalment());
         UnbilledAccrual::from_balance(
-            AccruingBalance { rate, sum, from: current.from },
+            AccruingBalance { rate, amount, accrues_from: current.period_start },
             (compact.interest_paid - billed).or_zero(),
         )
     }
@@ -336,9 +341,9 @@ impl<'a> CompactLoan<'a> {
     /// Returns the next day on which the position changes without an event; see
     /// [`next_change`](super::position::next_change).
     pub(crate) fn next_change_date(&self) -> Option<Day> {
-        let as_of = self.compact.as_of;
-        let billed = self.rows.iter().map(|row| row.due).find(|due| *due > as_of);
-        let not_yet_late = self.unsettled_instalments().map(|row| row.due).find(|due| *due >= as_of);
+        let as_of = self.state.as_of;
+        let billed = self.instalments.iter().map(|row| row.due_on).find(|due| *due > as_of);
+        let not_yet_late = self.unsettled_instalments().map(|row| row.due_on).find(|due| *due >= as_of);
         let missed = not_yet_late.and_then(|due| due.plus_days(1));
         let overdue = self.overdue_since(as_of);
         let changes_daily =
@@ -346,7 +351,7 @@ impl<'a> CompactLoan<'a> {
         let tomorrow = if changes_daily { as_of.plus_days(1) } else { None };
         let next_threshold_day = overdue.and_then(|since| {
             let days = since.days_until(as_of).max(0).unsigned_abs();
-            since.plus_days(i64::from(self.compact_terms.classes.next_threshold(days)?))
+            since.plus_days(i64::from(self.compact_terms.classification_rules.next_threshold(days)?))
         });
         let write_off_day =
             overdue.and_then(|since| since.plus_days(i64::from(self.compact_terms.write_off_days?)));

@@ -12,7 +12,7 @@ pub(crate) struct CompactLoanPosition {
     pub(super) interest_income: Money,
     pub(super) penalty_receivable: Money,
     pub(super) penalty_income: Money,
-    pub(super) suspense: Money,
+    pub(super) interest_in_suspense: Money,
     /// The provision expense, which equals the loss allowance.
     pub(super) provision: Money,
 }
@@ -26,7 +26,7 @@ impl CompactLoanPosition {
             interest_income: self.interest_income - earlier.interest_income,
             penalty_receivable: self.penalty_receivable - earlier.penalty_receivable,
             penalty_income: self.penalty_income - earlier.penalty_income,
-            suspense: self.suspense - earlier.suspense,
+            interest_in_suspense: self.interest_in_suspense - earlier.interest_in_suspense,
             provision: self.provision - earlier.provision,
         }
     }
@@ -40,7 +40,7 @@ impl CompactLoanPosition {
         position[Role::InterestIncome] = self.interest_income;
         position[Role::PenaltyReceivable] = self.penalty_receivable;
         position[Role::PenaltyIncome] = self.penalty_income;
-        position[Role::Suspense] = self.suspense;
+        position[Role::Suspense] = self.interest_in_suspense;
         position[Role::ProvisionExpense] = self.provision;
         position[Role::Provision] = -self.provision;
         position

@@ -15,8 +15,8 @@ const INLINE_INSTALMENTS_MAX: usize = 12;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CompactInstalment {
     /// The first day of its period.
-    pub(super) from: Day,
-    pub(super) due: Day,
+    pub(super) period_start: Day,
+    pub(super) due_on: Day,
     pub(super) principal: Money,
     pub(super) interest: Money,
     /// The outstanding principal after this instalment, if everything is paid as scheduled.
@@ -25,8 +25,8 @@ pub(super) struct CompactInstalment {
 
 impl CompactInstalment {
     const EMPTY: Self = Self {
-        from: Day::MIN,
-        due: Day::MIN,
+        period_start: Day::MIN,
+        due_on: Day::MIN,
         principal: Money::ZERO,
         interest: Money::ZERO,
         outstanding: Money::ZERO,
@@ -35,8 +35,8 @@ impl CompactInstalment {
     /// Converts the row to a schedule instalment.
     pub(super) fn build_instalment(&self) -> Instalment {
         Instalment {
-            from: self.from,
-            due: self.due,
+            from: self.period_start,
+            due: self.due_on,
             principal: to_schedule_money(self.principal),
             interest: to_schedule_money(self.interest),
             outstanding: to_schedule_money(self.outstanding),
@@ -48,8 +48,8 @@ impl CompactInstalment {
 impl From<Instalment> for CompactInstalment {
     fn from(row: Instalment) -> Self {
         Self {
-            from: row.from,
-            due: row.due,
+            period_start: row.from,
+            due_on: row.due,
             principal: from_schedule_money(row.principal),
             interest: from_schedule_money(row.interest),
             outstanding: from_schedule_money(row.outstanding),
@@ -60,61 +60,65 @@ impl From<Instalment> for CompactInstalment {
 /// The lazily calculated instalments. See the module documentation.
 #[derive(Clone)]
 pub(super) struct LazyInstalments<'a> {
-    walk: InstalmentCursor<'a>,
-    inline: [CompactInstalment; INLINE_INSTALMENTS_MAX],
-    spilled: Vec<CompactInstalment>,
+    cursor: InstalmentCursor<'a>,
+    inline_rows: [CompactInstalment; INLINE_INSTALMENTS_MAX],
+    heap_rows: Vec<CompactInstalment>,
     /// Number of rows calculated so far.
-    calculated: usize,
+    calculated_count: usize,
     /// Total number of rows.
-    count: usize,
+    total_count: usize,
 }
 
 impl<'a> LazyInstalments<'a> {
     /// Creates the rows of a loan whose contract is known to be eligible, without calculating any yet.
     pub(super) fn for_loan(compact_terms: &'a CompactLoanTerms, principal: Money, disbursed_on: Day) -> Self {
-        let walk = compact_terms.plain.walk(to_schedule_money(principal), disbursed_on);
+        let walk = compact_terms.schedule_terms.walk(to_schedule_money(principal), disbursed_on);
         Self {
-            walk: walk.expect("the schedule was validated when the compact state was created"),
-            inline: [CompactInstalment::EMPTY; INLINE_INSTALMENTS_MAX],
-            spilled: Vec::new(),
-            calculated: 0,
-            count: compact_terms.plain.row_count(),
+            cursor: walk.expect("the schedule was validated when the compact state was created"),
+            inline_rows: [CompactInstalment::EMPTY; INLINE_INSTALMENTS_MAX],
+            heap_rows: Vec::new(),
+            calculated_count: 0,
+            total_count: compact_terms.schedule_terms.row_count(),
         }
     }
 
     /// Calculates the rows up to `index`, and up to the first one due after `day`.
     pub(super) fn calculate_through(&mut self, index: usize, day: Day) {
-        while self.calculated < self.count
-            && (self.calculated <= index || self.last_calculated().is_none_or(|last| last.due <= day))
+        while self.calculated_count < self.total_count
+            && (self.calculated_count <= index
+                || self.last_calculated().is_none_or(|last| last.due_on <= day))
         {
             let row =
-                self.walk.step().expect("the schedule was validated when the compact state was created");
-            match self.inline.get_mut(self.calculated) {
+                self.cursor.step().expect("the schedule was validated when the compact state was created");
+            match self.inline_rows.get_mut(self.calculated_count) {
                 Some(slot) => *slot = row.into(),
-                None => self.spilled.push(row.into()),
+                None => self.heap_rows.push(row.into()),
             }
-            self.calculated = self.calculated.saturating_add(1);
+            self.calculated_count = self.calculated_count.saturating_add(1);
         }
     }
 
     fn last_calculated(&self) -> Option<&CompactInstalment> {
-        self.get(self.calculated.checked_sub(1)?)
+        self.get(self.calculated_count.checked_sub(1)?)
     }
 
     /// Returns a calculated row, or `None` past the end of the schedule.
     pub(super) fn get(&self, index: usize) -> Option<&CompactInstalment> {
-        if index >= self.calculated {
-            assert!(self.calculated == self.count, "a row must be calculated before it is accessed");
+        if index >= self.calculated_count {
+            assert!(
+                self.calculated_count == self.total_count,
+                "a row must be calculated before it is accessed"
+            );
             return None;
         }
-        match self.inline.get(index) {
+        match self.inline_rows.get(index) {
             Some(row) => Some(row),
-            None => self.spilled.get(index.checked_sub(INLINE_INSTALMENTS_MAX)?),
+            None => self.heap_rows.get(index.checked_sub(INLINE_INSTALMENTS_MAX)?),
         }
     }
 
     /// Returns the calculated rows in order.
     pub(super) fn iter(&self) -> impl Iterator<Item = &CompactInstalment> {
-        self.inline.iter().take(self.calculated).chain(&self.spilled)
+        self.inline_rows.iter().take(self.calculated_count).chain(&self.heap_rows)
     }
 }

@@ -15,19 +15,19 @@ use fen_terms::Day;
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct CompactLoanChange {
     /// The change to the product's control accounts.
-    pub(crate) change: CompactLoanPosition,
+    pub(crate) control_account_change: CompactLoanPosition,
     /// The loan's new state.
-    pub(crate) compact: CompactLoanState,
+    pub(crate) new_state: CompactLoanState,
     pub(crate) next_processing_day: Option<Day>,
     /// The loan's unbilled interest before and after the change.
-    pub(crate) unbilled: (UnbilledAccrual, UnbilledAccrual),
+    pub(crate) unbilled_before_and_after: (UnbilledAccrual, UnbilledAccrual),
 }
 
 impl CompactLoanChange {
     /// Starts loading the step into the CPU cache.
     pub(crate) fn prefetch(&self) {
-        prefetch(&self.change);
-        prefetch(&self.compact);
+        prefetch(&self.control_account_change);
+        prefetch(&self.new_state);
     }
 }
 
@@ -35,9 +35,9 @@ impl CompactLoanChange {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct CompactRepayment {
     pub(crate) amount: Money,
-    pub(crate) in_advance: Option<InAdvance>,
+    pub(crate) advance_payment_rule: Option<InAdvance>,
     /// The value date.
-    pub(crate) on: Day,
+    pub(crate) value_date: Day,
     /// The business date.
     pub(crate) today: Day,
     pub(crate) origination_behaviour: Behaviour,
@@ -46,9 +46,9 @@ pub(crate) struct CompactRepayment {
 
 /// A repayment that was calculated ahead, with the inputs for which the result holds.
 pub(crate) struct PrecalculatedRepayment {
-    pub(crate) before: CompactLoanState,
+    pub(crate) state_before: CompactLoanState,
     pub(crate) repayment: CompactRepayment,
-    pub(crate) step: CompactLoanChange,
+    pub(crate) resulting_change: CompactLoanChange,
 }
 
 impl CompactLoan<'_> {
@@ -58,13 +58,19 @@ impl CompactLoan<'_> {
         &mut self,
         repayment: &CompactRepayment,
     ) -> Result<Option<CompactLoanChange>, LoanStatus> {
-        let CompactRepayment { amount, in_advance, on, today, origination_behaviour, current_behaviour } =
-            *repayment;
-        if on < self.compact.as_of {
+        let CompactRepayment {
+            amount,
+            advance_payment_rule,
+            value_date,
+            today,
+            origination_behaviour,
+            current_behaviour,
+        } = *repayment;
+        if value_date < self.state.as_of {
             return Ok(None);
         }
         let before = (self.compact_position(), self.unbilled_accrual());
-        self.advance_to(on);
+        self.advance_to(value_date);
         if self.is_closed() {
             let accepts_overpayment = origination_behaviour.accepts_repayments_of_closed_loans();
             return if accepts_overpayment { Ok(None) } else { Err(LoanStatus::LoanClosed) };
@@ -74,14 +80,14 @@ impl CompactLoan<'_> {
             return Ok(None);
         }
         // The payoff amount is at least the principal less the interest already paid.
-        let may_settle = amount + self.compact.interest_paid >= self.compact.owed;
+        let may_settle = amount + self.state.interest_paid >= self.state.outstanding_principal;
         if origination_behaviour.settles_on_sufficient_repayment()
             && may_settle
-            && amount > self.amount_due_through(on)
+            && amount > self.amount_due_through(value_date)
         {
             return Ok(None);
         }
-        if self.apply_repayment(amount, in_advance).is_none() {
+        if self.apply_repayment(amount, advance_payment_rule).is_none() {
             return Ok(None);
         }
         self.advance_to(today);
@@ -101,10 +107,10 @@ impl CompactLoan<'_> {
         (position, unbilled): (CompactLoanPosition, UnbilledAccrual),
     ) -> CompactLoanChange {
         CompactLoanChange {
-            change: self.compact_position().since(&position),
-            compact: self.compact,
+            control_account_change: self.compact_position().since(&position),
+            new_state: self.state,
             next_processing_day: self.next_change_date(),
-            unbilled: (unbilled, self.unbilled_accrual()),
+            unbilled_before_and_after: (unbilled, self.unbilled_accrual()),
         }
     }
 }

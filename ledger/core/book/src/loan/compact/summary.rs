@@ -16,7 +16,7 @@ use fen_terms::Day;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct CompactLoanSummary {
     /// Days past due, class and stage.
-    pub(crate) status: Classification,
+    pub(crate) classification: Classification,
     /// The loan's provision.
     pub(crate) provision: Money,
     /// Whether nothing is owed.
@@ -26,11 +26,20 @@ pub(crate) struct CompactLoanSummary {
 impl CompactLoanState {
     /// Returns the loan's status on `today`, or on the state's as-of date if that is later.
     pub(crate) fn summary(&self, compact_terms: &CompactLoanTerms, today: Day) -> CompactLoanSummary {
-        let is_closed = usize::from(self.settled) >= compact_terms.plain.row_count();
-        let due = if is_closed { None } else { compact_terms.plain.due_on(self.disbursed_on, self.settled) };
+        let is_closed =
+            usize::from(self.settled_instalment_count) >= compact_terms.schedule_terms.row_count();
+        let due = if is_closed {
+            None
+        } else {
+            compact_terms.schedule_terms.due_on(self.disbursed_on, self.settled_instalment_count)
+        };
         let days = due.map_or(0, |due| due.days_until(today.max(self.as_of)));
-        let status = compact_terms.classify_days_past_due(days.max(0).unsigned_abs());
-        let rate = compact_terms.classes.provision_of(status.class);
-        CompactLoanSummary { status, provision: accrual::calculate_provision(self.owed, rate), is_closed }
+        let classification = compact_terms.classify_days_past_due(days.max(0).unsigned_abs());
+        let rate = compact_terms.classification_rules.provision_of(classification.class);
+        CompactLoanSummary {
+            classification,
+            provision: accrual::calculate_provision(self.outstanding_principal, rate),
+            is_closed,
+        }
     }
 }

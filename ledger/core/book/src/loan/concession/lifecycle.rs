@@ -41,7 +41,7 @@ impl LoanLifecycle<'_> {
             rest -= part;
         }
         if kind == WaivedDebtKind::Principal {
-            self.movements.push((on, amount - rest));
+            self.principal_movements.push((on, amount - rest));
         }
         self.finalise_instalments_before(on.plus_days(1).unwrap_or(on));
         if rest.is_positive() {
@@ -56,14 +56,15 @@ impl LoanLifecycle<'_> {
         }
         effect.parts[component] += amount;
         self.start_probation_after_concession(on, days_past_due);
-        self.concessions.waived_days_past_due = self.concessions.waived_days_past_due.max(days_past_due);
+        self.forgiven_debt.days_past_due_at_waiver =
+            self.forgiven_debt.days_past_due_at_waiver.max(days_past_due);
         Ok(())
     }
 
     /// Returns the days past due that determine whether the loan is in non-accrual. Arrears that were waived
     /// count until the next repayment.
     pub(crate) fn days_past_due_for_non_accrual(&self, as_of: Day) -> u32 {
-        let (days, waived) = (self.days_past_due(as_of), self.concessions.waived_days_past_due);
+        let (days, waived) = (self.days_past_due(as_of), self.forgiven_debt.days_past_due_at_waiver);
         if waived > days && self.outstanding().total().is_positive() { waived } else { days }
     }
 
@@ -82,7 +83,7 @@ impl LoanLifecycle<'_> {
             - self.interest_from_earlier_periods(current))
         .or_zero();
         self.freeze_interest_before(current, counts_from, accrued);
-        self.movements.push((counts_from, amount));
+        self.principal_movements.push((counts_from, amount));
         let mut row = Row::new(self.allocate_row_key(), RowKind::Prepayment, on, on);
         row.due.principal = amount;
         row.level = ConstantAmount::Principal(amount);
@@ -132,7 +133,7 @@ impl LoanLifecycle<'_> {
             self.waive_on_row(index, unpaid, days_past_due);
         }
         self.add_overpayment(-shortfall, on);
-        self.concessions.is_negotiated = true;
+        self.forgiven_debt.is_negotiated_settlement = true;
         Ok(())
     }
 
@@ -142,11 +143,16 @@ impl LoanLifecycle<'_> {
         row.waived += parts;
         let row_key = row.key;
         if parts.interest.is_positive() {
-            let mark = self.interest_days_past_due_max.get(&row_key).copied().unwrap_or(0).max(days_past_due);
-            self.concessions.interest.push(WaivedInterest { row_key, mark, amount: parts.interest });
+            let days_past_due_max =
+                self.interest_days_past_due_max.get(&row_key).copied().unwrap_or(0).max(days_past_due);
+            self.forgiven_debt.interest.push(WaivedInterest {
+                row_key,
+                days_past_due_max,
+                amount: parts.interest,
+            });
         }
         if self.charged_off.is_none() {
-            self.concessions.principal_expensed += parts.principal;
+            self.forgiven_debt.principal_expensed += parts.principal;
         }
         self.record_waived_penalty(row_key, parts.penalties);
     }

@@ -20,7 +20,7 @@ impl LoanLifecycle<'_> {
         if fee.is_positive() {
             let future = self.rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on > on);
             let instalments = future.map(|row| (row.due_on, row.outstanding().principal.or_zero())).collect();
-            self.fee_schedules.push(FeeAmortisation { fee, drawn_on: on, instalments });
+            self.fee_amortisations.push(FeeAmortisation { fee, drawn_on: on, instalments });
         }
     }
 
@@ -42,7 +42,7 @@ impl LoanLifecycle<'_> {
             return Money::ZERO;
         }
         let scheduled: Money =
-            self.fee_schedules.iter().map(|fee| fee.unearned_fee_on(first_of_month(day))).sum();
+            self.fee_amortisations.iter().map(|fee| fee.unearned_fee_on(first_of_month(day))).sum();
         // A restructuring does not reset `interest_days_past_due_max`, so it releases no fee that non-accrual
         // has deferred.
         let days_max =
@@ -50,7 +50,7 @@ impl LoanLifecycle<'_> {
         if loss.is_none() && !product.classes.is_non_accrual(days_max) {
             return scheduled;
         }
-        let fees: Money = self.fee_schedules.iter().map(|schedule| schedule.fee).sum();
+        let fees: Money = self.fee_amortisations.iter().map(|schedule| schedule.fee).sum();
         let drawn = self.drawn();
         scheduled.max(round_down(
             &(money_to_rational(fees) * money_to_rational(principal.min(drawn)) / money_to_rational(drawn)),

@@ -21,7 +21,7 @@ pub(crate) struct LoanAgreement {
     /// The product id.
     pub(crate) product_id: ProductId,
     /// The product version.
-    pub(crate) version: u32,
+    pub(crate) product_version: u32,
     /// The terms that the loan specifies itself.
     pub(crate) loan_terms: SpecifiedTerms,
     /// The product's and the loan's terms combined.
@@ -33,10 +33,10 @@ pub(crate) struct LoanAgreement {
 /// The table of interned agreements. See the module documentation.
 #[derive(Default)]
 pub(crate) struct InternedLoanAgreements {
-    all: Vec<LoanAgreement>,
-    numbers: BTreeMap<Vec<u8>, u32>,
+    agreements: Vec<LoanAgreement>,
+    number_by_encoding: BTreeMap<Vec<u8>, u32>,
     /// The most recently used agreements, unordered. Loans tend to arrive in runs of a few kinds.
-    recent: Vec<u32>,
+    recently_used: Vec<u32>,
     pub(crate) blobs: BlobStore,
 }
 
@@ -62,12 +62,12 @@ impl InternedLoanAgreements {
     /// Returns the agreement with this number.
     pub(crate) fn get(&self, number: u32) -> &LoanAgreement {
         let index = usize::try_from(number).unwrap_or(usize::MAX);
-        self.all.get(index).expect("a loan's agreement must exist")
+        self.agreements.get(index).expect("a loan's agreement must exist")
     }
 
     /// Returns the number of agreements.
     pub(crate) fn len(&self) -> usize {
-        self.all.len()
+        self.agreements.len()
     }
 
     /// Returns the number of an existing agreement.
@@ -80,13 +80,15 @@ impl InternedLoanAgreements {
     ) -> Option<u32> {
         let is_match = |agreement: &LoanAgreement| {
             agreement.product_id == product_id
-                && agreement.version == version
+                && agreement.product_version == version
                 && agreement.contract.behaviour == behaviour
                 && agreement.loan_terms == *loan_terms
         };
-        let recent = self.recent.iter().copied().find(|number| is_match(self.get(*number)));
+        let recent = self.recently_used.iter().copied().find(|number| is_match(self.get(*number)));
         recent.or_else(|| {
-            self.numbers.get(&encode_agreement(product_id, version, loan_terms, behaviour)).copied()
+            self.number_by_encoding
+                .get(&encode_agreement(product_id, version, loan_terms, behaviour))
+                .copied()
         })
     }
 
@@ -106,11 +108,11 @@ impl InternedLoanAgreements {
             self.blobs.write(&bytes);
             self.add(bytes, product, version, loan_terms, &contract)
         });
-        if !self.recent.contains(&number) {
-            if self.recent.len() == RECENT_AGREEMENTS_SCANNED_MAX {
-                self.recent.remove(0);
+        if !self.recently_used.contains(&number) {
+            if self.recently_used.len() == RECENT_AGREEMENTS_SCANNED_MAX {
+                self.recently_used.remove(0);
             }
-            self.recent.push(number);
+            self.recently_used.push(number);
         }
         number
     }
@@ -119,19 +121,19 @@ impl InternedLoanAgreements {
         &mut self,
         bytes: Vec<u8>,
         product: &Product,
-        version: u32,
+        product_version: u32,
         loan_terms: &SpecifiedTerms,
         contract: &Contract,
     ) -> u32 {
-        let number = u32::try_from(self.all.len()).expect("there are fewer than 2^32 agreements");
-        self.all.push(LoanAgreement {
+        let number = u32::try_from(self.agreements.len()).expect("there are fewer than 2^32 agreements");
+        self.agreements.push(LoanAgreement {
             product_id: product.id,
-            version,
+            product_version,
             loan_terms: loan_terms.clone(),
             contract: contract.clone(),
             compact_terms: CompactLoanTerms::from_contract(contract, product),
         });
-        self.numbers.insert(bytes, number);
+        self.number_by_encoding.insert(bytes, number);
         number
     }
 

@@ -23,7 +23,7 @@ pub(crate) type BlobBlockTable = TieredTable<BlobBlock, { per_page::<BlobBlock>(
 /// An append-only blob store. See the module documentation.
 #[derive(Default)]
 pub(crate) struct BlobStore {
-    pub(crate) lines: BlobBlockTable,
+    pub(crate) blocks: BlobBlockTable,
 }
 
 /// Returns the size of the entry that starts with these bytes, including its length field.
@@ -34,7 +34,7 @@ fn stored_entry_bytes(entry: &[u8]) -> Option<usize> {
 impl BlobStore {
     /// Appends an entry and returns the number of its first block.
     pub(crate) fn write(&mut self, bytes: &[u8]) -> u64 {
-        let position = u64::try_from(self.lines.len()).unwrap_or(u64::MAX);
+        let position = u64::try_from(self.blocks.len()).unwrap_or(u64::MAX);
         let len = u32::try_from(bytes.len()).expect("an entry is no longer than a command");
         let mut entry = Vec::with_capacity(bytes.len().saturating_add(4));
         entry.extend_from_slice(&len.to_le_bytes());
@@ -42,17 +42,17 @@ impl BlobStore {
         for part in entry.chunks(BLOB_BLOCK_BYTES) {
             let mut line = [0; BLOB_BLOCK_BYTES];
             line[..part.len()].copy_from_slice(part);
-            self.lines.push(BlobBlock(line));
+            self.blocks.push(BlobBlock(line));
         }
         position
     }
 
     /// Returns the blocks of the entry at a position, or `None` if no valid entry can start there.
     pub(crate) fn entry_block_range(&self, position: u64) -> Option<Range<usize>> {
-        let first = usize::try_from(position).ok().filter(|first| *first < self.lines.len())?;
+        let first = usize::try_from(position).ok().filter(|first| *first < self.blocks.len())?;
         let end =
-            first.checked_add(stored_entry_bytes(&self.lines.read(first).0)?.div_ceil(BLOB_BLOCK_BYTES))?;
-        (end <= self.lines.len()).then_some(first..end)
+            first.checked_add(stored_entry_bytes(&self.blocks.read(first).0)?.div_ceil(BLOB_BLOCK_BYTES))?;
+        (end <= self.blocks.len()).then_some(first..end)
     }
 
     /// Returns the entry at a position and the position of the next one, or `None` if no valid entry can
@@ -62,7 +62,7 @@ impl BlobStore {
         let next_position = u64::try_from(lines.end).ok()?;
         let mut bytes = Vec::with_capacity(lines.len().saturating_mul(BLOB_BLOCK_BYTES));
         for line in lines {
-            bytes.extend_from_slice(&self.lines.read(line).0);
+            bytes.extend_from_slice(&self.blocks.read(line).0);
         }
         bytes.truncate(stored_entry_bytes(&bytes)?);
         bytes.drain(..4);
@@ -72,7 +72,7 @@ impl BlobStore {
     /// Returns all entries in the order in which they were written.
     pub(crate) fn entries(&self) -> impl Iterator<Item = Option<Vec<u8>>> + '_ {
         let mut position = 0_u64;
-        let end = u64::try_from(self.lines.len()).unwrap_or(u64::MAX);
+        let end = u64::try_from(self.blocks.len()).unwrap_or(u64::MAX);
         core::iter::from_fn(move || {
             if position >= end {
                 return None;
@@ -98,6 +98,6 @@ mod tests {
         }
         let all: Vec<Vec<u8>> = blobs.entries().map(Option::unwrap).collect();
         assert_eq!(all, entries);
-        assert!(blobs.read(u64::try_from(blobs.lines.len()).unwrap()).is_none());
+        assert!(blobs.read(u64::try_from(blobs.blocks.len()).unwrap()).is_none());
     }
 }

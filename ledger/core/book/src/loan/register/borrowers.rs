@@ -33,14 +33,14 @@ impl BorrowerKey {
 /// The per-borrower lists of open loans. See the module documentation.
 pub(crate) struct OpenLoansByBorrower {
     /// The first loan of each borrower's list.
-    first: SlotIndex,
+    first_loan_by_borrower: SlotIndex,
     /// The next loan on the same list, under the [`hash_of_loan_slot`] of each loan that has one.
-    next: SlotIndex,
+    next_loan_by_loan: SlotIndex,
 }
 
 impl Default for OpenLoansByBorrower {
     fn default() -> Self {
-        Self { first: SlotIndex::with_capacity(0), next: SlotIndex::default() }
+        Self { first_loan_by_borrower: SlotIndex::with_capacity(0), next_loan_by_loan: SlotIndex::default() }
     }
 }
 
@@ -51,17 +51,17 @@ fn hash_of_loan_slot(slot: LoanSlot) -> u32 {
 
 impl OpenLoansByBorrower {
     fn next(&self, slot: LoanSlot) -> LoanSlot {
-        self.next.candidate(hash_of_loan_slot(slot)).unwrap_or(END_OF_LIST)
+        self.next_loan_by_loan.candidate(hash_of_loan_slot(slot)).unwrap_or(END_OF_LIST)
     }
 
     /// Sets a loan's successor and returns the previous one.
     fn replace_next(&mut self, slot: LoanSlot, next: LoanSlot) -> LoanSlot {
         let previous = self.next(slot);
         if previous != END_OF_LIST {
-            self.next.remove(hash_of_loan_slot(slot), previous);
+            self.next_loan_by_loan.remove(hash_of_loan_slot(slot), previous);
         }
         if next != END_OF_LIST {
-            self.next.insert(hash_of_loan_slot(slot), next);
+            self.next_loan_by_loan.insert(hash_of_loan_slot(slot), next);
         }
         previous
     }
@@ -69,34 +69,37 @@ impl OpenLoansByBorrower {
     /// Rebuilds the lists from an index of the open loans by the hash of their customer. Also returns the loans that
     /// are not their borrower's first.
     pub(crate) fn restore(
-        LoadedIndex { index, repeated }: LoadedIndex,
+        LoadedIndex { index, duplicate_hash_entries }: LoadedIndex,
         borrower_of: impl Fn(LoanSlot) -> BorrowerKey,
     ) -> (Self, Vec<LoanSlot>) {
-        let mut borrowers = Self { first: index, next: SlotIndex::default() };
-        let additional =
-            repeated.into_iter().filter(|(hash, slot)| !borrowers.add_hashed(*hash, *slot, &borrower_of));
+        let mut borrowers = Self { first_loan_by_borrower: index, next_loan_by_loan: SlotIndex::default() };
+        let additional = duplicate_hash_entries
+            .into_iter()
+            .filter(|(hash, slot)| !borrowers.add_hashed(*hash, *slot, &borrower_of));
         let additional = additional.map(|(_, slot)| slot).collect();
         (borrowers, additional)
     }
 
     /// Returns an index of all open loans by the hash of their customer, such as [`Self::restore`] takes.
     pub(crate) fn to_stored(&self) -> StoredIndex<'static> {
-        let mut loader = BulkLoader::with_capacity(self.first.len().saturating_add(self.next.len()));
-        for (hash, first) in self.first.hashes_and_slots() {
+        let mut loader = BulkLoader::with_capacity(
+            self.first_loan_by_borrower.len().saturating_add(self.next_loan_by_loan.len()),
+        );
+        for (hash, first) in self.first_loan_by_borrower.hashes_and_slots() {
             let next = |slot: &LoanSlot| Some(self.next(*slot)).filter(|next| *next != END_OF_LIST);
             loader.extend(core::iter::successors(Some(first), next).map(|slot| (hash, slot)));
         }
-        loader.finish(DuplicateHashPolicy::Return).into_stored()
+        loader.finish(DuplicateHashPolicy::ReturnToCaller).into_stored()
     }
 
     /// Shrinks the index to fit the remaining borrowers.
     pub(crate) fn shrink_to_fit(&mut self) {
-        self.first.extract_matching(&|_| false);
+        self.first_loan_by_borrower.extract_matching(&|_| false);
     }
 
     /// Prefetches the index entry in a borrower's home bucket.
     pub(crate) fn prefetch_index_entry(&self, borrower: BorrowerKey) {
-        self.first.prefetch(borrower.hash());
+        self.first_loan_by_borrower.prefetch(borrower.hash());
     }
 
     /// Returns a borrower's open loans. `borrower_of` maps a loan to its borrower.
@@ -105,8 +108,10 @@ impl OpenLoansByBorrower {
         borrower: BorrowerKey,
         borrower_of: impl Fn(LoanSlot) -> BorrowerKey,
     ) -> impl Iterator<Item = LoanSlot> + '_ {
-        let mut cursor =
-            self.first.find(borrower.hash(), |slot| borrower_of(slot) == borrower).unwrap_or(END_OF_LIST);
+        let mut cursor = self
+            .first_loan_by_borrower
+            .find(borrower.hash(), |slot| borrower_of(slot) == borrower)
+            .unwrap_or(END_OF_LIST);
         core::iter::from_fn(move || {
             let slot = Some(cursor).filter(|slot| *slot != END_OF_LIST)?;
             cursor = self.next(slot);
@@ -125,12 +130,12 @@ impl OpenLoansByBorrower {
         slot: LoanSlot,
         borrower_of: impl Fn(LoanSlot) -> BorrowerKey,
     ) -> bool {
-        let first = self.first.find(hash, |first| borrower_of(first) == borrower_of(slot));
+        let first = self.first_loan_by_borrower.find(hash, |first| borrower_of(first) == borrower_of(slot));
         if let Some(first) = first {
             let second = self.replace_next(first, slot);
             self.replace_next(slot, second);
         } else {
-            self.first.insert(hash, slot);
+            self.first_loan_by_borrower.insert(hash, slot);
         }
         first.is_none()
     }
@@ -139,13 +144,13 @@ impl OpenLoansByBorrower {
     pub(crate) fn remove(&mut self, slot: LoanSlot, borrower_of: impl Fn(LoanSlot) -> BorrowerKey) -> bool {
         let borrower = borrower_of(slot);
         let hash = borrower.hash();
-        let first = self.first.find(hash, |first| borrower_of(first) == borrower);
+        let first = self.first_loan_by_borrower.find(hash, |first| borrower_of(first) == borrower);
         let first = first.expect("an open loan is on its borrower's list");
         let after = self.replace_next(slot, END_OF_LIST);
         if first == slot {
-            self.first.remove(hash, slot);
+            self.first_loan_by_borrower.remove(hash, slot);
             if after != END_OF_LIST {
-                self.first.insert(hash, after);
+                self.first_loan_by_borrower.insert(hash, after);
             }
             return after == END_OF_LIST;
         }
@@ -168,7 +173,8 @@ mod tests {
         count: u32,
         borrower_of: impl Fn(LoanSlot) -> BorrowerKey,
     ) -> (OpenLoansByBorrower, Vec<LoanSlot>) {
-        let mut index = RestoreIndexBuilder::for_record_count(count.into(), DuplicateHashPolicy::Return);
+        let mut index =
+            RestoreIndexBuilder::for_record_count(count.into(), DuplicateHashPolicy::ReturnToCaller);
         (0..count).for_each(|slot| index.add(borrower_of(slot).customer, slot));
         OpenLoansByBorrower::restore(index.finish(), borrower_of)
     }
@@ -182,7 +188,7 @@ mod tests {
         let stored = borrowers.to_stored();
         let indexed = stored.buckets.iter().filter(|bucket| **bucket != 0).count();
         assert_eq!(
-            (indexed, stored.repeated.len()),
+            (indexed, stored.duplicate_hash_entries.len()),
             (1, 4),
             "every loan is stored, and one for each hash is indexed"
         );

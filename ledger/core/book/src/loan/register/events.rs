@@ -22,7 +22,7 @@ pub(crate) struct LoanEventStore {
     pub(crate) blobs: BlobStore,
     index: SlotIndex,
     packed_index: PackedIndex,
-    highest: HighestIds,
+    highest_ids: HighestIds,
 }
 
 impl Default for LoanEventStore {
@@ -32,7 +32,7 @@ impl Default for LoanEventStore {
             blobs: BlobStore::default(),
             index: SlotIndex::with_capacity(0),
             packed_index: PackedIndex::default(),
-            highest: HighestIds::default(),
+            highest_ids: HighestIds::default(),
         }
     }
 }
@@ -76,7 +76,7 @@ pub(super) fn encode_advance_allocation(in_advance: Option<InAdvance>) -> u8 {
 
 /// Reconstructs a repayment that is stored entirely in its record.
 pub(super) fn repayment_from_record(event: &EventRecord, loan_account: AccountId) -> LoanAction {
-    let choice = usize::from(event.in_advance).checked_sub(1);
+    let choice = usize::from(event.advance_payment_rule).checked_sub(1);
     LoanAction::Repay {
         account_id: if event.specifies_account() { loan_account } else { AccountId::ZERO },
         amount: Amount::new(u128::from(event.amount)),
@@ -89,10 +89,10 @@ impl LoanEventStore {
     pub(super) fn restore(
         table: EventTable,
         index: SlotIndex,
-        highest: HighestIds,
+        highest_ids: HighestIds,
         blobs: BlobStore,
     ) -> Self {
-        Self { table, blobs, index, packed_index: PackedIndex::default(), highest }
+        Self { table, blobs, index, packed_index: PackedIndex::default(), highest_ids }
     }
 
     /// Returns the index of the ids that are neither packed nor retired.
@@ -102,15 +102,20 @@ impl LoanEventStore {
 
     /// Returns the slot of a command.
     pub(crate) fn find_slot(&self, id: EventId) -> Option<EventSlot> {
-        let stored = || self.table.ids[usize::from(is_bank_generated_id(id))].find_slots(id).first().copied();
+        let stored = || {
+            self.table.stored_id_indexes[usize::from(is_bank_generated_id(id))]
+                .find_slots(id)
+                .first()
+                .copied()
+        };
         self.find_recent(id).or_else(stored)
     }
 
     fn find_recent(&self, id: EventId) -> Option<EventSlot> {
-        if self.highest.is_above_recorded_ids(id) {
+        if self.highest_ids.is_above_recorded_ids(id) {
             return None;
         }
-        let (hash, first) = (hash_of(id), to_event_slot(self.table.indexed));
+        let (hash, first) = (hash_of(id), to_event_slot(self.table.indexed_slot_count));
         // The packed index still has entries for ids that have since moved to the stored indexes.
         let is_match = |value| {
             let slot = to_usize(index_value_to_slot(first, value));
@@ -123,23 +128,23 @@ impl LoanEventStore {
     /// Moves the ids of the commands below a slot from memory to the stored indexes.
     pub(super) fn move_ids_to_stored_index_below(&mut self, end: usize) {
         let mut batches = [Vec::new(), Vec::new()];
-        for index in self.table.indexed..end {
+        for index in self.table.indexed_slot_count..end {
             let (id, slot) = (self.table.read(index).id, to_event_slot(index));
             self.index.remove_if_present(hash_of(id), slot_to_index_value(slot));
             batches[usize::from(is_bank_generated_id(id))].push((id, slot));
         }
-        for (stored, batch) in self.table.ids.iter_mut().zip(batches) {
+        for (stored, batch) in self.table.stored_id_indexes.iter_mut().zip(batches) {
             stored.insert(batch);
         }
-        self.table.indexed = end;
+        self.table.indexed_slot_count = end;
     }
 
     /// Packs the commands of the loans that `is_cold` selects by slot.
     pub(super) fn pack_cold_events(&mut self, is_cold: &dyn Fn(u32) -> bool) {
-        let recent = self.table.indexed..self.table.len();
-        let flags: Vec<bool> = recent.map(|slot| is_cold(self.table.read(slot).loan)).collect();
-        self.table.pack_cold_records(&|_, event| is_cold(event.loan));
-        let first = to_event_slot(self.table.indexed);
+        let recent = self.table.indexed_slot_count..self.table.len();
+        let flags: Vec<bool> = recent.map(|slot| is_cold(self.table.read(slot).loan_slot)).collect();
+        self.table.pack_cold_records(&|_, event| is_cold(event.loan_slot));
+        let first = to_event_slot(self.table.indexed_slot_count);
         let is_cold_value = |value| flags[to_usize(index_value_to_slot(first, value).saturating_sub(first))];
         self.packed_index.take_cold_entries_from(&mut self.index, &is_cold_value);
     }
@@ -179,7 +184,7 @@ impl LoanEventStore {
     pub(super) fn add(&mut self, event: EventRecord) -> EventSlot {
         let slot = to_event_slot(self.table.push(event));
         self.index.insert(hash_of(event.id), slot_to_index_value(slot));
-        self.highest.record(event.id);
+        self.highest_ids.record(event.id);
         slot
     }
 

@@ -52,17 +52,17 @@ pub(crate) type LoanSlot = u32;
 /// The storage of all loans in a book. See the module documentation.
 pub(crate) struct LoanRegister {
     pub(crate) records: LoanTable,
-    pub(crate) facts: OriginationTable,
+    pub(crate) origination_records: OriginationTable,
     pub(crate) events: LoanEventStore,
     pub(crate) agreements: InternedLoanAgreements,
-    pub(crate) calendar: LoanDayEndSchedule,
-    pub(crate) borrowers: OpenLoansByBorrower,
+    pub(crate) day_end_schedule: LoanDayEndSchedule,
+    pub(crate) open_loans_by_borrower: OpenLoansByBorrower,
     /// The loans without a compact state.
-    pub(crate) expanded: BTreeMap<LoanSlot, Loan>,
-    /// Unsettled loans by borrower. See [`unsettled`].
-    unsettled: BTreeSet<(u128, LoanSlot)>,
+    pub(crate) expanded_loans: BTreeMap<LoanSlot, Loan>,
+    /// Unsettled loans by borrower. See [`residual_balance_loans`].
+    residual_balance_loans: BTreeSet<(u128, LoanSlot)>,
     /// The slot of the current day-end loan. `find_slot` checks it first, to avoid a cache miss in the id index.
-    pub(crate) current_slot: Option<LoanSlot>,
+    pub(crate) current_day_end_slot: Option<LoanSlot>,
     index: SlotIndex,
     packed_index: PackedIndex,
 }
@@ -71,14 +71,14 @@ impl Default for LoanRegister {
     fn default() -> Self {
         Self {
             records: LoanTable::new(),
-            facts: OriginationTable::new(),
+            origination_records: OriginationTable::new(),
             events: LoanEventStore::default(),
             agreements: InternedLoanAgreements::default(),
-            calendar: LoanDayEndSchedule::default(),
-            borrowers: OpenLoansByBorrower::default(),
-            expanded: BTreeMap::new(),
-            unsettled: BTreeSet::new(),
-            current_slot: None,
+            day_end_schedule: LoanDayEndSchedule::default(),
+            open_loans_by_borrower: OpenLoansByBorrower::default(),
+            expanded_loans: BTreeMap::new(),
+            residual_balance_loans: BTreeSet::new(),
+            current_day_end_slot: None,
             index: SlotIndex::with_capacity(0),
             packed_index: PackedIndex::default(),
         }
@@ -103,7 +103,7 @@ pub(crate) fn to_usize(slot: LoanSlot) -> usize {
 
 /// Returns the borrower of a loan.
 fn borrower_of(record: &LoanRecord, agreements: &InternedLoanAgreements, accounts: &Accounts) -> BorrowerKey {
-    let product_id = agreements.get(record.agreement).product_id;
+    let product_id = agreements.get(record.agreement_number).product_id;
     BorrowerKey { product_id, customer: customer_id_of(accounts.id_of(record.account)) }
 }
 
@@ -130,7 +130,7 @@ impl LoanRegister {
         };
         let hash = hash_of(id);
         let is_match_at = |slot| is_match(&self.records.read(to_usize(slot)));
-        let current = self.current_slot.filter(|slot| is_match(&self.record(*slot)));
+        let current = self.current_day_end_slot.filter(|slot| is_match(&self.record(*slot)));
         let found = current.or_else(|| self.index.find(hash, |slot| is_match(&self.record(slot))));
         let found = found.or_else(|| self.packed_index.find(hash, is_match_at));
         found.or_else(|| self.stored_slots_of(id).find(|slot| is_match_at(*slot)))
@@ -164,13 +164,13 @@ impl LoanRegister {
 
     /// Returns a loan's agreement.
     pub(crate) fn agreement(&self, slot: LoanSlot) -> &LoanAgreement {
-        self.agreements.get(self.record(slot).agreement)
+        self.agreements.get(self.record(slot).agreement_number)
     }
 
     /// Adds a record for a new loan.
     pub(crate) fn add(&mut self, record: LoanRecord, facts: OriginationRecord) -> LoanSlot {
         let slot = u32::try_from(self.records.push(record)).expect("a shard holds fewer than 2^32 loans");
-        self.facts.push(facts);
+        self.origination_records.push(facts);
         self.index.insert(hash_of(record.id), slot);
         slot
     }
@@ -210,14 +210,15 @@ impl LoanRegister {
 
     /// Returns the principal that a borrower owes on a product, if any.
     pub(crate) fn principal_owed_by(&self, borrower: BorrowerKey, accounts: &Accounts) -> Option<Money> {
-        let loans = self.borrowers.open_loan_slots(borrower, |slot| self.borrower(slot, accounts));
+        let loans =
+            self.open_loans_by_borrower.open_loan_slots(borrower, |slot| self.borrower(slot, accounts));
         loans.map(|slot| self.record(slot).principal_towards_limits()).reduce(|sum, owed| sum + owed)
     }
 
     /// Returns whether a loan is the first on its borrower's list.
     pub(crate) fn is_first_in_borrower_list(&self, slot: LoanSlot, accounts: &Accounts) -> bool {
         let mut list = self
-            .borrowers
+            .open_loans_by_borrower
             .open_loan_slots(self.borrower(slot, accounts), |slot| self.borrower(slot, accounts));
         list.next() == Some(slot)
     }
@@ -230,16 +231,16 @@ impl LoanRegister {
             .next_processing_day()
             .filter(|_| before.next_processing_day() != after.next_processing_day())
         {
-            self.calendar.schedule(day, slot);
+            self.day_end_schedule.schedule(day, slot);
         }
-        let Self { records, agreements, borrowers, .. } = self;
+        let Self { records, agreements, open_loans_by_borrower, .. } = self;
         let borrower_at = |slot| borrower_of(&records.get(to_usize(slot)), agreements, accounts);
         match (
             before.principal_towards_limits().is_positive(),
             after.principal_towards_limits().is_positive(),
         ) {
-            (false, true) => i32::from(borrowers.add(slot, borrower_at)),
-            (true, false) => i32::from(borrowers.remove(slot, borrower_at)).saturating_neg(),
+            (false, true) => i32::from(open_loans_by_borrower.add(slot, borrower_at)),
+            (true, false) => i32::from(open_loans_by_borrower.remove(slot, borrower_at)).saturating_neg(),
             (true, true) | (false, false) => 0,
         }
     }
@@ -247,24 +248,24 @@ impl LoanRegister {
     /// Returns the accepted command in a slot.
     pub(crate) fn operation_at(&self, event: EventSlot, accounts: &Accounts) -> LoanOrder {
         let event_record = *self.events.record(event);
-        let slot = event_record.loan;
+        let slot = event_record.loan_slot;
         let record = self.record(slot);
         let account_id = accounts.id_of(record.account);
         let action = match event_record.storage_form() {
             record::STORAGE_FORM_FIRST_DRAW => {
-                let agreement = self.agreements.get(record.agreement);
+                let agreement = self.agreements.get(record.agreement_number);
                 LoanAction::Disburse(Box::new(Opening {
                     product_id: agreement.product_id,
                     account_id,
                     amount: Amount::new(u128::from(event_record.amount)),
                     terms: agreement.loan_terms.clone(),
-                    facts: (*self.facts.get(to_usize(slot))).into(),
+                    facts: (*self.origination_records.get(to_usize(slot))).into(),
                 }))
             }
             record::STORAGE_FORM_REPAYMENT => events::repayment_from_record(&event_record, account_id),
             _ => return self.events.read_from_blobs(&event_record),
         };
-        let effective_on = BusinessDate::new(event_record.on);
+        let effective_on = BusinessDate::new(event_record.value_date);
         LoanOrder { id: event_record.id, loan_id: record.id, effective_on, act: action }
     }
 
@@ -286,7 +287,7 @@ impl LoanRegister {
             let order = self.operation_at(event_slot, accounts);
             let amount = order.act.amount().and_then(Money::from_amount).unwrap_or_default();
             if let Some(kind) = event_kind(&order.act, amount) {
-                let effective_on = Day::from_number(event_record.on).unwrap_or(Day::MIN);
+                let effective_on = Day::from_number(event_record.value_date).unwrap_or(Day::MIN);
                 events.push(Event {
                     id: event_record.id,
                     effective_on,
@@ -342,11 +343,11 @@ impl LoanRegister {
         accounts: &Accounts,
     ) {
         let record = *self.record(slot);
-        let agreement = self.agreements.get(record.agreement);
+        let agreement = self.agreements.get(record.agreement_number);
         let account_id = accounts.id_of(record.account);
         let mut event_record = EventRecord::with_previous_event(record.last_event_slot());
         (event_record.id, event_record.timestamp) = (order.id, timestamp);
-        (event_record.loan, event_record.on) = (slot, order.effective_on.get());
+        (event_record.loan_slot, event_record.value_date) = (slot, order.effective_on.get());
         if let LoanAction::Disburse(opening) = &order.act
             && record.last_event_slot().is_none()
             && opening.account_id == account_id
@@ -361,7 +362,7 @@ impl LoanRegister {
             event_record.set_storage_form(record::STORAGE_FORM_REPAYMENT);
             event_record.amount = events::amount_to_u64(*amount);
             event_record.flags = u8::from(!specified_account.is_zero());
-            event_record.in_advance = events::encode_advance_allocation(*in_advance);
+            event_record.advance_payment_rule = events::encode_advance_allocation(*in_advance);
         } else {
             event_record.amount = self.events.write_command_blob(order);
         }

@@ -22,15 +22,15 @@ impl LoanRegister {
         }
         let is_cold = |slot: LoanSlot| has_moved[to_usize(slot)];
         self.records.pack_cold_records(&|slot, _| has_moved[slot]);
-        self.facts.pack_cold_records(&|slot, _| has_moved[slot]);
+        self.origination_records.pack_cold_records(&|slot, _| has_moved[slot]);
         self.events.pack_cold_events(&is_cold);
         self.packed_index.take_cold_entries_from(&mut self.index, &is_cold);
-        self.borrowers.shrink_to_fit();
+        self.open_loans_by_borrower.shrink_to_fit();
     }
 
     pub(crate) fn free_unpacked_records(&mut self) {
         self.records.free_unpacked_records();
-        self.facts.free_unpacked_records();
+        self.origination_records.free_unpacked_records();
         self.events.table.free_unpacked_records();
     }
 
@@ -38,7 +38,7 @@ impl LoanRegister {
     pub(crate) fn allocated_bytes(&self) -> usize {
         let parts = [
             self.records.allocated_bytes(),
-            self.facts.allocated_bytes(),
+            self.origination_records.allocated_bytes(),
             self.events.allocated_bytes(),
             self.index.allocated_bytes(),
             self.packed_index.allocated_bytes(),

@@ -42,7 +42,7 @@ pub(crate) struct LoanRecord {
     /// In the compact state, the amount disbursed. For an expanded loan, the subsidy that it may claim.
     principal: u64,
     /// The outstanding principal that counts towards limits. In the compact state, this is all outstanding principal.
-    owed: u64,
+    outstanding_principal: u64,
     /// This field and the next three apply in the compact state. See [`CompactLoanState`].
     interest_paid: u64,
     settled_penalty_interest: u64,
@@ -51,24 +51,24 @@ pub(crate) struct LoanRecord {
     /// The borrower's account.
     pub(crate) account: AccountSlot,
     /// The number of the loan's agreement.
-    pub(crate) agreement: u32,
+    pub(crate) agreement_number: u32,
     /// The disbursement date, in the compact state.
     disbursed_on: i32,
     /// The date of the posted position.
     as_of: i32,
     next_processing_day: i32,
     /// The lower part of the link to the loan's last event.
-    last_event: u32,
+    last_event_link_low: u32,
     /// In the compact state, the number of settled instalments. For an expanded loan, the behaviour version
     /// under which its position is posted, if that is 5 or later.
-    settled: u16,
+    settled_count_or_behaviour: u16,
     /// Whether the loan has a compact state. Otherwise it is expanded.
     is_compact: u16,
     /// Whether the loan has moved to another shard. The record here is then frozen.
     has_moved_to_other_shard: u8,
     /// The upper part of the link to the loan's last event.
-    last_event_high: u8,
-    reserved: u16,
+    last_event_link_high: u8,
+    padding: u16,
 }
 
 const _: () = assert!(size_of::<LoanRecord>() == 96);
@@ -90,11 +90,11 @@ fn to_money(minor_units: u64) -> Money {
 
 impl LoanRecord {
     /// Creates the record of a loan without events.
-    pub(crate) fn new(id: u128, account: AccountSlot, agreement: u32) -> Self {
+    pub(crate) fn new(id: u128, account: AccountSlot, agreement_number: u32) -> Self {
         Self {
             id,
             account,
-            agreement,
+            agreement_number,
             as_of: Day::MIN.number(),
             next_processing_day: NO_DAY,
             ..Self::default()
@@ -105,13 +105,13 @@ impl LoanRecord {
     pub(crate) fn compact_state(&self) -> Option<CompactLoanState> {
         (self.is_compact != 0).then(|| CompactLoanState {
             disbursed_on: day_from_number(self.disbursed_on),
-            principal: to_money(self.principal),
-            owed: to_money(self.owed),
+            disbursed_principal: to_money(self.principal),
+            outstanding_principal: to_money(self.outstanding_principal),
             interest_paid: to_money(self.interest_paid),
             settled_penalty_interest: to_money(self.settled_penalty_interest),
             current_penalty_paid: to_money(self.current_penalty_paid),
             overdue_principal_days: u128::from(self.overdue_principal_days),
-            settled: self.settled,
+            settled_instalment_count: self.settled_count_or_behaviour,
             as_of: day_from_number(self.as_of),
         })
     }
@@ -125,14 +125,14 @@ impl LoanRecord {
     pub(crate) fn set_compact(&mut self, compact: &CompactLoanState) {
         self.is_compact = 1;
         self.disbursed_on = compact.disbursed_on.number();
-        self.principal = to_minor_units(compact.principal);
-        self.owed = to_minor_units(compact.owed);
+        self.principal = to_minor_units(compact.disbursed_principal);
+        self.outstanding_principal = to_minor_units(compact.outstanding_principal);
         self.interest_paid = to_minor_units(compact.interest_paid);
         self.settled_penalty_interest = to_minor_units(compact.settled_penalty_interest);
         self.current_penalty_paid = to_minor_units(compact.current_penalty_paid);
         self.overdue_principal_days = u64::try_from(compact.overdue_principal_days)
             .expect("bounded principal implies a bounded `overdue_principal_days`");
-        self.settled = compact.settled;
+        self.settled_count_or_behaviour = compact.settled_instalment_count;
         self.as_of = compact.as_of.number();
     }
 
@@ -147,25 +147,36 @@ impl LoanRecord {
         let Self {
             id,
             account,
-            agreement,
+            agreement_number,
             next_processing_day,
-            last_event,
-            last_event_high,
+            last_event_link_low,
+            last_event_link_high,
             has_moved_to_other_shard,
             ..
         } = *self;
-        *self =
-            Self { id, account, agreement, next_processing_day, has_moved_to_other_shard, ..Self::default() };
-        (self.last_event, self.last_event_high) = (last_event, last_event_high);
-        self.owed = to_minor_units(owed.or_zero());
+        *self = Self {
+            id,
+            account,
+            agreement_number,
+            next_processing_day,
+            has_moved_to_other_shard,
+            ..Self::default()
+        };
+        (self.last_event_link_low, self.last_event_link_high) = (last_event_link_low, last_event_link_high);
+        self.outstanding_principal = to_minor_units(owed.or_zero());
         self.principal = to_minor_units(subsidy_allowance);
         self.as_of = as_of.number();
-        self.settled = if behaviour.records_posting_behaviour() { behaviour.get() } else { 0 };
+        self.settled_count_or_behaviour =
+            if behaviour.records_posting_behaviour() { behaviour.get() } else { 0 };
     }
 
     /// Returns the behaviour version under which an expanded loan's position is posted.
     pub(crate) fn behaviour_version(&self) -> Behaviour {
-        if self.is_compact == 0 { Behaviour::new(self.settled) } else { Behaviour::default() }
+        if self.is_compact == 0 {
+            Behaviour::new(self.settled_count_or_behaviour)
+        } else {
+            Behaviour::default()
+        }
     }
 
     /// Returns the subsidy that the loan may claim, which is zero in the compact state.
@@ -176,7 +187,7 @@ impl LoanRecord {
     /// Returns the outstanding principal that counts towards limits, which is zero once the loan has moved to
     /// another shard.
     pub(crate) fn principal_towards_limits(&self) -> Money {
-        if self.has_moved_to_other_shard() { Money::ZERO } else { to_money(self.owed) }
+        if self.has_moved_to_other_shard() { Money::ZERO } else { to_money(self.outstanding_principal) }
     }
 
     /// Returns whether the loan has moved to another shard.
@@ -191,12 +202,12 @@ impl LoanRecord {
 
     /// Returns the slot of the loan's newest event.
     pub(crate) fn last_event_slot(&self) -> Option<EventSlot> {
-        unpack_event_link(self.last_event, self.last_event_high)
+        unpack_event_link(self.last_event_link_low, self.last_event_link_high)
     }
 
     /// Sets the slot of the loan's newest event.
     pub(crate) fn set_last_event(&mut self, event: EventSlot) {
-        (self.last_event, self.last_event_high) = pack_event_link(Some(event));
+        (self.last_event_link_low, self.last_event_link_high) = pack_event_link(Some(event));
     }
 
     /// Returns the date of the posted position.
@@ -219,7 +230,7 @@ impl LoanRecord {
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub(crate) struct OriginationRecord {
-    decision: u128,
+    decision_id: u128,
     collateral: u128,
     model_version: u32,
     score: u32,
@@ -235,14 +246,20 @@ impl From<OriginationData> for OriginationRecord {
         let OriginationData { decision, model_version, score, region, is_first_time_borrower, collateral } =
             facts;
         let is_first_time_borrower = u32::from(is_first_time_borrower);
-        Self { decision, collateral, model_version, score, region, is_first_time_borrower }
+        Self { decision_id: decision, collateral, model_version, score, region, is_first_time_borrower }
     }
 }
 
 impl From<OriginationRecord> for OriginationData {
     fn from(record: OriginationRecord) -> Self {
-        let OriginationRecord { decision, collateral, model_version, score, region, is_first_time_borrower } =
-            record;
+        let OriginationRecord {
+            decision_id: decision,
+            collateral,
+            model_version,
+            score,
+            region,
+            is_first_time_borrower,
+        } = record;
         let is_first_time_borrower = is_first_time_borrower != 0;
         Self { decision, model_version, score, region, is_first_time_borrower, collateral }
     }
@@ -266,15 +283,15 @@ pub(crate) struct EventRecord {
     /// The amount or, for a command in the blob store, its position there.
     pub(crate) amount: u64,
     /// The loan's slot.
-    pub(crate) loan: u32,
+    pub(crate) loan_slot: u32,
     /// The lower part of the link to the loan's previous event.
-    previous: u32,
+    previous_event_link_low: u32,
     /// The value date.
-    pub(crate) on: i32,
+    pub(crate) value_date: i32,
     /// The storage form in the lowest bits, and the upper part of the link to the previous event above them.
-    form: u8,
+    storage_form_and_link_high: u8,
     /// For a repayment that specifies how to allocate any excess, the index of that choice plus one.
-    pub(crate) in_advance: u8,
+    pub(crate) advance_payment_rule: u8,
     /// The lowest bit says whether a repayment specifies the account. The other bits hold the command's
     /// behaviour version, if that is 6 or later and newer than the loan's contract.
     pub(crate) flags: u8,
@@ -286,25 +303,29 @@ const _: () = assert!(size_of::<EventRecord>() == 48);
 const _: () = assert!(Behaviour::NEWEST.get() < 128, "an event stores its behaviour version in seven bits");
 
 impl EventRecord {
-    /// Creates the record of a command that follows `previous` in its loan. Its form is [`STORAGE_FORM_BLOB`].
-    pub(crate) fn with_previous_event(previous: Option<EventSlot>) -> Self {
-        let (previous, high) = pack_event_link(previous);
-        Self { previous, form: high << STORAGE_FORM_BITS, ..Self::default() }
+    /// Creates the record of a command that follows `previous_event_link_low` in its loan. Its form is [`STORAGE_FORM_BLOB`].
+    pub(crate) fn with_previous_event(previous_event_link_low: Option<EventSlot>) -> Self {
+        let (previous_event_link_low, high) = pack_event_link(previous_event_link_low);
+        Self {
+            previous_event_link_low,
+            storage_form_and_link_high: high << STORAGE_FORM_BITS,
+            ..Self::default()
+        }
     }
 
     /// Returns the slot of the loan's previous event.
     pub(crate) fn previous_slot(&self) -> Option<EventSlot> {
-        unpack_event_link(self.previous, self.form >> STORAGE_FORM_BITS)
+        unpack_event_link(self.previous_event_link_low, self.storage_form_and_link_high >> STORAGE_FORM_BITS)
     }
 
     /// Returns the storage form.
     pub(crate) fn storage_form(&self) -> u8 {
-        self.form & !(u8::MAX << STORAGE_FORM_BITS)
+        self.storage_form_and_link_high & !(u8::MAX << STORAGE_FORM_BITS)
     }
 
     /// Sets the storage form of a new record.
     pub(crate) fn set_storage_form(&mut self, form: u8) {
-        self.form |= form;
+        self.storage_form_and_link_high |= form;
     }
 
     /// Returns whether a repayment specifies the account.

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 /// The loans of one agreement.
 #[derive(Clone, Copy, Default)]
 struct AgreementLoanSummary {
-    open_loans: u32,
+    open_loan_count: u32,
     has_compact_loan: bool,
 }
 
@@ -22,30 +22,33 @@ pub(super) struct RestoredLoans {
     /// The hash of each account's customer, by slot.
     customer_hashes: Vec<u32>,
     /// The loans with outstanding principal, by customer.
-    pub(super) borrowers: RestoreIndexBuilder,
-    expanded: Vec<LoanSlot>,
+    pub(super) borrower_index_builder: RestoreIndexBuilder,
+    expanded_loan_slots: Vec<LoanSlot>,
     /// A summary of each agreement's loans, indexed by agreement number.
-    agreements: Vec<AgreementLoanSummary>,
+    agreement_summaries: Vec<AgreementLoanSummary>,
     has_invalid_agreement: bool,
     has_invalid_account: bool,
-    highest_event: Option<EventSlot>,
+    highest_event_slot: Option<EventSlot>,
 }
 
 /// The state derived from all loans of a register.
 pub(super) struct DerivedLoanState {
-    /// The number of open loans of each product. Subtracting those in `additional` gives its borrower count.
-    pub(super) open: BTreeMap<u128, u32>,
+    /// The number of open loans of each product. Subtracting those in `repeat_borrower_loans` gives its borrower count.
+    pub(super) open_loan_count_by_product: BTreeMap<u128, u32>,
     /// Open loans whose borrower has an earlier open loan of the same product.
-    pub(super) additional: Vec<LoanSlot>,
+    pub(super) repeat_borrower_loans: Vec<LoanSlot>,
     /// The loans without a compact state.
-    pub(super) expanded: Vec<LoanSlot>,
+    pub(super) expanded_loan_slots: Vec<LoanSlot>,
 }
 
 impl RestoredLoans {
     /// Creates a summary of `count` loans.
     pub(super) fn for_loan_count(count: u64) -> Self {
         Self {
-            borrowers: RestoreIndexBuilder::for_record_count(count, DuplicateHashPolicy::Return),
+            borrower_index_builder: RestoreIndexBuilder::for_record_count(
+                count,
+                DuplicateHashPolicy::ReturnToCaller,
+            ),
             ..Self::default()
         }
     }
@@ -58,25 +61,26 @@ impl RestoredLoans {
     /// Adds the next loan that is in memory. The checkpoint has at most `agreements_max` agreements.
     #[inline]
     pub(super) fn add(&mut self, slot: LoanSlot, record: &LoanRecord, agreements_max: u64) {
-        let LoanRecord { account, agreement, .. } = *record;
+        let LoanRecord { account, agreement_number, .. } = *record;
         let customer_hash = self.customer_hashes.get(to_usize(account.get())).copied();
         let is_open = record.principal_towards_limits().is_positive();
         self.has_invalid_account |= customer_hash.is_none();
-        self.borrowers.add_record(customer_hash.filter(|_| is_open), slot);
-        self.highest_event = self.highest_event.max(record.last_event_slot());
-        if u64::from(agreement) >= agreements_max {
+        self.borrower_index_builder.add_record(customer_hash.filter(|_| is_open), slot);
+        self.highest_event_slot = self.highest_event_slot.max(record.last_event_slot());
+        if u64::from(agreement_number) >= agreements_max {
             self.has_invalid_agreement = true;
             return;
         }
-        if self.agreements.len() <= to_usize(agreement) {
-            self.agreements.resize(to_usize(agreement).saturating_add(1), AgreementLoanSummary::default());
+        if self.agreement_summaries.len() <= to_usize(agreement_number) {
+            self.agreement_summaries
+                .resize(to_usize(agreement_number).saturating_add(1), AgreementLoanSummary::default());
         }
-        let usage = &mut self.agreements[to_usize(agreement)];
-        usage.open_loans = usage.open_loans.saturating_add(u32::from(is_open));
+        let usage = &mut self.agreement_summaries[to_usize(agreement_number)];
+        usage.open_loan_count = usage.open_loan_count.saturating_add(u32::from(is_open));
         if record.is_compact() {
             usage.has_compact_loan = true;
         } else {
-            self.expanded.push(slot);
+            self.expanded_loan_slots.push(slot);
         }
     }
 
@@ -89,24 +93,32 @@ impl RestoredLoans {
         borrower_of: impl Fn(LoanSlot) -> BorrowerKey,
     ) -> Option<(OpenLoansByBorrower, DerivedLoanState)> {
         let is_valid = !self.has_invalid_agreement
-            && self.agreements.len() <= agreements.len()
+            && self.agreement_summaries.len() <= agreements.len()
             && !self.has_invalid_account
-            && self.highest_event.is_none_or(|event| event < event_count);
+            && self.highest_event_slot.is_none_or(|event| event < event_count);
         if !is_valid {
             return None;
         }
-        let mut open = BTreeMap::new();
-        for (number, usage) in (0..).zip(&self.agreements) {
+        let mut open_loan_count_by_product = BTreeMap::new();
+        for (number, usage) in (0..).zip(&self.agreement_summaries) {
             let agreement = agreements.get(number);
             if usage.has_compact_loan && agreement.compact_terms.is_none() {
                 return None;
             }
-            if usage.open_loans > 0 {
-                let count: &mut u32 = open.entry(agreement.product_id).or_default();
-                *count = count.checked_add(usage.open_loans)?;
+            if usage.open_loan_count > 0 {
+                let count: &mut u32 = open_loan_count_by_product.entry(agreement.product_id).or_default();
+                *count = count.checked_add(usage.open_loan_count)?;
             }
         }
-        let (borrowers, additional) = OpenLoansByBorrower::restore(self.borrowers.finish(), borrower_of);
-        Some((borrowers, DerivedLoanState { open, additional, expanded: self.expanded }))
+        let (borrowers, repeat_borrower_loans) =
+            OpenLoansByBorrower::restore(self.borrower_index_builder.finish(), borrower_of);
+        Some((
+            borrowers,
+            DerivedLoanState {
+                open_loan_count_by_product,
+                repeat_borrower_loans,
+                expanded_loan_slots: self.expanded_loan_slots,
+            },
+        ))
     }
 }

@@ -37,22 +37,24 @@ impl LoanRegister {
     pub(crate) fn tiered_tables(&mut self) -> [(Table, &mut dyn AnyTieredTable); 4] {
         [
             (Table::LoanRecords, &mut self.records),
-            (Table::LoanFacts, &mut self.facts),
+            (Table::LoanFacts, &mut self.origination_records),
             (Table::LoanEvents, &mut self.events.table),
-            (Table::LoanOrders, &mut self.events.blobs.lines),
+            (Table::LoanOrders, &mut self.events.blobs.blocks),
         ]
     }
 
     /// Returns the slots that the stored index has for a loan id.
     #[inline]
     pub(super) fn stored_slots_of(&self, id: u128) -> impl Iterator<Item = LoanSlot> {
-        to_loan_slots(self.records.ids[INDEX_BY_ID].find_slots(id))
+        to_loan_slots(self.records.stored_id_indexes[INDEX_BY_ID].find_slots(id))
     }
 
     /// Returns an account's loans that have not moved to another shard, in order of creation.
     pub(crate) fn slots_of_account(&self, account: AccountSlot) -> impl Iterator<Item = LoanSlot> {
-        let stored = to_loan_slots(self.records.ids[INDEX_BY_ACCOUNT].find_slots(u128::from(account.get())));
-        let recent = (self.records.indexed..self.len()).map(to_slot);
+        let stored = to_loan_slots(
+            self.records.stored_id_indexes[INDEX_BY_ACCOUNT].find_slots(u128::from(account.get())),
+        );
+        let recent = (self.records.indexed_slot_count..self.len()).map(to_slot);
         stored.chain(recent).filter(move |slot| {
             let record = self.records.read(to_usize(*slot));
             record.account == account && !record.has_moved_to_other_shard()
@@ -75,44 +77,49 @@ impl LoanRegister {
         // A value date only approximates an event's age. Storing an id early or late changes no result.
         let is_old = |end: &usize| {
             *end <= table.len()
-                && table.read(end - 1).on.min(table.read(end - page_len).on) <= horizon.number()
+                && table.read(end - 1).value_date.min(table.read(end - page_len).value_date)
+                    <= horizon.number()
         };
-        let ends = (1..=PAGES_INDEXED_PER_STEP).map(|pages| table.indexed + pages * page_len);
+        let ends = (1..=PAGES_INDEXED_PER_STEP).map(|pages| table.indexed_slot_count + pages * page_len);
         let Some(end) = ends.take_while(is_old).last() else { return false };
-        let opened = (table.indexed..end).map(|slot| to_usize(table.read(slot).loan) + 1).max().unwrap_or(0);
+        let opened = (table.indexed_slot_count..end)
+            .map(|slot| to_usize(table.read(slot).loan_slot) + 1)
+            .max()
+            .unwrap_or(0);
         self.events.move_ids_to_stored_index_below(end);
         let (mut by_id, mut by_account) = (Vec::new(), Vec::new());
-        for index in self.records.indexed..opened {
+        for index in self.records.indexed_slot_count..opened {
             let (record, slot) = (self.records.read(index), u64::from(to_slot(index)));
             by_id.push((record.id, slot));
             by_account.push((u128::from(record.account.get()), slot));
         }
-        self.records.ids[INDEX_BY_ID].insert(by_id);
-        self.records.ids[INDEX_BY_ACCOUNT].insert(by_account);
-        self.records.indexed = self.records.indexed.max(opened);
+        self.records.stored_id_indexes[INDEX_BY_ID].insert(by_id);
+        self.records.stored_id_indexes[INDEX_BY_ACCOUNT].insert(by_account);
+        self.records.indexed_slot_count = self.records.indexed_slot_count.max(opened);
         true
     }
 
     /// Evicts the origination records of retired loans in the next resident page. Returns the page after it.
     pub(crate) fn retire_origination_records(&mut self, from: usize) -> Option<usize> {
-        let page = self.facts.next_resident_page(from, self.records.indexed)?;
-        let slots = self.facts.select_cold_slots(page, &|slot, _| !self.records.is_resident(slot));
-        self.facts.evict(&slots);
+        let page = self.origination_records.next_resident_page(from, self.records.indexed_slot_count)?;
+        let slots =
+            self.origination_records.select_cold_slots(page, &|slot, _| !self.records.is_resident(slot));
+        self.origination_records.evict(&slots);
         Some(page + 1)
     }
 
     /// Evicts the events of retired loans in the next resident page. Returns the page after it.
     pub(crate) fn retire_events(&mut self, from: usize) -> Option<usize> {
         let table = &mut self.events.table;
-        let page = table.next_resident_page(from, table.indexed)?;
+        let page = table.next_resident_page(from, table.indexed_slot_count)?;
         let slots =
-            table.select_cold_slots(page, &|_, event| !self.records.is_resident(to_usize(event.loan)));
+            table.select_cold_slots(page, &|_, event| !self.records.is_resident(to_usize(event.loan_slot)));
         let evicted = table.evict(&slots);
         let blobs = &mut self.events.blobs;
         let in_blobs = evicted.iter().filter(|(_, event)| event.storage_form() == STORAGE_FORM_BLOB);
         let lines: Vec<usize> =
             in_blobs.filter_map(|(_, event)| blobs.entry_block_range(event.amount)).flatten().collect();
-        blobs.lines.evict(&lines);
+        blobs.blocks.evict(&lines);
         Some(page + 1)
     }
 }
@@ -134,9 +141,12 @@ impl Loans {
         };
         is_inactive
             && (record.has_moved_to_other_shard() || self.oldest_unpaid_due_date(slot).is_none())
-            && self.register.expanded.get(&slot).is_none_or(|loan| {
-                loan.subsidy_held.is_zero()
-                    && !self.register.unsettled.contains(&(customer_id_of(loan.account_id), slot))
+            && self.register.expanded_loans.get(&slot).is_none_or(|loan| {
+                loan.subsidy_cap_used.is_zero()
+                    && !self
+                        .register
+                        .residual_balance_loans
+                        .contains(&(customer_id_of(loan.account_id), slot))
                     && (record.has_moved_to_other_shard() || has_ended(loan))
             })
     }
@@ -150,7 +160,7 @@ impl Loans {
         month_ends_recorded_through: Timestamp,
     ) -> Option<usize> {
         let records = &self.register.records;
-        let page = records.next_resident_page(from, records.indexed)?;
+        let page = records.next_resident_page(from, records.indexed_slot_count)?;
         let slots = records.select_cold_slots(page, &|slot, record| {
             self.can_retire(to_slot(slot), record, horizon)
                 && self.last_command_timestamp(to_slot(slot)) <= month_ends_recorded_through
@@ -158,7 +168,7 @@ impl Loans {
         for (index, record) in self.register.records.evict(&slots) {
             let (hash, slot) = (hash_of(record.id), to_slot(index));
             self.register.index.remove_if_present(hash, slot);
-            self.register.expanded.remove(&slot);
+            self.register.expanded_loans.remove(&slot);
         }
         Some(page + 1)
     }

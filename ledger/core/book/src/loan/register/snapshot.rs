@@ -43,30 +43,30 @@ pub(crate) struct LoanTableRecordCounts {
 pub(crate) struct LoanTables {
     counts: LoanTableRecordCounts,
     records: LoanTable,
-    ids: RestoreIndexBuilder,
-    calendar: LoanDayEndSchedule,
+    loan_index_builder: RestoreIndexBuilder,
+    day_end_schedule: LoanDayEndSchedule,
     summary: RestoredLoans,
-    pub(crate) facts: OriginationTable,
+    pub(crate) origination_records: OriginationTable,
     events: EventTable,
-    event_ids: RestoreIndexBuilder,
-    highest_event: HighestIds,
+    event_index_builder: RestoreIndexBuilder,
+    highest_event_ids: HighestIds,
     /// Whether an event references a missing loan, or a predecessor that does not precede it.
     has_invalid_event: bool,
-    pub(crate) orders: BlobStore,
-    pub(crate) terms: BlobStore,
+    pub(crate) operation_blobs: BlobStore,
+    pub(crate) terms_blobs: BlobStore,
 }
 
 impl LoanTables {
     /// Creates tables for the given record counts.
     pub(crate) fn for_record_counts(counts: LoanTableRecordCounts) -> Self {
-        let (ids, event_ids) = (
+        let (loan_index_builder, event_index_builder) = (
             RestoreIndexBuilder::for_id_count(counts.loans),
             RestoreIndexBuilder::for_id_count(counts.events),
         );
         Self {
             counts,
-            ids,
-            event_ids,
+            loan_index_builder,
+            event_index_builder,
             summary: RestoredLoans::for_loan_count(counts.loans),
             ..Self::default()
         }
@@ -75,9 +75,9 @@ impl LoanTables {
     pub(crate) fn tiered_tables(&mut self) -> [(Table, &mut dyn AnyTieredTable); 4] {
         [
             (Table::LoanRecords, &mut self.records),
-            (Table::LoanFacts, &mut self.facts),
+            (Table::LoanFacts, &mut self.origination_records),
             (Table::LoanEvents, &mut self.events),
-            (Table::LoanOrders, &mut self.orders.lines),
+            (Table::LoanOrders, &mut self.operation_blobs.blocks),
         ]
     }
 
@@ -85,17 +85,18 @@ impl LoanTables {
     pub(crate) fn presize_id_indexes(&mut self) {
         let count = |len: usize| u64::try_from(len).unwrap_or(u64::MAX);
         let loans = self.counts.loans.saturating_sub(count(self.records.count_left_on_disk_by_restore()));
-        (self.ids, self.summary) =
+        (self.loan_index_builder, self.summary) =
             (RestoreIndexBuilder::for_id_count(loans), RestoredLoans::for_loan_count(loans));
-        self.event_ids =
-            RestoreIndexBuilder::for_id_count(self.counts.events.saturating_sub(count(self.events.indexed)));
+        self.event_index_builder = RestoreIndexBuilder::for_id_count(
+            self.counts.events.saturating_sub(count(self.events.indexed_slot_count)),
+        );
     }
 
     /// Initialises the loan id, event id and borrower indexes from their stored copies, where available.
     pub(crate) fn use_stored_indexes(&mut self, source: &Arc<dyn StoredIndexSource>) {
-        self.ids.use_stored_index(source, IdIndexKind::Loans);
-        self.event_ids.use_stored_index(source, IdIndexKind::LoanEvents);
-        self.summary.borrowers.use_stored_index(source, IdIndexKind::Borrowers);
+        self.loan_index_builder.use_stored_index(source, IdIndexKind::Loans);
+        self.event_index_builder.use_stored_index(source, IdIndexKind::LoanEvents);
+        self.summary.borrower_index_builder.use_stored_index(source, IdIndexKind::Borrowers);
     }
 
     /// Notes the owners of the next accounts, which precede the loans in a checkpoint.
@@ -112,27 +113,27 @@ impl LoanTables {
             if u64::from(slot) >= self.counts.loans {
                 return;
             }
-            self.ids.add(record.id, slot);
+            self.loan_index_builder.add(record.id, slot);
             self.summary.add(slot, record, self.counts.terms_blob_blocks);
             if let Some(day) = record.next_processing_day() {
-                self.calendar.schedule(day, slot);
+                self.day_end_schedule.schedule(day, slot);
             }
         });
     }
 
     pub(crate) fn restore_events(&mut self, page: LoadedPage<'_>) {
         self.events.restore_loaded_page(page);
-        let first_recent = to_event_slot(self.events.indexed);
+        let first_recent = to_event_slot(self.events.indexed_slot_count);
         self.events.visit_last_restored_page(|index, event| {
             let slot = to_event_slot(index);
             if slot >= self.counts.events {
                 return;
             }
             self.has_invalid_event |=
-                u64::from(event.loan) >= self.counts.loans || event.previous_slot() >= Some(slot);
+                u64::from(event.loan_slot) >= self.counts.loans || event.previous_slot() >= Some(slot);
             if slot >= first_recent {
-                self.highest_event.record(event.id);
-                self.event_ids.add(event.id, slot_to_index_value(slot));
+                self.highest_event_ids.record(event.id);
+                self.event_index_builder.add(event.id, slot_to_index_value(slot));
             }
         });
     }
@@ -142,10 +143,10 @@ impl LoanTables {
     pub(crate) fn finish(&mut self) -> bool {
         let (counts, len) = (self.counts, |count: u64| usize::try_from(count).unwrap_or(usize::MAX));
         self.records.restore_len(len(counts.loans))
-            && self.facts.restore_len(len(counts.loans))
+            && self.origination_records.restore_len(len(counts.loans))
             && self.events.restore_len(len(counts.events))
-            && self.orders.lines.restore_len(len(counts.operation_blob_blocks))
-            && self.terms.lines.restore_len(len(counts.terms_blob_blocks))
+            && self.operation_blobs.blocks.restore_len(len(counts.operation_blob_blocks))
+            && self.terms_blobs.blocks.restore_len(len(counts.terms_blob_blocks))
             && !self.has_invalid_event
     }
 }
@@ -159,7 +160,7 @@ macro_rules! each_table {
             $what
         }
         {
-            let ($table, $number) = (&mut register.facts, Table::LoanFacts);
+            let ($table, $number) = (&mut register.origination_records, Table::LoanFacts);
             $what
         }
         {
@@ -167,11 +168,11 @@ macro_rules! each_table {
             $what
         }
         {
-            let ($table, $number) = (&mut register.events.blobs.lines, Table::LoanOrders);
+            let ($table, $number) = (&mut register.events.blobs.blocks, Table::LoanOrders);
             $what
         }
         {
-            let ($table, $number) = (&mut register.agreements.blobs.lines, Table::LoanTerms);
+            let ($table, $number) = (&mut register.agreements.blobs.blocks, Table::LoanTerms);
             $what
         }
     }};
@@ -183,8 +184,8 @@ impl LoanRegister {
         LoanTableRecordCounts {
             loans: count(self.records.len()),
             events: count(self.events.table.len()),
-            operation_blob_blocks: count(self.events.blobs.lines.len()),
-            terms_blob_blocks: count(self.agreements.blobs.lines.len()),
+            operation_blob_blocks: count(self.events.blobs.blocks.len()),
+            terms_blob_blocks: count(self.agreements.blobs.blocks.len()),
         }
     }
 
@@ -201,19 +202,19 @@ impl LoanRegister {
     /// Returns whether any pages from the last freeze remain to be taken.
     pub(crate) fn has_frozen(&self) -> bool {
         self.records.has_frozen_pages()
-            || self.facts.has_frozen_pages()
+            || self.origination_records.has_frozen_pages()
             || self.events.table.has_frozen_pages()
-            || self.events.blobs.lines.has_frozen_pages()
-            || self.agreements.blobs.lines.has_frozen_pages()
+            || self.events.blobs.blocks.has_frozen_pages()
+            || self.agreements.blobs.blocks.has_frozen_pages()
     }
 
     /// Passes the bytes of all tables to a callback, in an order that never changes.
     fn visit_table_bytes(&self, hashed_from: usize, sink: &mut dyn FnMut(&[u8])) {
         self.records.visit_content_bytes(hashed_from, sink);
-        self.facts.visit_content_bytes(hashed_from, sink);
+        self.origination_records.visit_content_bytes(hashed_from, sink);
         self.events.table.visit_content_bytes(hashed_from, sink);
-        self.events.blobs.lines.visit_content_bytes(hashed_from, sink);
-        self.agreements.blobs.lines.visit_content_bytes(hashed_from, sink);
+        self.events.blobs.blocks.visit_content_bytes(hashed_from, sink);
+        self.agreements.blobs.blocks.visit_content_bytes(hashed_from, sink);
     }
 
     /// Restores the tables of a checkpoint and rebuilds their indexes. Expanded loans are restored separately.
@@ -225,34 +226,39 @@ impl LoanRegister {
     ) -> Option<(Self, DerivedLoanState)> {
         let LoanTables {
             records,
-            ids,
-            calendar,
+            loan_index_builder,
+            day_end_schedule,
             summary,
-            facts,
+            origination_records,
             events,
-            event_ids,
-            highest_event,
-            orders,
-            terms,
+            event_index_builder,
+            highest_event_ids,
+            operation_blobs,
+            terms_blobs,
             ..
         } = tables;
         let version = |product_id, number: u32| -> Option<&Product> {
             let index = usize::try_from(number).ok()?.checked_sub(1)?;
             products.get(&product_id)?.versions.get(index)
         };
-        let agreements = InternedLoanAgreements::restore(terms, version)?;
+        let agreements = InternedLoanAgreements::restore(terms_blobs, version)?;
         // The threads that build the id indexes are still running.
         let borrower = |slot| borrower_of(&records.get(to_usize(slot)), &agreements, accounts);
-        let (borrowers, derived) =
+        let (open_loans_by_borrower, derived) =
             summary.derive_state(&agreements, to_event_slot(events.len()), borrower)?;
         let register = Self {
-            borrowers,
-            index: ids.finish().index,
+            open_loans_by_borrower,
+            index: loan_index_builder.finish().index,
             records,
-            facts,
-            events: LoanEventStore::restore(events, event_ids.finish().index, highest_event, orders),
+            origination_records,
+            events: LoanEventStore::restore(
+                events,
+                event_index_builder.finish().index,
+                highest_event_ids,
+                operation_blobs,
+            ),
             agreements,
-            calendar,
+            day_end_schedule,
             ..Self::default()
         };
         Some((register, derived))
@@ -269,13 +275,13 @@ impl FieldWriter {
     }
 
     fn write_unbilled_interest(&mut self, accruals: &ProductUnbilledInterest) {
-        self.write_count(accruals.lines.len());
-        for (rate, line) in &accruals.lines {
+        self.write_count(accruals.groups_by_rate.len());
+        for (rate, line) in &accruals.groups_by_rate {
             self.u128(rate.numerator);
             self.u128(rate.denominator);
             self.u8(rate.clock.number());
-            self.u128(line.sum.cast_unsigned());
-            self.u128(line.ticks.cast_unsigned());
+            self.u128(line.balance_sum.cast_unsigned());
+            self.u128(line.balance_start_tick_sum.cast_unsigned());
         }
         self.write_signed_money(accruals.recognised_early);
         self.write_signed_money(accruals.posted);
@@ -292,12 +298,14 @@ impl FieldReader<'_> {
         for _ in 0..self.u32()? {
             let (numerator, denominator) = (self.u128()?, self.u128()?);
             let clock = Clock::from_number(self.u8()?)?;
-            let line =
-                SameRateAccrualGroup { sum: self.u128()?.cast_signed(), ticks: self.u128()?.cast_signed() };
+            let line = SameRateAccrualGroup {
+                balance_sum: self.u128()?.cast_signed(),
+                balance_start_tick_sum: self.u128()?.cast_signed(),
+            };
             if denominator == 0 {
                 return None;
             }
-            accruals.lines.insert(TickRate { numerator, denominator, clock }, line);
+            accruals.groups_by_rate.insert(TickRate { numerator, denominator, clock }, line);
         }
         accruals.recognised_early = self.read_signed_money()?;
         accruals.posted = self.read_signed_money()?;
@@ -313,8 +321,8 @@ impl Loans {
             return writer.bytes;
         }
         writer.i32(self.business_date.map_or(i32::MIN, Day::number));
-        writer.write_count(self.days.lines().len());
-        for (day, timestamp) in self.days.lines() {
+        writer.write_count(self.business_days.lines().len());
+        for (day, timestamp) in self.business_days.lines() {
             writer.i32(day.number());
             writer.u64(timestamp.get());
         }
@@ -325,10 +333,10 @@ impl Loans {
                 writer.write_loan_product(version);
             }
             for role in Role::ALL {
-                writer.write_signed_money(product_entry.posted[*role]);
+                writer.write_signed_money(product_entry.posted_position[*role]);
             }
             writer.write_signed_money(product_entry.exposure);
-            writer.write_unbilled_interest(&product_entry.accruals);
+            writer.write_unbilled_interest(&product_entry.unbilled_interest);
         }
         writer.u32(u32::try_from(self.blocked_products.len()).unwrap_or(u32::MAX));
         for id in &self.blocked_products {
@@ -337,18 +345,20 @@ impl Loans {
         let with_separate_accruals = self
             .products
             .iter()
-            .filter(|(_, product_entry)| !product_entry.accruals.posted_for_moved_loans.is_zero());
+            .filter(|(_, product_entry)| !product_entry.unbilled_interest.posted_for_moved_loans.is_zero());
         for (id, product_entry) in with_separate_accruals {
             writer.u128(*id);
-            writer.write_signed_money(product_entry.accruals.posted_for_moved_loans);
+            writer.write_signed_money(product_entry.unbilled_interest.posted_for_moved_loans);
         }
         for (id, product_entry) in &self.products {
-            for role in Role::ALL.iter().filter(|role| !product_entry.settled[**role].is_zero()) {
+            for role in
+                Role::ALL.iter().filter(|role| !product_entry.third_party_settlements[**role].is_zero())
+            {
                 // No product has this id. It marks the next entry as an amount that a party has settled.
                 writer.u128(u128::MAX);
                 writer.u128(*id);
                 writer.u8(role.number());
-                writer.write_signed_money(product_entry.settled[*role]);
+                writer.write_signed_money(product_entry.third_party_settlements[*role]);
             }
         }
         writer.bytes
@@ -364,7 +374,7 @@ impl Loans {
         for _ in 0..reader.u32()? {
             day_starts.push((Day::from_number(reader.i32()?)?, Timestamp::new(reader.u64()?)));
         }
-        loans.days = BankDays::restore(day_starts)?;
+        loans.business_days = BankDays::restore(day_starts)?;
         for _ in 0..reader.u32()? {
             let mut id = None;
             for _ in 0..reader.u32()? {
@@ -377,9 +387,9 @@ impl Loans {
                 posted[*role] = reader.read_signed_money()?;
             }
             let product_entry = loans.products.get_mut(&id?)?;
-            product_entry.posted = posted;
+            product_entry.posted_position = posted;
             product_entry.exposure = reader.read_signed_money()?;
-            product_entry.accruals = reader.read_unbilled_interest()?;
+            product_entry.unbilled_interest = reader.read_unbilled_interest()?;
         }
         for _ in 0..reader.u32()? {
             loans.blocked_products.insert(reader.u128()?);
@@ -389,9 +399,10 @@ impl Loans {
             if id == u128::MAX {
                 let product_entry = loans.products.get_mut(&reader.u128()?)?;
                 let role = *Role::ALL.get(usize::from(reader.u8()?))?;
-                product_entry.settled[role] = reader.read_signed_money()?;
+                product_entry.third_party_settlements[role] = reader.read_signed_money()?;
             } else {
-                loans.products.get_mut(&id)?.accruals.posted_for_moved_loans = reader.read_signed_money()?;
+                loans.products.get_mut(&id)?.unbilled_interest.posted_for_moved_loans =
+                    reader.read_signed_money()?;
             }
         }
         Some(loans)
@@ -406,25 +417,27 @@ impl Loans {
         tables: LoanTables,
         accounts: &Accounts,
     ) -> Result<Self, RestoreError> {
-        Self::from_snapshot_parts(bytes, tables, accounts).ok_or(RestoreError::Loans)
+        Self::from_snapshot_parts(bytes, tables, accounts).ok_or(RestoreError::CorruptLoans)
     }
 
     fn from_snapshot_parts(bytes: &[u8], tables: LoanTables, accounts: &Accounts) -> Option<Self> {
         let mut loans = Self::read(bytes, accounts)?;
-        let (register, DerivedLoanState { open, additional, expanded }) =
-            LoanRegister::restore(tables, &loans.products, accounts)?;
+        let (
+            register,
+            DerivedLoanState { open_loan_count_by_product, repeat_borrower_loans, expanded_loan_slots },
+        ) = LoanRegister::restore(tables, &loans.products, accounts)?;
         loans.register = register;
-        for (product_id, count) in open {
-            loans.products.get_mut(&product_id)?.borrowers = count;
+        for (product_id, count) in open_loan_count_by_product {
+            loans.products.get_mut(&product_id)?.borrower_count = count;
         }
-        for slot in additional {
+        for slot in repeat_borrower_loans {
             let product_entry = loans.products.get_mut(&loans.register.agreement(slot).product_id)?;
-            product_entry.borrowers = product_entry.borrowers.checked_sub(1)?;
+            product_entry.borrower_count = product_entry.borrower_count.checked_sub(1)?;
         }
-        for slot in expanded {
+        for slot in expanded_loan_slots {
             let loan = loans.rebuild_expanded_loan(slot, accounts)?;
             let (product_id, account_id) = (loan.product_id, loan.account_id);
-            loans.record_subsidy_usage(product_id, account_id, loan.subsidy_held);
+            loans.record_subsidy_usage(product_id, account_id, loan.subsidy_cap_used);
             loans.register.insert_expanded_loan(slot, loan);
         }
         Some(loans)
@@ -435,8 +448,8 @@ impl Loans {
         let mut loan = self.rebuild_loan(slot, accounts);
         let as_of = self.register.record(slot).position_date();
         let outlook = self.evaluate_as_posted(&loan, as_of).ok()?;
-        (loan.posted, loan.unbilled) = (outlook.position, outlook.unbilled);
-        loan.subsidy_held = outlook.subsidy_held;
+        (loan.posted_position, loan.unbilled_interest) = (outlook.position, outlook.unbilled_interest);
+        loan.subsidy_cap_used = outlook.subsidy_cap_used;
         loan.oldest_unpaid_due_date = outlook.oldest_unpaid_due_date;
         Some(loan)
     }

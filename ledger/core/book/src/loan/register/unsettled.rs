@@ -17,23 +17,23 @@ impl LoanRegister {
     pub(crate) fn insert_expanded_loan(&mut self, slot: LoanSlot, loan: Loan) {
         let owes_principal = !self.records.get(to_usize(slot)).principal_towards_limits().is_zero();
         let borrower = (customer_id_of(loan.account_id), slot);
-        if !owes_principal && NON_PRINCIPAL_ROLES.iter().any(|role| !loan.posted[*role].is_zero()) {
-            self.unsettled.insert(borrower);
+        if !owes_principal && NON_PRINCIPAL_ROLES.iter().any(|role| !loan.posted_position[*role].is_zero()) {
+            self.residual_balance_loans.insert(borrower);
         } else {
-            self.unsettled.remove(&borrower);
+            self.residual_balance_loans.remove(&borrower);
         }
-        self.expanded.insert(slot, loan);
+        self.expanded_loans.insert(slot, loan);
     }
 
     /// Removes the expanded form of a loan that has returned to the compact state.
     pub(crate) fn remove_expanded_loan(&mut self, slot: LoanSlot) {
-        if let Some(loan) = self.expanded.remove(&slot) {
-            self.unsettled.remove(&(customer_id_of(loan.account_id), slot));
+        if let Some(loan) = self.expanded_loans.remove(&slot) {
+            self.residual_balance_loans.remove(&(customer_id_of(loan.account_id), slot));
         }
     }
 
     /// Returns whether a customer has an unsettled loan.
     pub(crate) fn has_unsettled_loan(&self, customer: u128) -> bool {
-        self.unsettled.range((customer, 0)..=(customer, LoanSlot::MAX)).next().is_some()
+        self.residual_balance_loans.range((customer, 0)..=(customer, LoanSlot::MAX)).next().is_some()
     }
 }

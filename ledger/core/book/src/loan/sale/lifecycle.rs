@@ -18,7 +18,7 @@ impl LoanLifecycle<'_> {
             let fees = outstanding.fees - fees_deferred(self, on).0;
             let debt = outstanding.principal + interest + accrued + fees + outstanding.penalties;
             let carrying_amount = if self.charged_off.is_some() { Money::ZERO } else { debt };
-            SalePriceAndGain { price, gain: price - carrying_amount, paid: self.net_payments() }
+            SalePriceAndGain { price, gain: price - carrying_amount, repaid_before_sale: self.net_payments() }
         });
     }
 
@@ -37,7 +37,7 @@ impl LoanLifecycle<'_> {
         position[Role::Sold] += sale.gain;
         if self.charged_off.is_some() {
             // Receipts after the sale belong to the buyer, so they are not the bank's recoveries.
-            let collected = self.net_payments() - sale.paid;
+            let collected = self.net_payments() - sale.repaid_before_sale;
             position[Role::Recovery] += collected;
             position[Role::Sold] -= collected;
         }

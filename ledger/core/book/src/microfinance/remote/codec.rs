@@ -31,13 +31,13 @@ fn write_set<T>(writer: &mut FieldWriter, set: &BTreeSet<T>, write: fn(&mut Fiel
 }
 
 pub(in crate::microfinance) fn write_link(writer: &mut FieldWriter, link: &SecurityLink) {
-    for id in [link.loan_id, link.party.get(), link.borrower.get(), link.product_id] {
+    for id in [link.loan_id, link.provider_account.get(), link.borrower.get(), link.product_id] {
         writer.u128(id);
     }
     match link.role {
         SecurityProviderRole::Guarantor => writer.u8(1),
-        SecurityProviderRole::Member => writer.u8(2),
-        SecurityProviderRole::Owner(collateral_id) => {
+        SecurityProviderRole::GroupMember => writer.u8(2),
+        SecurityProviderRole::CollateralOwner(collateral_id) => {
             writer.u8(3);
             writer.u128(collateral_id);
         }
@@ -47,13 +47,13 @@ pub(in crate::microfinance) fn write_link(writer: &mut FieldWriter, link: &Secur
 pub(in crate::microfinance) fn read_link(reader: &mut FieldReader<'_>) -> Option<SecurityLink> {
     Some(SecurityLink {
         loan_id: reader.u128()?,
-        party: reader.account()?,
+        provider_account: reader.account()?,
         borrower: reader.account()?,
         product_id: reader.u128()?,
         role: match reader.u8()? {
             1 => SecurityProviderRole::Guarantor,
-            2 => SecurityProviderRole::Member,
-            3 => SecurityProviderRole::Owner(reader.u128()?),
+            2 => SecurityProviderRole::GroupMember,
+            3 => SecurityProviderRole::CollateralOwner(reader.u128()?),
             _ => return None,
         },
     })
@@ -61,23 +61,23 @@ pub(in crate::microfinance) fn read_link(reader: &mut FieldReader<'_>) -> Option
 
 fn write_request(writer: &mut FieldWriter, request: &SecurityLinkRequest) {
     writer.u64(request.sequence);
-    write_amounts(writer, &[request.amount, request.held, request.paid]);
+    write_amounts(writer, &[request.amount, request.amount_on_hold, request.total_to_pay]);
 }
 
 fn read_request(reader: &mut FieldReader<'_>) -> Option<SecurityLinkRequest> {
     Some(SecurityLinkRequest {
         sequence: reader.u64()?,
         amount: read_amount(reader)?,
-        held: read_amount(reader)?,
-        paid: read_amount(reader)?,
+        amount_on_hold: read_amount(reader)?,
+        total_to_pay: read_amount(reader)?,
     })
 }
 
 fn read_report(reader: &mut FieldReader<'_>) -> Option<SecurityLinkReport> {
     Some(SecurityLinkReport {
         sequence: reader.u64()?,
-        paid: read_amount(reader)?,
-        available: read_amount(reader)?,
+        total_paid: read_amount(reader)?,
+        available_cover: read_amount(reader)?,
         is_revalued: reader.flag()?,
     })
 }
@@ -86,11 +86,11 @@ impl SecurityMessage {
     pub(in crate::microfinance) fn write(&self, writer: &mut FieldWriter) {
         writer.u128(self.from.get());
         match &self.payload {
-            Payload::Outbox(loan_id) => {
+            Payload::ListUndelivered(loan_id) => {
                 writer.u8(1);
                 writer.u128(*loan_id);
             }
-            Payload::Inquiry(link, amount) => {
+            Payload::CoverInquiry(link, amount) => {
                 writer.u8(2);
                 write_link(writer, link);
                 write_amounts(writer, &[*amount]);
@@ -105,24 +105,24 @@ impl SecurityMessage {
                 writer.flag(*is_member);
                 writer.flag(*has_leavers);
             }
-            Payload::Confirmed => writer.u8(5),
+            Payload::InquiryPassed => writer.u8(5),
             Payload::Rejected(status) => {
                 writer.u8(6);
                 writer.u16(status.number());
             }
-            Payload::Request(link, request) => {
+            Payload::LinkRequest(link, request) => {
                 writer.u8(7);
                 write_link(writer, link);
                 write_request(writer, request);
             }
-            Payload::Report(link, report) => {
+            Payload::LinkReport(link, report) => {
                 writer.u8(8);
                 write_link(writer, link);
                 writer.u64(report.sequence);
-                write_amounts(writer, &[report.paid, report.available]);
+                write_amounts(writer, &[report.total_paid, report.available_cover]);
                 writer.flag(report.is_revalued);
             }
-            Payload::Group(version, members) => {
+            Payload::GroupUpdate(version, members) => {
                 writer.u8(9);
                 writer.u64(*version);
                 writer.list(members, |writer, member| writer.u128(member.get()));
@@ -137,19 +137,19 @@ impl SecurityMessage {
     pub(in crate::microfinance) fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
         let from = reader.account()?;
         let payload = match reader.u8()? {
-            1 => Payload::Outbox(reader.u128()?),
-            2 => Payload::Inquiry(read_link(reader)?, read_amount(reader)?),
+            1 => Payload::ListUndelivered(reader.u128()?),
+            2 => Payload::CoverInquiry(read_link(reader)?, read_amount(reader)?),
             3 => Payload::ArrearsInquiry(reader.account()?),
             4 => Payload::GroupInquiry {
                 ledger: LedgerCode::new(reader.u32()?),
                 is_member: reader.flag()?,
                 has_leavers: reader.flag()?,
             },
-            5 => Payload::Confirmed,
+            5 => Payload::InquiryPassed,
             6 => Payload::Rejected(MicrofinanceStatus::from_number(reader.u16()?)?),
-            7 => Payload::Request(read_link(reader)?, read_request(reader)?),
-            8 => Payload::Report(read_link(reader)?, read_report(reader)?),
-            9 => Payload::Group(reader.u64()?, reader.list(GROUP_MEMBERS_MAX, FieldReader::account)?),
+            7 => Payload::LinkRequest(read_link(reader)?, read_request(reader)?),
+            8 => Payload::LinkReport(read_link(reader)?, read_report(reader)?),
+            9 => Payload::GroupUpdate(reader.u64()?, reader.list(GROUP_MEMBERS_MAX, FieldReader::account)?),
             10 => Payload::GroupStored(reader.u64()?),
             _ => return None,
         };
@@ -159,18 +159,18 @@ impl SecurityMessage {
 
 impl CrossShardLoanSecurity {
     pub(in crate::microfinance) fn write(&self, writer: &mut FieldWriter) {
-        write_set(writer, &self.confirmed, |writer, account| writer.u128(account.get()));
-        writer.map(&self.links, |writer, (link, state)| {
+        write_set(writer, &self.verified_remote_accounts, |writer, account| writer.u128(account.get()));
+        writer.map(&self.borrower_side_links, |writer, (link, state)| {
             write_link(writer, link);
             write_request(writer, &state.request);
-            write_amounts(writer, &[state.applied, state.called]);
-            writer.optional(state.available, |writer, available| write_amounts(writer, &[available]));
+            write_amounts(writer, &[state.payments_applied, state.called_uncollected]);
+            writer.optional(state.available_cover, |writer, available| write_amounts(writer, &[available]));
         });
-        write_set(writer, &self.unacknowledged, write_link);
-        writer.map(&self.commitments, |writer, (key, commitment)| {
+        write_set(writer, &self.unacknowledged_links, write_link);
+        writer.map(&self.provider_commitments, |writer, (key, commitment)| {
             write_link(writer, &commitment.link);
-            write_request(writer, &commitment.applied);
-            writer.flag(self.revalued.contains(key));
+            write_request(writer, &commitment.fulfilled_request);
+            writer.flag(self.revalued_pledges.contains(key));
         });
         writer.map(&self.group_versions, |writer, (leader, version)| {
             writer.u128(leader.get());
@@ -183,28 +183,31 @@ impl CrossShardLoanSecurity {
     }
 
     pub(in crate::microfinance) fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
-        let confirmed = (0..reader.u32()?).map(|_| reader.account()).collect::<Option<_>>()?;
-        let links = reader.map(|reader| {
+        let verified_remote_accounts = (0..reader.u32()?).map(|_| reader.account()).collect::<Option<_>>()?;
+        let borrower_side_links = reader.map(|reader| {
             let (link, request) = (read_link(reader)?, read_request(reader)?);
-            let (applied, called) = (read_amount(reader)?, read_amount(reader)?);
+            let (payments_applied, called_uncollected) = (read_amount(reader)?, read_amount(reader)?);
             Some((
                 link,
                 RemoteSecurityBorrowerState {
                     request,
-                    applied,
-                    called,
-                    available: reader.optional(read_amount)?,
+                    payments_applied,
+                    called_uncollected,
+                    available_cover: reader.optional(read_amount)?,
                 },
             ))
         })?;
-        let unacknowledged = (0..reader.u32()?).map(|_| read_link(reader)).collect::<Option<_>>()?;
-        let mut state = Self { confirmed, links, unacknowledged, ..Self::default() };
+        let unacknowledged_links = (0..reader.u32()?).map(|_| read_link(reader)).collect::<Option<_>>()?;
+        let mut state =
+            Self { verified_remote_accounts, borrower_side_links, unacknowledged_links, ..Self::default() };
         for _ in 0..reader.u32()? {
-            let commitment =
-                SecurityProviderCommitment { link: read_link(reader)?, applied: read_request(reader)? };
+            let commitment = SecurityProviderCommitment {
+                link: read_link(reader)?,
+                fulfilled_request: read_request(reader)?,
+            };
             let key = commitment.link.commitment_key();
-            state.commitments.insert(key, commitment);
-            state.revalued.extend(reader.flag()?.then_some(key));
+            state.provider_commitments.insert(key, commitment);
+            state.revalued_pledges.extend(reader.flag()?.then_some(key));
         }
         state.group_versions = reader.map(|reader| Some((reader.account()?, reader.u64()?)))?;
         for _ in 0..reader.u32()? {

@@ -55,7 +55,7 @@ impl LoanPlanner<'_> {
         operation: &LoanOrder,
         opening: &Opening,
         amount: Money,
-        (on, today): (Day, Day),
+        (draw_date, today): (Day, Day),
     ) -> Result<LoanPlan, Status> {
         let product = self.product_open_for_lending(opening.product_id)?;
         let existing = self.loans.loan(operation.loan_id, self.accounts);
@@ -66,7 +66,7 @@ impl LoanPlanner<'_> {
         } else {
             let account = self.check_account(opening.account_id, product)?;
             if let Some(plan) =
-                self.plan_new_compact_loan((opening, account), product, amount, (on, today))?
+                self.plan_new_compact_loan((opening, account), product, amount, (draw_date, today))?
             {
                 return Ok(plan);
             }
@@ -76,10 +76,10 @@ impl LoanPlanner<'_> {
         let product = if loan.events.is_empty() { product } else { self.loans.product_of(&loan) };
         let exposure_before = if is_new { Money::ZERO } else { self.exposure_of(operation.loan_id) };
         loan.push_event(
-            self.build_event(operation, on, EventKind::Disburse { amount }),
+            self.build_event(operation, draw_date, EventKind::Disburse { amount }),
             self.loans.behaviour,
         );
-        loan.contract.subsidy_room = self.loans.claimable_subsidy(&loan, product, on)?;
+        loan.contract.subsidy_room = self.loans.claimable_subsidy(&loan, product, draw_date)?;
         let evaluation = self.loans.evaluate_within_subsidy_cap(&mut loan, product, today)?;
         let draws = draw_amounts(&loan);
         let drawn = draws.iter().copied().sum();
@@ -88,13 +88,13 @@ impl LoanPlanner<'_> {
             Some(LineKind::Revolving) | None => evaluation.exposure,
         };
         let draw = DrawLimitInputs {
-            on,
+            draw_date,
             amount: if loan.line.is_some() { amount } else { drawn },
             account_id: loan.account_id,
             region: loan.facts.region,
             exposure_increase: evaluation.exposure - exposure_before,
-            exceeds_line: loan.line.is_some_and(|line| used > line),
-            count: draws.len(),
+            exceeds_credit_line: loan.line.is_some_and(|line| used > line),
+            draw_count: draws.len(),
         };
         self.check_disbursement_limits(loan.product_id, &draw)?;
         let external = Some((account, -net_disbursement(&loan, amount)));
@@ -118,10 +118,10 @@ impl LoanPlanner<'_> {
             is_cancelled: false,
             opened_on: Day::from_number(operation.effective_on.get()).ok_or(Status::DateOutOfRange)?,
             events: Vec::new(),
-            posted: Position::default(),
-            unbilled: UnbilledAccrual::default(),
+            posted_position: Position::default(),
+            unbilled_interest: UnbilledAccrual::default(),
             oldest_unpaid_due_date: None,
-            subsidy_held: Money::ZERO,
+            subsidy_cap_used: Money::ZERO,
             behaviour: self.loans.behaviour,
             event_behaviours: EventBehaviourVersions::default(),
         })
@@ -139,7 +139,7 @@ impl LoanPlanner<'_> {
         (opening, account): (&Opening, AccountSlot),
         product: &Product,
         amount: Money,
-        (on, today): (Day, Day),
+        (draw_date, today): (Day, Day),
     ) -> Result<Option<LoanPlan>, Status> {
         let register = &self.loans.register;
         let version = self.loans.product_version(product.id).unwrap_or(0);
@@ -150,38 +150,38 @@ impl LoanPlanner<'_> {
             return Ok(None);
         };
         let target = CompactLoanTarget::New { agreement: agreement_index, account };
-        if !compact_terms.can_calculate_schedule(amount, on) {
+        if !compact_terms.can_calculate_schedule(amount, draw_date) {
             return Ok(None);
         }
-        let mut run = CompactLoan::load(CompactLoanState::new(amount, on), compact_terms);
+        let mut run = CompactLoan::load(CompactLoanState::new(amount, draw_date), compact_terms);
         run.advance_to(today);
         let (account_id, region) = (opening.account_id, opening.facts.region);
         let draw = DrawLimitInputs {
-            on,
+            draw_date,
             amount,
             account_id,
             region,
             exposure_increase: amount,
-            exceeds_line: false,
-            count: 1,
+            exceeds_credit_line: false,
+            draw_count: 1,
         };
         self.check_disbursement_limits(product.id, &draw)?;
         let unbilled = (UnbilledAccrual::default(), run.unbilled_accrual());
-        let entry = LoanRegisterUpdate::CompactState {
+        let register_update = LoanRegisterUpdate::CompactState {
             target,
-            compact: run.compact,
+            compact: run.state,
             next_processing_day: run.next_change_date(),
             unbilled,
         };
-        let external = Some((account, -amount));
+        let external_account_change = Some((account, -amount));
         Ok(Some(LoanPlan {
             product_id: product.id,
-            change: run.control_account_position(),
-            accrued: Money::ZERO,
+            control_account_change: run.control_account_position(),
+            unbilled_interest_increase: Money::ZERO,
             sale_gain: Money::ZERO,
-            external,
+            external_account_change,
             today,
-            entry,
+            register_update,
         }))
     }
 

@@ -18,16 +18,16 @@ use fen_terms::{Day, Period, PeriodUnit, Rate, Timing};
 
 /// The properties of a draw that limits apply to.
 pub(super) struct DrawLimitInputs {
-    pub(super) on: Day,
+    pub(super) draw_date: Day,
     /// The total loan amount including this draw, or for a credit line the draw alone.
     pub(super) amount: Money,
     pub(super) account_id: AccountId,
     pub(super) region: u32,
     /// The increase in outstanding principal.
     pub(super) exposure_increase: Money,
-    pub(super) exceeds_line: bool,
+    pub(super) exceeds_credit_line: bool,
     /// The number of draws on the loan, including this one.
-    pub(super) count: usize,
+    pub(super) draw_count: usize,
 }
 
 impl LoanPlanner<'_> {
@@ -43,7 +43,7 @@ impl LoanPlanner<'_> {
         if !self.loans.behaviour.rejects_loan_events_of_closed_customers() {
             return Ok(());
         }
-        let customers = &self.purposes.customers;
+        let customers = &self.account_restrictions.customers;
         if let LoanAction::OpenLine(opening) = &operation.act {
             return if customers.may_pay(opening.account_id) {
                 Ok(())
@@ -117,7 +117,7 @@ impl LoanPlanner<'_> {
         if !limits.regions.is_empty() && !limits.regions.contains(&draw.region) {
             return Err(Status::RegionNotServed);
         }
-        if limits.ends_on.is_some_and(|last| draw.on > last) {
+        if limits.ends_on.is_some_and(|last| draw.draw_date > last) {
             return Err(Status::ProductEnded);
         }
         let owed = if limits.borrowers.is_some() || limits.exposure_per_borrower.is_some() {
@@ -126,8 +126,9 @@ impl LoanPlanner<'_> {
         } else {
             None
         };
-        let exposure = versions.exposure + Money::new(versions.remote_usage[0]);
-        let borrowers = i128::from(versions.borrowers).saturating_add(versions.remote_usage[1]);
+        let exposure = versions.exposure + Money::new(versions.other_shards_limit_usage[0]);
+        let borrowers =
+            i128::from(versions.borrower_count).saturating_add(versions.other_shards_limit_usage[1]);
         if owed.is_none() && limits.borrowers.is_some_and(|limit| borrowers >= i128::from(limit)) {
             return Err(Status::ExceedsBorrowers);
         }
@@ -140,7 +141,7 @@ impl LoanPlanner<'_> {
         {
             return Err(Status::ExceedsExposurePerBorrower);
         }
-        let customers = &self.purposes.customers;
+        let customers = &self.account_restrictions.customers;
         if !customers.is_empty() {
             let entry = customers.whose(draw.account_id);
             if entry.is_some_and(|entry| entry.record.state != CustomerState::Active) {
@@ -151,10 +152,10 @@ impl LoanPlanner<'_> {
                 return Err(Status::ExceedsCustomerOwedMax);
             }
         }
-        if draw.exceeds_line {
+        if draw.exceeds_credit_line {
             return Err(Status::ExceedsLine);
         }
-        if product.draws_max.is_some_and(|limit| draw.count > usize::from(limit)) {
+        if product.draws_max.is_some_and(|limit| draw.draw_count > usize::from(limit)) {
             return Err(Status::ExceedsDraws);
         }
         Ok(())

@@ -33,17 +33,17 @@ pub(crate) struct LoanPlan {
     /// The product.
     pub(crate) product_id: ProductId,
     /// The change to the product's control accounts from the loan's own position.
-    pub(crate) change: Position,
+    pub(crate) control_account_change: Position,
     /// The increase in the product's accrued, unbilled interest.
-    pub(crate) accrued: Money,
+    pub(crate) unbilled_interest_increase: Money,
     /// The increase in the gain on the loan's sale, which is credited outside the control accounts.
     pub(crate) sale_gain: Money,
     /// The external account and the amount debited (positive) or credited (negative).
-    pub(crate) external: Option<(AccountSlot, Money)>,
+    pub(crate) external_account_change: Option<(AccountSlot, Money)>,
     /// The business date, which the operation sets if it is the first event.
     pub(crate) today: Day,
     /// The register update.
-    pub(crate) entry: LoanRegisterUpdate,
+    pub(crate) register_update: LoanRegisterUpdate,
 }
 
 /// The register update for an operation.
@@ -83,18 +83,26 @@ impl LoanPlan {
     fn for_expanded_loan(
         loan: Loan,
         evaluation: &LoanEvaluation,
-        external: Option<(AccountSlot, Money)>,
+        external_account_change: Option<(AccountSlot, Money)>,
         reverses: Option<EventId>,
         today: Day,
     ) -> Self {
-        let change = evaluation.position.since(&loan.posted);
+        let control_account_change = evaluation.position.since(&loan.posted_position);
         let product_id = loan.product_id;
-        let entry = LoanRegisterUpdate::Expanded {
+        let register_update = LoanRegisterUpdate::Expanded {
             loan: Box::new(loan),
             evaluation: Box::new(evaluation.clone()),
             reverses,
         };
-        Self { product_id, change, accrued: Money::ZERO, sale_gain: Money::ZERO, external, today, entry }
+        Self {
+            product_id,
+            control_account_change,
+            unbilled_interest_increase: Money::ZERO,
+            sale_gain: Money::ZERO,
+            external_account_change,
+            today,
+            register_update,
+        }
     }
 }
 
@@ -103,13 +111,13 @@ pub(crate) struct LoanPlanner<'a> {
     pub(crate) loans: &'a Loans,
     pub(crate) accounts: &'a Accounts,
     /// Customer debt limits and closed periods.
-    pub(crate) purposes: &'a Purposes,
+    pub(crate) account_restrictions: &'a Purposes,
     /// The initiator of the operation.
     pub(crate) initiator: Originator,
     /// The operation's sequence number in order of arrival.
     pub(crate) sequence: u64,
     /// A loan's repayment that day-end has calculated ahead.
-    pub(crate) precalculated: Option<(LoanSlot, &'a PrecalculatedRepayment)>,
+    pub(crate) precalculated_repayment: Option<(LoanSlot, &'a PrecalculatedRepayment)>,
 }
 
 /// A rejection status, with the original timestamp if the operation was already applied.
@@ -121,22 +129,30 @@ impl LoanPlanner<'_> {
         let mut plan = self.plan_new_operation(operation).map_err(|status| (status, None))?;
         plan.sale_gain = self.sale_gain_change(&plan);
         self.check_plan_consistency(operation, &plan).map_err(|status| (status, None))?;
-        let accruals =
-            &self.loans.products.get(&plan.product_id).expect("a planned event's product exists").accruals;
-        let (before, after) = match &plan.entry {
+        let accruals = &self
+            .loans
+            .products
+            .get(&plan.product_id)
+            .expect("a planned event's product exists")
+            .unbilled_interest;
+        let (before, after) = match &plan.register_update {
             LoanRegisterUpdate::CompactState { unbilled: (before, after), .. } => (before, after),
-            LoanRegisterUpdate::Expanded { loan, evaluation, .. } => (&loan.unbilled, &evaluation.unbilled),
+            LoanRegisterUpdate::Expanded { loan, evaluation, .. } => {
+                (&loan.unbilled_interest, &evaluation.unbilled_interest)
+            }
         };
         let [before, after] = [before, after]
             .map(|unbilled| unbilled.without_balances_starting_after(plan.today, self.loans.behaviour));
-        plan.accrued = accruals.total_change_if_replaced(&before, &after, plan.today);
+        plan.unbilled_interest_increase = accruals.total_change_if_replaced(&before, &after, plan.today);
         Ok(plan)
     }
 
     /// Returns how much a plan raises the gain on the loan's sale. Besides the sale, a reversal or a backdated
     /// event can change it.
     fn sale_gain_change(&self, plan: &LoanPlan) -> Money {
-        let LoanRegisterUpdate::Expanded { loan, reverses, .. } = &plan.entry else { return Money::ZERO };
+        let LoanRegisterUpdate::Expanded { loan, reverses, .. } = &plan.register_update else {
+            return Money::ZERO;
+        };
         let has_price =
             |loan: &Loan| loan.events.iter().any(|event| matches!(event.kind, EventKind::SellAt { .. }));
         if reverses.is_none() && !has_price(loan) {
@@ -181,7 +197,7 @@ impl LoanPlanner<'_> {
         // A reversal is booked today, and the client does not choose its value date.
         let is_client_dated =
             self.initiator == Originator::Client && !matches!(operation.act, LoanAction::Reverse { .. });
-        if is_client_dated && self.purposes.closed_through >= Some(on) {
+        if is_client_dated && self.account_restrictions.periods_closed_through >= Some(on) {
             return Err(Status::PeriodIsClosed);
         }
         if matches!(operation.act, LoanAction::Sell { owner: 0 } | LoanAction::SellAt { owner: 0, .. })
@@ -189,7 +205,7 @@ impl LoanPlanner<'_> {
         {
             return Err(Status::IdMustNotBeZero);
         }
-        if !self.purposes.customers.is_empty() && !self.converts_existing_debt() {
+        if !self.account_restrictions.customers.is_empty() && !self.converts_existing_debt() {
             self.check_customer_status(operation)?;
         }
         if let LoanAction::OpenLine(opening) = &operation.act {
@@ -268,8 +284,9 @@ impl LoanPlanner<'_> {
             return Err(Status::EventAlreadyReversed);
         }
         let account = specified_or_loan_account(reversed.act.account(), loan.account_id);
-        let is_closed =
-            [loan.account_id, account].into_iter().any(|id| self.purposes.customers.is_closed(id));
+        let is_closed = [loan.account_id, account]
+            .into_iter()
+            .any(|id| self.account_restrictions.customers.is_closed(id));
         if is_closed && self.loans.behaviour.rejects_loan_events_of_closed_customers() {
             return Err(Status::CustomerMayNotBorrow);
         }
@@ -309,10 +326,10 @@ impl LoanPlanner<'_> {
     ) -> Result<LoanPlan, Status> {
         let slot = self.loans.register.slot_of(operation.loan_id).ok_or(Status::LoanNotFound)?;
         let agreement = self.loans.register.agreement(slot);
-        let product = self.loans.product_at_version(agreement.product_id, agreement.version);
+        let product = self.loans.product_at_version(agreement.product_id, agreement.product_version);
         let signed = |payment| if payment == LoanPaymentDirection::Collected { amount } else { -amount };
         let moved = operation.act.account().zip(operation.act.operation().spec().payment.map(signed));
-        let external = match moved {
+        let external_account_change = match moved {
             // The loan's own account needs no lookup.
             Some((specified, money)) if specified.is_zero() => {
                 Some((self.check_account_in_slot(self.loans.register.account_slot(slot), product)?, money))
@@ -321,19 +338,24 @@ impl LoanPlanner<'_> {
             None => None,
         };
         if let LoanAction::Repay { in_advance, .. } = &operation.act
-            && let Some(CompactLoanChange { change, compact, next_processing_day, unbilled }) =
-                self.plan_compact_repayment(slot, amount, *in_advance, (on, today))?
+            && let Some(CompactLoanChange {
+                control_account_change,
+                new_state: compact,
+                next_processing_day,
+                unbilled_before_and_after: unbilled,
+            }) = self.plan_compact_repayment(slot, amount, *in_advance, (on, today))?
         {
             let target = CompactLoanTarget::Existing(slot);
-            let entry = LoanRegisterUpdate::CompactState { target, compact, next_processing_day, unbilled };
+            let register_update =
+                LoanRegisterUpdate::CompactState { target, compact, next_processing_day, unbilled };
             return Ok(LoanPlan {
                 product_id: product.id,
-                change: change.to_position(),
-                accrued: Money::ZERO,
+                control_account_change: control_account_change.to_position(),
+                unbilled_interest_increase: Money::ZERO,
                 sale_gain: Money::ZERO,
-                external,
+                external_account_change,
                 today,
-                entry,
+                register_update,
             });
         }
         let mut loan = self.loans.loan_at(slot, self.accounts).into_owned();
@@ -349,7 +371,7 @@ impl LoanPlanner<'_> {
         let evaluation = self.loans.evaluate_within_subsidy_cap(&mut loan, product, today)?;
         // A change that is impossible is reported before one that the product does not allow.
         within_limits?;
-        Ok(LoanPlan::for_expanded_loan(loan, &evaluation, external, None, today))
+        Ok(LoanPlan::for_expanded_loan(loan, &evaluation, external_account_change, None, today))
     }
 
     /// Plans a repayment on a loan that stays in compact state. Returns `None` if a full fold is needed.
@@ -357,25 +379,29 @@ impl LoanPlanner<'_> {
         &self,
         slot: LoanSlot,
         amount: Money,
-        in_advance: Option<InAdvance>,
-        (on, today): (Day, Day),
+        advance_payment_rule: Option<InAdvance>,
+        (value_date, today): (Day, Day),
     ) -> Result<Option<CompactLoanChange>, Status> {
         let register = &self.loans.register;
         let repayment = CompactRepayment {
             amount,
-            in_advance,
-            on,
+            advance_payment_rule,
+            value_date,
             today,
             origination_behaviour: register.agreement(slot).contract.behaviour,
             current_behaviour: self.loans.behaviour,
         };
         let calculate = || register.compact_loan(slot).map_or(Ok(None), |mut loan| loan.repay(&repayment));
-        if let Some((_, known)) = self.precalculated.filter(|(own_slot, _)| *own_slot == slot)
+        if let Some((_, known)) = self.precalculated_repayment.filter(|(own_slot, _)| *own_slot == slot)
             && known.repayment == repayment
-            && register.record(slot).compact_state() == Some(known.before)
+            && register.record(slot).compact_state() == Some(known.state_before)
         {
-            debug_assert_eq!(calculate(), Ok(Some(known.step.clone())), "a precalculated repayment is exact");
-            return Ok(Some(known.step.clone()));
+            debug_assert_eq!(
+                calculate(),
+                Ok(Some(known.resulting_change.clone())),
+                "a precalculated repayment is exact"
+            );
+            return Ok(Some(known.resulting_change.clone()));
         }
         calculate()
     }

@@ -16,8 +16,8 @@ use crate::loan::record::Loan;
 impl LoanPlan {
     /// Returns whether the postings to the product's control accounts offset those to other accounts.
     fn is_balanced(&self) -> bool {
-        let external = self.external.map_or(Money::ZERO, |(_, money)| money);
-        (self.change.sum() + external - self.sale_gain).is_zero()
+        let external = self.external_account_change.map_or(Money::ZERO, |(_, money)| money);
+        (self.control_account_change.sum() + external - self.sale_gain).is_zero()
     }
 }
 
@@ -33,7 +33,7 @@ impl LoanPlanner<'_> {
         // After a negotiated settlement, any operation except its reversal would alter the approved amount forgiven.
         let is_earlier_settlement =
             |event: &Event| matches!(event.kind, EventKind::Settle { .. }) && event.id != operation.id;
-        if let LoanRegisterUpdate::Expanded { loan, .. } = &plan.entry
+        if let LoanRegisterUpdate::Expanded { loan, .. } = &plan.register_update
             && loan.events.iter().any(is_earlier_settlement)
         {
             return Err(if is_reversal { Status::LaterEventsRestOnIt } else { Status::LoanClosed });
@@ -41,7 +41,7 @@ impl LoanPlanner<'_> {
         if is_balanced && !self.loans.behaviour.checks_events_in_date_order() {
             return Ok(());
         }
-        if let LoanRegisterUpdate::Expanded { loan, .. } = &plan.entry
+        if let LoanRegisterUpdate::Expanded { loan, .. } = &plan.register_update
             && let Err(status) = check_event_sequence(&loan.events)
             && self.had_consistent_event_history(operation, loan)
         {

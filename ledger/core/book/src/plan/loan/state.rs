@@ -95,7 +95,7 @@ impl LoanPlanner<'_> {
     ) -> Result<(), Status> {
         let LoanAction::Waive { event_id, forgive: None } = action else { return Ok(()) };
         let event = self.loans.register.events.find_slot(*event_id).ok_or(Status::EventNotFound)?;
-        if self.loans.register.record(self.loans.register.events.record(event).loan).id != loan.id {
+        if self.loans.register.record(self.loans.register.events.record(event).loan_slot).id != loan.id {
             return Err(Status::EventHasDifferentLoan);
         }
         match state.charge_unpaid(*event_id) {

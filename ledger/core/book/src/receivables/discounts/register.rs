@@ -13,8 +13,8 @@ use std::collections::{BTreeMap, VecDeque};
 /// A part of a claim held by one account.
 pub(super) struct PurchasedClaimPart {
     /// The id of the assignment by which the account acquired the part.
-    id: u128,
-    from: i32,
+    assignment_id: u128,
+    acquired_on: i32,
     amount: u128,
     discount: u128,
 }
@@ -29,10 +29,10 @@ impl Receivables {
         without: Option<u32>,
     ) -> DiscountsByAccrualPeriod {
         let mut held: VecDeque<PurchasedClaimPart> = VecDeque::new();
-        let mut next = self.claim_at(claim).first_assignment;
+        let mut next = self.claim_at(claim).first_assignment_link;
         while let Some(index) = next.checked_sub(1) {
             let assignment = *self.assignment_at(index);
-            next = assignment.next;
+            next = assignment.next_assignment_link;
             if without == Some(index)
                 || assignment.has_state_flag(FLAG_PAYMENT_IN_FLIGHT)
                 || assignment.has_state_flag(FLAG_PAYMENT_REJECTED)
@@ -50,8 +50,8 @@ impl Receivables {
                     0
                 };
                 held.push_back(PurchasedClaimPart {
-                    id: assignment.id,
-                    from: assignment.on,
+                    assignment_id: assignment.id,
+                    acquired_on: assignment.assigned_on,
                     amount: assignment.amount,
                     discount,
                 });
@@ -60,7 +60,7 @@ impl Receivables {
         let due_on = self.claim_at(claim).due_on;
         let mut lines = DiscountsByAccrualPeriod::new();
         for part in held.iter().filter(|part| part.discount > 0) {
-            let line = lines.entry((part.from, due_on)).or_default();
+            let line = lines.entry((part.acquired_on, due_on)).or_default();
             *line = line.saturating_add(i128::try_from(part.discount).unwrap_or(0));
         }
         lines
@@ -71,7 +71,7 @@ impl Receivables {
     /// the bank.
     pub(crate) fn update_discounts(&mut self, index: u32, is_bank_side: [bool; 2]) {
         let assignment = *self.assignment_at(index);
-        let Assignment { claim, from, to, amount, price, .. } = assignment;
+        let Assignment { claim_index, from, to, amount, price, .. } = assignment;
         let signed = |amount: u128| i128::try_from(amount).unwrap_or(0);
         let price_excess = signed(price).saturating_sub(signed(amount));
         for (side, (holder, is_bank_account)) in [from, to].into_iter().zip(is_bank_side).enumerate() {
@@ -80,11 +80,12 @@ impl Receivables {
             }
             // By the invariant, a holder without accrual entries has no discount. That is the common case, and it
             // avoids scanning the claim's history.
-            let has_lines = self.discounts.get(&holder).is_some_and(|earned| !earned.lines.is_empty());
+            let has_lines =
+                self.discount_income.get(&holder).is_some_and(|earned| !earned.by_accrual_period.is_empty());
             let buys = holder == to && assignment.has_state_flag(FLAG_BOUGHT_BY_BANK);
             let lines = |without| {
                 if has_lines || buys {
-                    self.discounts_on_held_parts(claim, holder, without)
+                    self.discounts_on_held_parts(claim_index, holder, without)
                 } else {
                     DiscountsByAccrualPeriod::new()
                 }
@@ -105,26 +106,26 @@ impl Receivables {
             if before == after && gain == 0 {
                 continue;
             }
-            let earned = self.discounts.entry(holder).or_default();
+            let earned = self.discount_income.entry(holder).or_default();
             earned.replace_discount_accruals(&before, &after);
-            earned.due = earned.due.saturating_add(gain);
+            earned.unposted_income = earned.unposted_income.saturating_add(gain);
             if earned.is_empty() {
-                self.discounts.remove(&holder);
+                self.discount_income.remove(&holder);
             }
         }
     }
 
     /// Returns whether any discount is accruing or waiting to be posted.
     pub(crate) fn has_discounts(&self) -> bool {
-        !self.discounts.is_empty()
+        !self.discount_income.is_empty()
     }
 
     /// Records that the amount due at the start of a day has been posted.
     pub(crate) fn mark_discount_posted(&mut self, holder: AccountId, day: i32) {
-        let Some(earned) = self.discounts.get_mut(&holder) else { return };
-        (earned.posted, earned.due) = (earned.discount_earned_by(day), 0);
-        if earned.lines.is_empty() {
-            self.discounts.remove(&holder);
+        let Some(earned) = self.discount_income.get_mut(&holder) else { return };
+        (earned.posted_income, earned.unposted_income) = (earned.discount_earned_by(day), 0);
+        if earned.by_accrual_period.is_empty() {
+            self.discount_income.remove(&holder);
         }
     }
 
@@ -136,7 +137,7 @@ impl Receivables {
         is_parent: bool,
         day: i32,
     ) {
-        if self.discounts.is_empty() {
+        if self.discount_income.is_empty() {
             return;
         }
         let mut moved: BTreeMap<AccountId, DiscountsByAccrualPeriod> = BTreeMap::new();
@@ -145,24 +146,25 @@ impl Receivables {
             if claim.outstanding == 0 || !moves(claim.debtor) {
                 continue;
             }
-            for holder in self.discounts.keys() {
+            for holder in self.discount_income.keys() {
                 for (days, discount) in self.discounts_on_held_parts(index, *holder, None) {
                     let line = moved.entry(*holder).or_default().entry(days).or_default();
                     *line = line.saturating_add(discount);
                 }
             }
         }
-        for (holder, earned) in &mut self.discounts {
-            let lines = moved.remove(holder).unwrap_or_default();
-            let moved_income = earned_by(&lines, day);
+        for (holder, earned) in &mut self.discount_income {
+            let by_accrual_period = moved.remove(holder).unwrap_or_default();
+            let moved_income = earned_by(&by_accrual_period, day);
             if is_parent {
-                earned.replace_discount_accruals(&lines, &DiscountsByAccrualPeriod::new());
-                earned.posted = earned.posted.saturating_sub(moved_income);
+                earned.replace_discount_accruals(&by_accrual_period, &DiscountsByAccrualPeriod::new());
+                earned.posted_income = earned.posted_income.saturating_sub(moved_income);
             } else {
-                *earned = EarnedDiscounts { lines, posted: moved_income, due: 0 };
+                *earned =
+                    EarnedDiscounts { by_accrual_period, posted_income: moved_income, unposted_income: 0 };
             }
         }
-        self.discounts.retain(|_, earned| !earned.is_empty());
+        self.discount_income.retain(|_, earned| !earned.is_empty());
     }
 }
 
@@ -170,7 +172,8 @@ impl Receivables {
 fn move_reversed_part_to_front(held: &mut VecDeque<PurchasedClaimPart>, assignment: &Assignment) {
     let is_reversed = |part: &PurchasedClaimPart| {
         assignment.has_state_flag(FLAG_CANCELS_DISCOUNT)
-            && rejected_attempts_before(TransferId::new(assignment.id), TransferId::new(part.id)).is_some()
+            && rejected_attempts_before(TransferId::new(assignment.id), TransferId::new(part.assignment_id))
+                .is_some()
     };
     if let Some(part) = held.iter().rposition(is_reversed).and_then(|position| held.remove(position)) {
         held.push_front(part);

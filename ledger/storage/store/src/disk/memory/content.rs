@@ -34,40 +34,44 @@ impl SeededRng {
 
 /// A sector that has been written since it was last durable.
 struct VolatileSector {
-    before: [u8; SECTOR_BYTES],
+    durable_bytes: [u8; SECTOR_BYTES],
     /// Whether a sync of this sector has failed. Later syncs then skip it.
     sync_failed: bool,
 }
 
 #[derive(Default)]
 pub(super) struct MemoryFileContent {
-    written: Vec<u8>,
-    volatile: BTreeMap<usize, VolatileSector>,
+    current_bytes: Vec<u8>,
+    unsynced_sectors: BTreeMap<usize, VolatileSector>,
     durable_size: usize,
 }
 
 impl MemoryFileContent {
     /// Returns a copy in which all bytes are durable.
     pub(super) fn durable_copy(&self) -> Self {
-        Self { written: self.written.clone(), volatile: BTreeMap::new(), durable_size: self.written.len() }
+        Self {
+            current_bytes: self.current_bytes.clone(),
+            unsynced_sectors: BTreeMap::new(),
+            durable_size: self.current_bytes.len(),
+        }
     }
 
     pub(super) fn size(&self) -> u64 {
-        self.written.len() as u64
+        self.current_bytes.len() as u64
     }
 
     pub(super) fn read(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         let start = usize::try_from(offset).map_err(|_| io::ErrorKind::UnexpectedEof)?;
         let end = start.checked_add(buffer.len()).ok_or(io::ErrorKind::UnexpectedEof)?;
-        let bytes = self.written.get(start..end).ok_or(io::ErrorKind::UnexpectedEof)?;
+        let bytes = self.current_bytes.get(start..end).ok_or(io::ErrorKind::UnexpectedEof)?;
         buffer.copy_from_slice(bytes);
         Ok(())
     }
 
     pub(super) fn extend(&mut self, size: u64) -> io::Result<()> {
         let size = usize::try_from(size).map_err(|_| io::ErrorKind::FileTooLarge)?;
-        if size > self.written.len() {
-            self.written.extend_from_slice(&vec![0; size - self.written.len()]);
+        if size > self.current_bytes.len() {
+            self.current_bytes.extend_from_slice(&vec![0; size - self.current_bytes.len()]);
         }
         Ok(())
     }
@@ -94,48 +98,51 @@ impl MemoryFileContent {
     fn write_sector(&mut self, start: usize, chunk: &[u8]) {
         let sector = start / SECTOR_BYTES;
         let first = sector * SECTOR_BYTES;
-        let last = self.written.len().min(first + SECTOR_BYTES);
-        let mut before = [0; SECTOR_BYTES];
-        before[..last - first].copy_from_slice(&self.written[first..last]);
-        let volatile = self.volatile.entry(sector).or_insert(VolatileSector { before, sync_failed: false });
+        let last = self.current_bytes.len().min(first + SECTOR_BYTES);
+        let mut durable_bytes = [0; SECTOR_BYTES];
+        durable_bytes[..last - first].copy_from_slice(&self.current_bytes[first..last]);
+        let volatile = self
+            .unsynced_sectors
+            .entry(sector)
+            .or_insert(VolatileSector { durable_bytes, sync_failed: false });
         volatile.sync_failed = false;
-        self.written[start..start + chunk.len()].copy_from_slice(chunk);
+        self.current_bytes[start..start + chunk.len()].copy_from_slice(chunk);
     }
 
     pub(super) fn sync(&mut self) {
-        self.volatile.retain(|_, volatile| volatile.sync_failed);
-        self.durable_size = self.written.len();
+        self.unsynced_sectors.retain(|_, volatile| volatile.sync_failed);
+        self.durable_size = self.current_bytes.len();
     }
 
     pub(super) fn fail_sync(&mut self) {
-        for volatile in self.volatile.values_mut() {
+        for volatile in self.unsynced_sectors.values_mut() {
             volatile.sync_failed = true;
         }
     }
 
     pub(super) fn simulate_power_loss(&mut self, rng: &mut SeededRng) {
-        for (sector, volatile) in core::mem::take(&mut self.volatile) {
+        for (sector, volatile) in core::mem::take(&mut self.unsynced_sectors) {
             if rng.next_bool() {
                 continue;
             }
             let first = sector * SECTOR_BYTES;
-            let last = self.written.len().min(first + SECTOR_BYTES);
-            self.written[first..last].copy_from_slice(&volatile.before[..last - first]);
+            let last = self.current_bytes.len().min(first + SECTOR_BYTES);
+            self.current_bytes[first..last].copy_from_slice(&volatile.durable_bytes[..last - first]);
         }
-        let grown = self.written.len() - self.durable_size;
+        let grown = self.current_bytes.len() - self.durable_size;
         if grown > 0 {
             let surviving = match rng.next_below(3) {
                 0 => 0,
                 1 => grown,
                 _ => usize::try_from(rng.next_below(grown as u64)).unwrap_or(0),
             };
-            self.written.truncate(self.durable_size + surviving);
+            self.current_bytes.truncate(self.durable_size + surviving);
         }
-        self.durable_size = self.written.len();
+        self.durable_size = self.current_bytes.len();
     }
 
     pub(super) fn flip_bit(&mut self, offset: u64, bit: u8) -> bool {
-        let byte = usize::try_from(offset).ok().and_then(|offset| self.written.get_mut(offset));
+        let byte = usize::try_from(offset).ok().and_then(|offset| self.current_bytes.get_mut(offset));
         match byte {
             Some(byte) => {
                 *byte ^= 1 << (bit % 8);

@@ -77,8 +77,8 @@ fn retrying_a_failed_sync_does_not_persist_data() {
         let file = durable_file(&disk, "file", 512);
         file.write_at(b"x", 0).unwrap();
         disk.inject_fault(InjectedFault {
-            call: Some(DiskCallKind::Sync),
-            after: 0,
+            call_kind: Some(DiskCallKind::Sync),
+            calls_before_fault: 0,
             effect: InjectedFaultEffect::Fail,
         });
         file.sync().unwrap_err();
@@ -94,8 +94,8 @@ fn injected_faults_fire_on_schedule() {
     let disk = MemoryDisk::new();
     let file = durable_file(&disk, "file", 16_384);
     disk.inject_fault(InjectedFault {
-        call: Some(DiskCallKind::Write),
-        after: 1,
+        call_kind: Some(DiskCallKind::Write),
+        calls_before_fault: 1,
         effect: InjectedFaultEffect::TornWrite(3),
     });
     file.write_at(b"x", 0).unwrap();
@@ -104,7 +104,11 @@ fn injected_faults_fire_on_schedule() {
     assert!(torn.contains(&b'y') && !torn.iter().all(|byte| *byte == b'y'));
     file.write_at(b"x", 0).unwrap();
 
-    disk.inject_fault(InjectedFault { call: None, after: 2, effect: InjectedFaultEffect::Halt });
+    disk.inject_fault(InjectedFault {
+        call_kind: None,
+        calls_before_fault: 2,
+        effect: InjectedFaultEffect::Halt,
+    });
     file.sync().unwrap();
     file.write_at(b"x", 0).unwrap();
     file.sync().unwrap_err();

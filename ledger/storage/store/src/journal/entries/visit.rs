@@ -13,7 +13,7 @@ const READ_AHEAD_ENTRIES_MAX: usize = 1_024;
 
 /// A transfer, with the account's balances after it if they are tracked.
 pub(super) struct EntryWithBalances {
-    pub(super) found: FoundRecord,
+    pub(super) record: FoundRecord,
     pub(super) balances: Balances,
 }
 
@@ -22,11 +22,11 @@ pub(super) struct SegmentEntryCursor {
     reader: SegmentReader,
     account: SegmentAccount,
     /// The remaining blocks. The next one is last.
-    blocks: Vec<u8>,
+    remaining_blocks: Vec<u8>,
     /// The running balances: before the next entry when oldest first, and after it when newest first.
-    running: Balances,
+    running_balances: Balances,
     /// Entries that were read but not returned yet.
-    pub(super) ready: VecDeque<Result<EntryWithBalances, JournalError>>,
+    pub(super) buffered_entries: VecDeque<Result<EntryWithBalances, JournalError>>,
 }
 
 impl SegmentEntryCursor {
@@ -39,43 +39,43 @@ impl SegmentEntryCursor {
         carried_balances: &mut Option<Balances>,
     ) -> Self {
         let segment = reader.segment();
-        let mut blocks: Vec<u8> =
+        let mut remaining_blocks: Vec<u8> =
             account.blocks.iter().filter(|block| context.is_block_needed(segment, *block)).collect();
-        let mut running = account.opening;
-        let mut ready = VecDeque::new();
+        let mut running_balances = account.opening_balances;
+        let mut buffered_entries = VecDeque::new();
         if !context.query.filter.reversed {
-            blocks.reverse();
-        } else if context.tracking == BalanceTracking::Balances {
-            let next = blocks.last().map_or(0, |last| u16::from(*last) + 1);
-            let (before, corrupt_block) = match carried_balances.replace(account.opening) {
+            remaining_blocks.reverse();
+        } else if context.balance_tracking == BalanceTracking::Enabled {
+            let next = remaining_blocks.last().map_or(0, |last| u16::from(*last) + 1);
+            let (before, corrupt_block) = match carried_balances.replace(account.opening_balances) {
                 Some(carried_balances) => (carried_balances, None),
                 None => balances_before(&mut reader, &account, next),
             };
-            running = before;
+            running_balances = before;
             if let Some((number, error)) = corrupt_block {
                 if let Some(from_end) = balances_calculated_backwards(context, &mut reader, &account, next) {
                     // The corruption is reported when the iteration reaches it.
-                    running = from_end;
+                    running_balances = from_end;
                 } else {
-                    ready.push_back(Err(error));
-                    blocks.retain(|block| *block < number);
+                    buffered_entries.push_back(Err(error));
+                    remaining_blocks.retain(|block| *block < number);
                 }
             }
         }
-        Self { reader, account, blocks, running, ready }
+        Self { reader, account, remaining_blocks, running_balances, buffered_entries }
     }
 
     /// Buffers entries ahead of the consumer.
     pub(super) fn read_ahead(&mut self, context: &EntryScanContext<'_>) {
-        while self.ready.len() < READ_AHEAD_ENTRIES_MAX && self.read_next_block(context) {}
+        while self.buffered_entries.len() < READ_AHEAD_ENTRIES_MAX && self.read_next_block(context) {}
     }
 
     /// Buffers the entries of the next block. Returns `false` after the last block.
     pub(super) fn read_next_block(&mut self, context: &EntryScanContext<'_>) -> bool {
-        let Some(number) = self.blocks.pop() else { return false };
+        let Some(number) = self.remaining_blocks.pop() else { return false };
         let first = self.reader.segment().first_record_number().get()
             + u64::from(number) * u64::from(usize_to_u32(RECORDS_PER_BLOCK));
-        let mut rows = match self.reader.load_account_rows(u32::from(number), self.account.reference) {
+        let mut rows = match self.reader.load_account_rows(u32::from(number), self.account.dictionary_index) {
             Ok(rows) => rows,
             Err(error) => {
                 self.skip_block(context, number, error);
@@ -88,23 +88,24 @@ impl SegmentEntryCursor {
         }
         for row in rows {
             let Ok(block) = self.reader.cached_block(u32::from(number)) else { continue };
-            let Some(side) = account_side_in_row(block, row, self.account.reference) else { continue };
+            let Some(side) = account_side_in_row(block, row, self.account.dictionary_index) else { continue };
             let record_number = RecordNumber::new(first + u64::from(usize_to_u32(row)));
-            let is_selected = context.query.numbers.contains(&record_number)
+            let is_selected = context.query.record_range.contains(&record_number)
                 && matches_filter(&context.query.filter, block, row, side);
-            let mut balances = self.running;
-            if context.tracking == BalanceTracking::Balances {
+            let mut balances = self.running_balances;
+            if context.balance_tracking == BalanceTracking::Enabled {
                 if is_reversed {
-                    revert_row(&mut self.running, block, row, side);
+                    revert_row(&mut self.running_balances, block, row, side);
                 } else {
-                    apply_row(&mut self.running, block, row, side);
-                    balances = self.running;
+                    apply_row(&mut self.running_balances, block, row, side);
+                    balances = self.running_balances;
                 }
             }
             if is_selected {
                 let record = self.reader.read_account_entry(u32::from(number), row, &self.account);
                 let found = record.map(|record| FoundRecord { number: record_number, record });
-                self.ready.push_back(found.map(|found| EntryWithBalances { found, balances }));
+                self.buffered_entries
+                    .push_back(found.map(|found| EntryWithBalances { record: found, balances }));
             }
         }
         true
@@ -112,23 +113,23 @@ impl SegmentEntryCursor {
 
     /// Skips an unreadable block. The balances beyond it are calculated from the other end of the segment.
     fn skip_block(&mut self, context: &EntryScanContext<'_>, number: u8, error: JournalError) {
-        self.ready.push_back(Err(error));
-        if context.tracking == BalanceTracking::Nothing {
+        self.buffered_entries.push_back(Err(error));
+        if context.balance_tracking == BalanceTracking::Disabled {
             return;
         }
         if context.query.filter.reversed {
             let (before, corrupt_block) = balances_before(&mut self.reader, &self.account, u16::from(number));
-            self.running = before;
+            self.running_balances = before;
             if let Some((number, error)) = corrupt_block {
-                self.ready.push_back(Err(error));
-                self.blocks.retain(|block| *block < number);
+                self.buffered_entries.push_back(Err(error));
+                self.remaining_blocks.retain(|block| *block < number);
             }
         } else if let Some(from_end) =
             balances_calculated_backwards(context, &mut self.reader, &self.account, u16::from(number) + 1)
         {
-            self.running = from_end;
+            self.running_balances = from_end;
         } else {
-            self.blocks.clear();
+            self.remaining_blocks.clear();
         }
     }
 }
@@ -143,10 +144,10 @@ fn balances_calculated_backwards(
 ) -> Option<Balances> {
     let mut balances = context.closing_balances(reader.segment().number())?;
     for number in account.blocks.iter().rev().take_while(|number| u16::from(*number) >= end) {
-        let rows = reader.load_account_rows(u32::from(number), account.reference).ok()?;
+        let rows = reader.load_account_rows(u32::from(number), account.dictionary_index).ok()?;
         let block = reader.cached_block(u32::from(number)).ok()?;
         for row in rows.into_iter().rev() {
-            revert_row(&mut balances, block, row, account_side_in_row(block, row, account.reference)?);
+            revert_row(&mut balances, block, row, account_side_in_row(block, row, account.dictionary_index)?);
         }
     }
     Some(balances)
@@ -163,10 +164,10 @@ pub(super) fn balances_before(
     account: &SegmentAccount,
     end: u16,
 ) -> (Balances, CorruptBlock) {
-    let mut balances = account.opening;
+    let mut balances = account.opening_balances;
     for number in account.blocks.iter().take_while(|number| u16::from(*number) < end) {
         if let Err(error) =
-            apply_leading_rows(&mut balances, reader, number, account.reference, RECORDS_PER_BLOCK)
+            apply_leading_rows(&mut balances, reader, number, account.dictionary_index, RECORDS_PER_BLOCK)
         {
             return (balances, Some((number, error)));
         }

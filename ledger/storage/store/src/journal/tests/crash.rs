@@ -38,29 +38,29 @@ fn fail_each_disk_call(
     let journal = open(&healthy_disk);
     let before = healthy_disk.call_count();
     operation(&journal).unwrap();
-    for after in 0..healthy_disk.call_count() - before {
+    for calls_before_fault in 0..healthy_disk.call_count() - before {
         for (effect, next) in [
             (InjectedFaultEffect::Halt, AfterFault::Kill),
             (InjectedFaultEffect::Halt, AfterFault::CutPower),
             (InjectedFaultEffect::Fail, AfterFault::Continue),
-            (InjectedFaultEffect::TornWrite(after), AfterFault::CutPower),
+            (InjectedFaultEffect::TornWrite(calls_before_fault), AfterFault::CutPower),
         ] {
-            println!("call {after}: {effect:?}, then {next:?}");
+            println!("call {calls_before_fault}: {effect:?}, then {next:?}");
             let disk = copy_to_new_disk(disk);
             let mut journal = open(&disk);
-            disk.inject_fault(InjectedFault { call: None, after, effect });
+            disk.inject_fault(InjectedFault { call_kind: None, calls_before_fault, effect });
             let succeeded = operation(&journal).is_ok();
             match next {
                 AfterFault::Continue => {}
                 AfterFault::Kill => disk.simulate_process_kill(),
-                AfterFault::CutPower => disk.simulate_power_loss(after),
+                AfterFault::CutPower => disk.simulate_power_loss(calls_before_fault),
             }
             if next != AfterFault::Continue {
                 journal = open(&disk);
             }
             check(&disk, &journal, succeeded);
             operation(&journal).unwrap();
-            disk.simulate_power_loss(after + 1);
+            disk.simulate_power_loss(calls_before_fault + 1);
             check(&disk, &open(&disk), true);
         }
     }

@@ -48,7 +48,9 @@ fn bit_flips_never_change_recovered_entries() {
                     assert_eq!(&file, name);
                     detected += 1;
                 }
-                Err(WalError::NewerFormat { .. } | WalError::Foreign { .. }) if offset < 64 => detected += 1,
+                Err(WalError::NewerFormat { .. } | WalError::WrongLogId { .. }) if offset < 64 => {
+                    detected += 1;
+                }
                 Err(error) => panic!("{name} byte {offset}: {error}"),
             }
             restore(&disk, name, &bytes);
@@ -79,7 +81,7 @@ fn corrupt_batch_without_completion_marker_is_truncated_and_reported() {
     ));
     let opened = open(&disk).unwrap();
     assert_eq!(frames_only(&opened), expected_frames(0..31));
-    assert_eq!(opened.recovery.torn.unwrap().offset, position.offset);
+    assert_eq!(opened.recovery.torn_commit_position.unwrap().offset, position.offset);
 }
 
 /// The batches are of equal size, so that any of them fits in the position of any other.
@@ -162,9 +164,9 @@ fn truncated_segment_is_corruption() {
 #[test]
 fn foreign_log_is_rejected() {
     let (disk, _) = disk_with_sample_log(true);
-    let other = WalOptions { identity: 100, ..small_segment_options() };
+    let other = WalOptions { log_id: 100, ..small_segment_options() };
     let error = open_from(&|| Arc::new(disk.clone()), &other, 1).err().unwrap();
-    assert!(matches!(error, WalError::Foreign { found: 99, expected: 100, .. }), "{error}");
+    assert!(matches!(error, WalError::WrongLogId { found: 99, expected: 100, .. }), "{error}");
 }
 
 #[test]
@@ -183,7 +185,7 @@ fn reading_one_entry_verifies_it() {
         assert!(disk.flip_bit(&path(name), flip_offset, 3));
     }
     assert_eq!(reader.read(positions[2]).unwrap().body(), sample_body(2));
-    let wrong = FramePosition { length: positions[2].length + 1, ..positions[2] };
+    let wrong = FramePosition { body_length: positions[2].body_length + 1, ..positions[2] };
     assert!(reader.read(wrong).is_err());
     let beyond = FramePosition { offset: 1 << 29, ..positions[2] };
     assert!(matches!(reader.read(beyond), Err(WalError::Disk { .. })));

@@ -60,40 +60,48 @@ fn calls_per_session() -> u64 {
 
 #[test]
 fn survives_power_failure_at_every_call() {
-    for after in 0..calls_per_session() {
+    for calls_before_fault in 0..calls_per_session() {
         for seed in 0..6 {
             let disk = MemoryDisk::new();
             let mut run = WriteProgress::default();
-            disk.inject_fault(InjectedFault { call: None, after, effect: InjectedFaultEffect::Halt });
+            disk.inject_fault(InjectedFault {
+                call_kind: None,
+                calls_before_fault,
+                effect: InjectedFaultEffect::Halt,
+            });
             assert!(run_session(&disk, &mut run, 40).is_err());
             // Crash again, sometimes during recovery, and then run to completion.
             for attempt in 0..3 {
                 disk.simulate_power_loss(seed * 31 + attempt);
                 disk.inject_fault(InjectedFault {
-                    call: None,
-                    after: (after * 7 + seed * 5 + attempt) % 23,
+                    call_kind: None,
+                    calls_before_fault: (calls_before_fault * 7 + seed * 5 + attempt) % 23,
                     effect: InjectedFaultEffect::Halt,
                 });
                 let _ = run_session(&disk, &mut run, 9);
             }
             disk.simulate_power_loss(seed);
             run_session(&disk, &mut run, 20)
-                .unwrap_or_else(|error| panic!("call {after}, seed {seed}: {error}"));
+                .unwrap_or_else(|error| panic!("call {calls_before_fault}, seed {seed}: {error}"));
         }
     }
 }
 
 #[test]
 fn survives_process_kill_at_every_call() {
-    for after in 0..calls_per_session() {
+    for calls_before_fault in 0..calls_per_session() {
         let disk = MemoryDisk::new();
         let mut run = WriteProgress::default();
-        disk.inject_fault(InjectedFault { call: None, after, effect: InjectedFaultEffect::Halt });
+        disk.inject_fault(InjectedFault {
+            call_kind: None,
+            calls_before_fault,
+            effect: InjectedFaultEffect::Halt,
+        });
         assert!(run_session(&disk, &mut run, 40).is_err());
         disk.simulate_process_kill();
         run_session(&disk, &mut run, 5).unwrap();
         // Anything that recovery has read once is durable from then on.
-        disk.simulate_power_loss(after);
+        disk.simulate_power_loss(calls_before_fault);
         run_session(&disk, &mut run, 5).unwrap();
     }
 }
@@ -102,20 +110,20 @@ fn survives_process_kill_at_every_call() {
 /// not have a gap after a power failure.
 #[test]
 fn data_from_a_failed_sync_is_rewritten() {
-    for after in 0..calls_per_session() {
+    for calls_before_fault in 0..calls_per_session() {
         let disk = MemoryDisk::new();
         let mut run = WriteProgress::default();
         disk.inject_fault(InjectedFault {
-            call: Some(DiskCallKind::Sync),
-            after,
+            call_kind: Some(DiskCallKind::Sync),
+            calls_before_fault,
             effect: InjectedFaultEffect::Fail,
         });
         let _ = run_session(&disk, &mut run, 40);
         disk.simulate_process_kill();
-        run_session(&disk, &mut run, 5).unwrap_or_else(|error| panic!("sync {after}: {error}"));
-        disk.simulate_power_loss(after);
+        run_session(&disk, &mut run, 5).unwrap_or_else(|error| panic!("sync {calls_before_fault}: {error}"));
+        disk.simulate_power_loss(calls_before_fault);
         run_session(&disk, &mut run, 5)
-            .unwrap_or_else(|error| panic!("sync {after}, then power failure: {error}"));
+            .unwrap_or_else(|error| panic!("sync {calls_before_fault}, then power failure: {error}"));
     }
 }
 
@@ -129,14 +137,15 @@ fn run_two_sessions(disk: &MemoryDisk, run: &mut WriteProgress) -> Result<u64, W
 fn survives_failure_of_every_call() {
     let disk = MemoryDisk::new();
     run_two_sessions(&disk, &mut WriteProgress::default()).unwrap();
-    for after in 0..disk.call_count() {
-        for effect in [InjectedFaultEffect::Fail, InjectedFaultEffect::TornWrite(after)] {
+    for calls_before_fault in 0..disk.call_count() {
+        for effect in [InjectedFaultEffect::Fail, InjectedFaultEffect::TornWrite(calls_before_fault)] {
             let disk = MemoryDisk::new();
             let mut run = WriteProgress::default();
-            disk.inject_fault(InjectedFault { call: None, after, effect });
+            disk.inject_fault(InjectedFault { call_kind: None, calls_before_fault, effect });
             let _ = run_two_sessions(&disk, &mut run);
-            disk.simulate_power_loss(after + 1);
-            run_session(&disk, &mut run, 10).unwrap_or_else(|error| panic!("{effect:?} at {after}: {error}"));
+            disk.simulate_power_loss(calls_before_fault + 1);
+            run_session(&disk, &mut run, 10)
+                .unwrap_or_else(|error| panic!("{effect:?} at {calls_before_fault}: {error}"));
         }
     }
 }
@@ -148,7 +157,11 @@ fn failed_commit_poisons_the_log() {
         let mut opened = open(&disk).unwrap();
         write(&mut opened.wal, 0..3, 1).unwrap();
         opened.wal.append(&sample_entry(3, b"lost")).unwrap();
-        disk.inject_fault(InjectedFault { call: Some(call), after: 0, effect: InjectedFaultEffect::Fail });
+        disk.inject_fault(InjectedFault {
+            call_kind: Some(call),
+            calls_before_fault: 0,
+            effect: InjectedFaultEffect::Fail,
+        });
         assert!(matches!(opened.wal.commit(), Err(WalError::Disk { .. })));
         let poisoned = |result: Result<(), WalError>| {
             let error = result.unwrap_err();
@@ -157,7 +170,7 @@ fn failed_commit_poisons_the_log() {
         poisoned(opened.wal.commit());
         poisoned(opened.wal.commit_and_mark_complete());
         poisoned(opened.wal.append(&sample_entry(4, b"")).map(|_| ()));
-        poisoned(opened.wal.append_control(&WalControl::Forget { group: TEST_GROUP }).map(|_| ()));
+        poisoned(opened.wal.append_control(&WalControl::RemoveGroup { group: TEST_GROUP }).map(|_| ()));
         poisoned(opened.wal.release_segments(SegmentNumber::FIRST));
     }
 }
@@ -175,10 +188,10 @@ fn full_disk_blocks_writes_until_space_is_freed() {
         }
         index += 1;
     };
-    assert!(matches!(error, WalError::Full { .. }), "{error}");
+    assert!(matches!(error, WalError::DiskFull { .. }), "{error}");
     assert!(matches!(
         opened.wal.append(&sample_entry(index, &sample_body(index))),
-        Err(WalError::Full { .. })
+        Err(WalError::DiskFull { .. })
     ));
     let segment = opened.wal.current_segment();
     opened.wal.release_segments(segment).unwrap();

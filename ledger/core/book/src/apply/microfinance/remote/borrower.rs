@@ -11,26 +11,26 @@ use crate::quantity::Timestamp;
 impl Book {
     /// Returns the amount that a party has guaranteed or pledged, and the part of it that counts now.
     pub(super) fn security_link_amounts(&self, link: &SecurityLink) -> Option<(Money, Money)> {
-        let security = self.microfinance.secured.get(&link.loan_id)?;
+        let security = self.microfinance.security_by_loan.get(&link.loan_id)?;
         match link.role {
             SecurityProviderRole::Guarantor => {
-                security.guarantees.get(&link.party).map(|one| (one.amount, one.held))
+                security.guarantees.get(&link.provider_account).map(|one| (one.amount, one.amount_on_hold))
             }
-            SecurityProviderRole::Owner(id) => {
-                let amount = *security.pledges.get(&(link.party, id))?;
-                Some((amount, if security.is_owed { amount } else { Money::ZERO }))
+            SecurityProviderRole::CollateralOwner(id) => {
+                let amount = *security.pledges.get(&(link.provider_account, id))?;
+                Some((amount, if security.has_outstanding_debt { amount } else { Money::ZERO }))
             }
-            SecurityProviderRole::Member => None,
+            SecurityProviderRole::GroupMember => None,
         }
     }
 
     /// Sends the next request to a party on another shard, if anything has changed since the last one.
     pub(in crate::apply::microfinance) fn sync_remote_security_link(&mut self, link: SecurityLink) {
-        if !self.is_local_account(link.party) {
+        if !self.is_local_account(link.provider_account) {
             // After a split moves a party away from the borrower, the party's hold already exists but no request
             // was ever sent. Send the first one even if nothing has changed.
-            let is_new = link.role != SecurityProviderRole::Member
-                && self.microfinance.remote.security_link_state(&link).request.sequence == 0;
+            let is_new = link.role != SecurityProviderRole::GroupMember
+                && self.microfinance.cross_shard_security.security_link_state(&link).request.sequence == 0;
             self.queue_security_request(link, is_new);
         }
     }
@@ -41,22 +41,28 @@ impl Book {
         link: SecurityLink,
         amount: Money,
     ) {
-        self.microfinance.remote.links.entry(link).or_default().called += amount;
+        self.microfinance
+            .cross_shard_security
+            .borrower_side_links
+            .entry(link)
+            .or_default()
+            .called_uncollected += amount;
         self.sync_remote_security_link(link);
     }
 
     fn queue_security_request(&mut self, link: SecurityLink, is_forced: bool) {
-        let (amount, held) = self.security_link_amounts(&link).unwrap_or_default();
-        let remote = &mut self.microfinance.remote;
-        if remote.unacknowledged.contains(&link) {
+        let (amount, amount_on_hold) = self.security_link_amounts(&link).unwrap_or_default();
+        let remote = &mut self.microfinance.cross_shard_security;
+        if remote.unacknowledged_links.contains(&link) {
             return;
         }
-        let state = remote.links.entry(link).or_default();
-        let (sequence, paid) = (state.request.sequence, state.applied + state.called);
-        let request = SecurityLinkRequest { sequence, amount, held, paid };
-        if is_forced || state.called.is_positive() || request != state.request {
+        let state = remote.borrower_side_links.entry(link).or_default();
+        let (sequence, total_to_pay) =
+            (state.request.sequence, state.payments_applied + state.called_uncollected);
+        let request = SecurityLinkRequest { sequence, amount, amount_on_hold, total_to_pay };
+        if is_forced || state.called_uncollected.is_positive() || request != state.request {
             state.request = SecurityLinkRequest { sequence: sequence.saturating_add(1), ..request };
-            remote.unacknowledged.insert(link);
+            remote.unacknowledged_links.insert(link);
         }
     }
 
@@ -66,8 +72,8 @@ impl Book {
         report: SecurityLinkReport,
         context: (Timestamp, &Prefetch),
     ) {
-        let remote = &mut self.microfinance.remote;
-        let state = remote.links.entry(link).or_default();
+        let remote = &mut self.microfinance.cross_shard_security;
+        let state = remote.borrower_side_links.entry(link).or_default();
         if report.sequence < state.request.sequence {
             return;
         }
@@ -75,14 +81,16 @@ impl Book {
         // ignored the request, so a new one must be sent.
         let is_party_ahead = report.sequence > state.request.sequence;
         state.request.sequence = report.sequence;
-        let has_cover_changed = state.available.replace(report.available) != Some(report.available);
-        if remote.unacknowledged.contains(&link) {
-            let requested = (state.request.paid - state.applied).or_zero().min(state.called);
-            let received = (report.paid - state.applied).or_zero().min(requested);
-            state.called -= requested;
+        let has_cover_changed =
+            state.available_cover.replace(report.available_cover) != Some(report.available_cover);
+        if remote.unacknowledged_links.contains(&link) {
+            let requested =
+                (state.request.total_to_pay - state.payments_applied).or_zero().min(state.called_uncollected);
+            let received = (report.total_paid - state.payments_applied).or_zero().min(requested);
+            state.called_uncollected -= requested;
             // The borrower may have paid since the call. The next request then refunds the surplus.
             let loan = received.is_positive().then(|| self.secured_loan_summary(link.loan_id)).flatten();
-            let loan = loan.filter(|loan| loan.security_link(link.party, link.role) == link);
+            let loan = loan.filter(|loan| loan.security_link(link.provider_account, link.role) == link);
             let amount = loan.map_or(Money::ZERO, |loan| received.min(loan.overdue));
             if let Some(loan) = loan.filter(|_| amount.is_positive()) {
                 // If the loan rejects the payment, it is refunded in the same way.
@@ -90,7 +98,7 @@ impl Book {
             }
             // Mark the request as acknowledged only after the repayment, so that the repayment causes one new
             // request instead of several.
-            self.microfinance.remote.unacknowledged.remove(&link);
+            self.microfinance.cross_shard_security.unacknowledged_links.remove(&link);
         }
         if has_cover_changed {
             self.schedule_provision_relief(link.loan_id, self.next_business_date());

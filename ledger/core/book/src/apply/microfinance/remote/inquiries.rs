@@ -30,17 +30,18 @@ impl Book {
             ),
             Action::PledgeCollateral { loan_id, owner, collateral_id, amount } => self.new_security_inquiry(
                 (account, *loan_id),
-                (*owner, SecurityProviderRole::Owner(*collateral_id)),
+                (*owner, SecurityProviderRole::CollateralOwner(*collateral_id)),
                 *amount,
             ),
             Action::CallGuarantee { loan_id, guarantor, .. } => {
-                self.microfinance.secured.get(loan_id)?.guarantees.get(guarantor)?;
+                self.microfinance.security_by_loan.get(loan_id)?.guarantees.get(guarantor)?;
                 self.funds_inquiries((account, *loan_id), &[*guarantor], SecurityProviderRole::Guarantor)
             }
             Action::CallGroup { loan_id, .. } => {
-                let members =
-                    self.microfinance.group_members_of(self.microfinance.secured.get(loan_id)?.group?);
-                self.funds_inquiries((account, *loan_id), members, SecurityProviderRole::Member)
+                let members = self
+                    .microfinance
+                    .group_members_of(self.microfinance.security_by_loan.get(loan_id)?.liable_group_leader?);
+                self.funds_inquiries((account, *loan_id), members, SecurityProviderRole::GroupMember)
             }
             Action::SecureByGroup { loan_id } => self.arrears_inquiries((account, *loan_id)),
             Action::SetGroup { members } => self.group_inquiries(account, members),
@@ -66,7 +67,9 @@ impl Book {
         let loan = self.find_securable_loan(ids).ok().filter(|loan| loan.debt.is_positive())?;
         let amount = Money::from_amount(amount).filter(|amount| amount.is_positive())?;
         let link = loan.security_link(party, role);
-        self.security_link_amounts(&link).is_none().then(|| vec![(party, Payload::Inquiry(link, amount))])
+        self.security_link_amounts(&link)
+            .is_none()
+            .then(|| vec![(party, Payload::CoverInquiry(link, amount))])
     }
 
     /// Returns the inquiries for the funds that a call can collect from each party. Each is a request with sequence
@@ -79,7 +82,7 @@ impl Book {
     ) -> SecurityInquiries {
         let loan = self.find_securable_loan(ids).ok().filter(|loan| loan.overdue.is_positive())?;
         let inquiry = |party: &AccountId| {
-            (*party, Payload::Request(loan.security_link(*party, role), SecurityLinkRequest::default()))
+            (*party, Payload::LinkRequest(loan.security_link(*party, role), SecurityLinkRequest::default()))
         };
         Some(parties.iter().map(inquiry).collect())
     }
@@ -87,7 +90,11 @@ impl Book {
     fn arrears_inquiries(&self, ids: (AccountId, LoanId)) -> SecurityInquiries {
         let loan = self.find_securable_loan(ids).ok().filter(|loan| loan.debt.is_positive())?;
         let leader = self.microfinance.group_leader_of(loan.account_id)?;
-        let group = self.microfinance.groups.get(&leader).filter(|group| !group.loans.contains(&loan.id))?;
+        let group = self
+            .microfinance
+            .joint_liability_groups
+            .get(&leader)
+            .filter(|group| !group.loans.contains(&loan.id))?;
         Some(group.members.iter().map(|member| (*member, Payload::ArrearsInquiry(leader))).collect())
     }
 
@@ -105,8 +112,8 @@ impl Book {
     /// Checks that a party in this book can guarantee or pledge an amount for a loan on another shard.
     pub(super) fn check_security_party(&self, link: &SecurityLink, amount: Money) -> Result<(), Status> {
         let ledger = self.loans.product(link.product_id).map(|product| product.ledger).unwrap_or_default();
-        if let SecurityProviderRole::Owner(id) = link.role {
-            self.check_collateral_item((link.party, id), ledger, amount)
+        if let SecurityProviderRole::CollateralOwner(id) = link.role {
+            self.check_collateral_item((link.provider_account, id), ledger, amount)
         } else {
             self.check_guarantor(link, ledger, amount)
         }

@@ -14,14 +14,16 @@ impl Book {
     /// Returns the last request that was applied for a link. If there is none yet, returns the state that a shard
     /// split left here when it moved the loan away, or an empty request.
     fn last_applied_request(&self, link: &SecurityLink) -> SecurityLinkRequest {
-        if let Some(commitment) = self.microfinance.remote.commitments.get(&link.commitment_key()) {
-            return commitment.applied;
+        if let Some(commitment) =
+            self.microfinance.cross_shard_security.provider_commitments.get(&link.commitment_key())
+        {
+            return commitment.fulfilled_request;
         }
-        let security = self.microfinance.secured.get(&link.loan_id);
-        let guarantee = security.and_then(|security| security.guarantees.get(&link.party));
+        let security = self.microfinance.security_by_loan.get(&link.loan_id);
+        let guarantee = security.and_then(|security| security.guarantees.get(&link.provider_account));
         let guarantee = guarantee.filter(|_| link.role == SecurityProviderRole::Guarantor);
         SecurityLinkRequest {
-            held: guarantee.map_or(Money::ZERO, |one| one.held),
+            amount_on_hold: guarantee.map_or(Money::ZERO, |one| one.amount_on_hold),
             ..SecurityLinkRequest::default()
         }
     }
@@ -29,35 +31,41 @@ impl Book {
     /// Removes a party from the copy of a loan's security that a split left behind.
     fn remove_stale_security_copy(&mut self, link: &SecurityLink) {
         let state = &mut self.microfinance;
-        let Some(security) = state.secured.get_mut(&link.loan_id) else { return };
+        let Some(security) = state.security_by_loan.get_mut(&link.loan_id) else { return };
         match link.role {
             SecurityProviderRole::Guarantor => {
-                security.guarantees.remove(&link.party);
-                state.guaranteed.remove(&(link.party, link.loan_id));
+                security.guarantees.remove(&link.provider_account);
+                state.loans_by_guarantor.remove(&(link.provider_account, link.loan_id));
             }
-            SecurityProviderRole::Owner(id) => {
-                security.pledges.remove(&(link.party, id));
-                if let Some(item) = state.collateral.get_mut(&(link.party, id)) {
+            SecurityProviderRole::CollateralOwner(id) => {
+                security.pledges.remove(&(link.provider_account, id));
+                if let Some(item) = state.collateral.get_mut(&(link.provider_account, id)) {
                     item.loans.remove(&link.loan_id);
                 }
             }
-            SecurityProviderRole::Member => {}
+            SecurityProviderRole::GroupMember => {}
         }
     }
 
     /// Returns the party's account, if it is open and in the loan's currency.
     fn eligible_party_slot(&self, link: &SecurityLink) -> Option<AccountSlot> {
         let ledger = self.loans.product(link.product_id)?.ledger;
-        self.eligible_account_slot(link.party).ok().filter(|slot| self.accounts.get(*slot).ledger == ledger)
+        self.eligible_account_slot(link.provider_account)
+            .ok()
+            .filter(|slot| self.accounts.get(*slot).ledger == ledger)
     }
 
     /// Returns the amount that a party can pay, or the cover from its pledge.
     fn amount_available_from_party(&self, link: &SecurityLink, held: Money) -> Money {
         match link.role {
-            SecurityProviderRole::Guarantor => self.local_callable_amount(link.party, link.loan_id, held),
-            SecurityProviderRole::Owner(id) => self.microfinance.pledge_cover((link.party, id), held),
-            SecurityProviderRole::Member => {
-                let leader = self.microfinance.group_leader_of(link.party);
+            SecurityProviderRole::Guarantor => {
+                self.local_callable_amount(link.provider_account, link.loan_id, held)
+            }
+            SecurityProviderRole::CollateralOwner(id) => {
+                self.microfinance.pledge_cover((link.provider_account, id), held)
+            }
+            SecurityProviderRole::GroupMember => {
+                let leader = self.microfinance.group_leader_of(link.provider_account);
                 let is_liable = leader.is_some_and(|leader| {
                     self.microfinance.group_members_of(leader).contains(&link.borrower)
                 });
@@ -69,12 +77,14 @@ impl Book {
     }
 
     pub(super) fn build_security_report(&self, link: &SecurityLink) -> SecurityLinkReport {
-        let SecurityLinkRequest { sequence, held, paid, .. } = self.last_applied_request(link);
-        let is_revalued = self.microfinance.remote.revalued.contains(&link.commitment_key());
+        let SecurityLinkRequest { sequence, amount_on_hold, total_to_pay: paid, .. } =
+            self.last_applied_request(link);
+        let is_revalued =
+            self.microfinance.cross_shard_security.revalued_pledges.contains(&link.commitment_key());
         SecurityLinkReport {
             sequence,
-            paid,
-            available: self.amount_available_from_party(link, held),
+            total_paid: paid,
+            available_cover: self.amount_available_from_party(link, amount_on_hold),
             is_revalued,
         }
     }
@@ -91,31 +101,44 @@ impl Book {
             return;
         }
         self.remove_stale_security_copy(&link);
-        let mut applied = SecurityLinkRequest { paid: before.paid, ..request };
+        let mut fulfilled_request = SecurityLinkRequest { total_to_pay: before.total_to_pay, ..request };
         match link.role {
             SecurityProviderRole::Guarantor => {
-                self.adjust_guarantee_hold(link.party, link.loan_id, request.held - before.held);
-                let paid = self.post_party_payment(&link, request.paid - before.paid, request.held, after);
-                self.adjust_guarantee_hold(link.party, link.loan_id, -paid.or_zero());
-                applied.held -= paid.or_zero();
-                applied.paid += paid;
+                self.adjust_guarantee_hold(
+                    link.provider_account,
+                    link.loan_id,
+                    request.amount_on_hold - before.amount_on_hold,
+                );
+                let paid = self.post_party_payment(
+                    &link,
+                    request.total_to_pay - before.total_to_pay,
+                    request.amount_on_hold,
+                    after,
+                );
+                self.adjust_guarantee_hold(link.provider_account, link.loan_id, -paid.or_zero());
+                fulfilled_request.amount_on_hold -= paid.or_zero();
+                fulfilled_request.total_to_pay += paid;
             }
-            SecurityProviderRole::Member => {
-                applied.paid +=
-                    self.post_party_payment(&link, request.paid - before.paid, Money::ZERO, after);
+            SecurityProviderRole::GroupMember => {
+                fulfilled_request.total_to_pay += self.post_party_payment(
+                    &link,
+                    request.total_to_pay - before.total_to_pay,
+                    Money::ZERO,
+                    after,
+                );
             }
-            SecurityProviderRole::Owner(_) => {}
+            SecurityProviderRole::CollateralOwner(_) => {}
         }
         self.microfinance
-            .remote
-            .commitments
-            .insert(link.commitment_key(), SecurityProviderCommitment { link, applied });
-        if let SecurityProviderRole::Owner(id) = link.role
-            && applied.held != before.held
+            .cross_shard_security
+            .provider_commitments
+            .insert(link.commitment_key(), SecurityProviderCommitment { link, fulfilled_request });
+        if let SecurityProviderRole::CollateralOwner(id) = link.role
+            && fulfilled_request.amount_on_hold != before.amount_on_hold
         {
-            self.schedule_relief_for_collateral((link.party, id));
+            self.schedule_relief_for_collateral((link.provider_account, id));
         }
-        self.microfinance.remote.revalued.remove(&link.commitment_key());
+        self.microfinance.cross_shard_security.revalued_pledges.remove(&link.commitment_key());
     }
 
     /// Moves up to `due` from a party to the product's clearing account, or back if it is negative. Returns the
@@ -125,15 +148,20 @@ impl Book {
         link: &SecurityLink,
         due: Money,
         held: Money,
-        after: Timestamp,
+        preceding_timestamp: Timestamp,
     ) -> Money {
         let Some(slot) = self.eligible_party_slot(link) else { return Money::ZERO };
         let amount = due.min(self.amount_available_from_party(link, held));
         if !amount.is_zero() {
             let mut change = Position::default();
             change[Role::Clearing] = -amount;
-            let (external, day) = (Some((slot, amount)), self.loans.today());
-            let details = PostingDetails { external, code: CROSS_SHARD_GUARANTEE_PAYMENT_CODE, day, after };
+            let (external_account_change, evaluation_date) = (Some((slot, amount)), self.loans.today());
+            let details = PostingDetails {
+                external_account_change,
+                transfer_code: CROSS_SHARD_GUARANTEE_PAYMENT_CODE,
+                evaluation_date,
+                preceding_timestamp,
+            };
             self.post_to_control_accounts((link.product_id, link.loan_id), &change, details);
         }
         amount
