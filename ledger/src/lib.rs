@@ -120,6 +120,8 @@ pub mod search;
 pub mod shard;
 #[doc(hidden)]
 pub mod skipped;
+#[doc(hidden)]
+pub mod spill_file;
 pub mod statement;
 mod stop;
 mod ticket;

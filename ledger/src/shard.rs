@@ -436,6 +436,11 @@ impl Shard {
         self.book.free_unpacked_records();
     }
 
+    /// See [`Book::set_spill_storage`].
+    pub fn set_spill_storage(&mut self, storage: Box<dyn fen_book::SpillStorage>) {
+        self.book.set_spill_storage(storage);
+    }
+
     /// Calls [`Book::serve`] and then [`Book::pack_customers_of_other_shards`].
     pub fn serve(&mut self, visible: &Slots, deciding: &Slots) {
         self.book.serve(visible, deciding);

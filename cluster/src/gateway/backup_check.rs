@@ -133,5 +133,5 @@ fn restore_shard_in_memory(
         draft.put_page(page.id, bytes).map_err(io::Error::other)?;
     }
     draft.finish(&contents.header).map_err(io::Error::other)?;
-    restore_ledger(group, behaviour_max, &shard_directory.open_checkpoint_store()?, &Arc::new(journal))
+    restore_ledger(group, behaviour_max, &shard_directory.open_checkpoint_store()?, &Arc::new(journal), None)
 }

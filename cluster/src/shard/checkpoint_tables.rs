@@ -10,6 +10,7 @@ use crate::shard::shard_dir::CorruptionError;
 use crate::shard::slot_ownership::{self, OwnershipPages};
 use fen_ledger::LedgerError;
 use fen_ledger::shard::Shard;
+use fen_ledger::spill_file::SpillFile;
 use fen_net::INITIAL_BEHAVIOUR;
 use fen_store::checkpoint::{PAGE_BYTES, PageId, PageStore};
 use fen_store::journal::Journal;
@@ -73,6 +74,7 @@ pub(crate) fn restore_ledger(
     behaviour_max: u16,
     store: &PageStore,
     journal: &Arc<Journal>,
+    spill_file: Option<SpillFile>,
 ) -> io::Result<ShardLedger> {
     let mut cross_shard_table = CrossShardTable::default();
     let (mut ownership_pages, mut grants, mut initiators): (OwnershipPages, OwnershipPages, OwnershipPages) =
@@ -97,7 +99,7 @@ pub(crate) fn restore_ledger(
     let restored = Shard::restore_with_other_tables(store, journal.clone(), &mut |page, bytes| {
         restore_page(page, bytes).map_err(|error| error.to_string())
     });
-    let shard = restored.map_err(|error| {
+    let mut shard = restored.map_err(|error| {
         if matches!(error, LedgerError::Damaged(_)) {
             CorruptionError::new_io_error(error)
         } else {
@@ -110,6 +112,9 @@ pub(crate) fn restore_ledger(
     cross_shard_table.restore_initiators(initiators.unwrap_or_default());
     if !table::OpenTransfers::new(&cross_shard_table, shard.book()).has_all_reservations() {
         return Err(io::Error::other(CheckpointTableError::CorruptCrossShardTransfers));
+    }
+    if let Some(file) = spill_file {
+        shard.set_spill_storage(Box::new(file));
     }
     let behaviour = shard.book().behaviour().get();
     Ok(ShardLedger::new(number, shard, cross_shard_table, slot_ownership)

@@ -124,8 +124,8 @@ impl ShardMachine {
             .inspect(Self::release_memory_after_split)
     }
 
-    /// If the shard was split, returns free memory to the operating system. A split frees memory by compressing the
-    /// records of the other shard's customers.
+    /// If the shard was split, returns free memory to the operating system. A split frees memory by moving the
+    /// records of the other shard's customers to a scratch file.
     fn release_memory_after_split(&self) {
         if self.shard_ledger.slot_ownership().is_some() {
             free_memory::release_free_memory(&self.executor);
@@ -140,7 +140,8 @@ impl ShardMachine {
         disk_space: &DiskSpace,
     ) -> io::Result<Self> {
         let mut store = shard_directory.open_checkpoint_store()?;
-        let shard_ledger = restore_ledger(shard_number, behaviour_version_max, &store, &journal)?;
+        let spill_file = executor.may_block_on_workers().then(|| shard_directory.new_spill_file());
+        let shard_ledger = restore_ledger(shard_number, behaviour_version_max, &store, &journal, spill_file)?;
         let snapshot_metadata = read_snapshot_mark(store.header())?;
         let current_checkpoint = store.current();
         let (latest_log_time, primary_site_applied_index, copied_parent_log_index) =

@@ -3,12 +3,14 @@
 //!
 //! ```text
 //! shards/<group>/journal
+//! shards/<group>/spill              a scratch file after a split, unlinked while it is open
 //! shards/<group>/CURRENT            the number of the checkpoint's directory
 //! shards/<group>/<number>/checkpoint
 //! ```
 //! All replicas have the same journal, so installing a snapshot only adds the missing segments. It is
 //! harmless if the journal then extends past the checkpoint, as it does after every restart.
 
+use fen_ledger::spill_file::SpillFile;
 use fen_store::checkpoint::PageStore;
 use fen_store::disk::Disk;
 use fen_store::journal::Journal;
@@ -99,6 +101,11 @@ impl ShardDir {
         PageStore::open(self.disk.clone(), &dir).map_err(|error| {
             if error.is_corruption() { CorruptionError::new_io_error(error) } else { io::Error::other(error) }
         })
+    }
+
+    /// Returns a new scratch file for the records of customers that have moved to another shard.
+    pub(crate) fn new_spill_file(&self) -> SpillFile {
+        SpillFile::new(self.disk.clone(), self.base_path.join("spill"))
     }
 
     /// Opens the sealed journal.

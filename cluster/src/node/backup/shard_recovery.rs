@@ -271,6 +271,7 @@ impl ShardRecoveryJob<'_> {
                 ReleaseVersions::CURRENT.behaviour_version_max,
                 &ledger.open_checkpoint_store()?,
                 &journal,
+                None,
             )
         };
         let updates = reconcile::directory_update_commands(group, &earlier, &self.cluster_directory);

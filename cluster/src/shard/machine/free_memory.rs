@@ -5,12 +5,22 @@
 //! it breaks up huge pages and the next commands would fault the memory in again.
 
 use fen_raft::Executor;
+use std::time::Duration;
+
+/// The pauses before each trim. The later ones release what the split's checkpoint and snapshot transfers have used.
+const TRIM_DELAYS: [Duration; 3] = [Duration::ZERO, Duration::from_secs(4), Duration::from_secs(16)];
 
 /// Releases the allocator's free pages in the background. Does nothing in a simulation.
 pub(super) fn release_free_memory(executor: &Executor) {
     if executor.may_block_on_workers() {
+        let trim_repeatedly = || {
+            for delay in TRIM_DELAYS {
+                std::thread::sleep(delay);
+                trim_heap();
+            }
+        };
         // If no thread can be started, the memory stays available to this process.
-        drop(std::thread::Builder::new().name("fen-trim".to_owned()).spawn(trim_heap));
+        drop(std::thread::Builder::new().name("fen-trim".to_owned()).spawn(trim_repeatedly));
     }
 }
 

@@ -2,11 +2,12 @@
 
 use crate::account::{Account, AccountFlags};
 use crate::home::{Home, Slots, home};
-use crate::packed::PackedIndex;
+use crate::packed::{PackedIndex, SpillArea};
 use crate::pages::{PagedTable, per_page};
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp};
 use crate::slots::{SlotIndex, hash_of};
 use core::num::NonZeroU32;
+use std::sync::Arc;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The amount by which an account may exceed its flag's balance constraint: an overdraft or a credit limit.
@@ -108,7 +109,8 @@ impl Accounts {
     /// Returns the slot of the account with this id.
     #[inline]
     pub fn slot_of(&self, id: AccountId) -> Option<AccountSlot> {
-        self.slot_including_unserved(id).filter(|_| self.serves(id))
+        // Checked first, because finding another shard's account may read from disk.
+        if self.serves(id) { self.slot_including_unserved(id) } else { None }
     }
 
     /// Returns whether this book serves the account. Always true unless the shard has been split.
@@ -135,8 +137,8 @@ impl Accounts {
     }
 
     /// Packs the accounts for which `is_cold`, indexed by account slot, is true.
-    pub(crate) fn pack_cold_accounts(&mut self, is_cold: &[bool]) {
-        self.table.pack_cold_records(&|slot, _| is_cold[slot]);
+    pub(crate) fn pack_cold_accounts(&mut self, is_cold: &[bool], spill: Option<&Arc<SpillArea>>) {
+        self.table.pack_cold_records(&|slot, _| is_cold[slot], spill);
         self.packed_index
             .take_cold_entries_from(&mut self.index, &|slot| is_cold[slot_to_index(AccountSlot::new(slot))]);
     }

@@ -18,6 +18,7 @@ use crate::deposit::register::Deposits;
 use crate::loan::control::TransferLeg;
 use crate::loan::loans::Loans;
 use crate::microfinance::MicrofinanceRegister;
+use crate::packed::SpillArea;
 use crate::payment_files::Batches;
 use crate::pendings::Pendings;
 use crate::purpose::register::Purposes;
@@ -28,6 +29,7 @@ use crate::retirement::RecordRetirementState;
 use crate::tail::Tail;
 use crate::transfer::Transfer;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// The in-memory state machine. See the module documentation.
 pub struct Book {
@@ -66,6 +68,8 @@ pub struct Book {
     pub(crate) callers: CallerTrackingState,
     /// The checkpoint that holds the retired records.
     pub(crate) record_retirement: RecordRetirementState,
+    /// The scratch storage for the records of customers that have moved to another shard.
+    pub(crate) spill_area: Option<Arc<SpillArea>>,
     /// The timestamp of the last applied event.
     pub(crate) clock: Timestamp,
     /// A buffer for the transfers of a loan event, reused between events.
@@ -105,6 +109,7 @@ impl Book {
             payment_files: Batches::default(),
             callers: CallerTrackingState::default(),
             record_retirement: RecordRetirementState::default(),
+            spill_area: None,
             clock: Timestamp::ZERO,
             leg_buffer: Vec::new(),
             ended_pendings: BTreeMap::new(),

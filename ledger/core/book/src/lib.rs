@@ -97,6 +97,7 @@ pub use home::Side;
 pub use journal::{CHUNK_RECORDS, Chunk, NO_SLOT, OpeningBalance, PartialPost};
 pub use loan::bank_days::BankDays;
 pub use opening::{AccountOpening, ChainEnd, LimitChange};
+pub use packed::SpillStorage;
 pub use plan::first_difference;
 pub use prefetch::{Prefetch, ReferencedKeys};
 pub use quantity::{

@@ -5,9 +5,17 @@
 
 use crate::accounts::{index_to_slot, slot_to_index};
 use crate::book::Book;
+use crate::packed::{SpillArea, SpillStorage};
 use crate::quantity::AccountSlot;
+use std::sync::Arc;
 
 impl Book {
+    /// Sets the storage to which [`Book::pack_customers_of_other_shards`] moves the packed records. Without one, they stay
+    /// in memory. Only the first call has an effect. [`Book::storage_failure`] reports a failure to read them back.
+    pub fn set_spill_storage(&mut self, storage: Box<dyn SpillStorage>) {
+        self.spill_area.get_or_insert_with(|| Arc::new(SpillArea::new(storage)));
+    }
+
     /// Packs the accounts, loans, deposits, receivables and credit decisions of the customers that
     /// [`Book::serve`] has excluded, and shrinks their indexes. No result, digest or checkpoint changes.
     ///
@@ -16,16 +24,16 @@ impl Book {
         if self.accounts.served_hash_slots == self.accounts.hash_slots_at_last_packing {
             return;
         }
-        let accounts = &self.accounts;
+        let (accounts, spill) = (&self.accounts, self.spill_area.as_ref());
         let is_served = |slot: usize| accounts.serves(accounts.read(index_to_slot(slot)).id);
         let is_cold: Vec<bool> = (0..accounts.len()).map(|slot| !is_served(slot)).collect();
         if is_cold.contains(&true) {
             let is_cold_account = |slot: AccountSlot| is_cold[slot_to_index(slot)];
-            self.loans.register.pack_moved_loans();
-            self.deposits.records.pack_cold_records(&|_, deposit| is_cold_account(deposit.account));
-            self.credit_decisions.records.pack_cold_records(&|_, decision| !decision.is_served());
-            self.receivables.pack_moved_claims(&|debtor| !accounts.serves(debtor));
-            self.accounts.pack_cold_accounts(&is_cold);
+            self.loans.register.pack_moved_loans(spill);
+            self.deposits.records.pack_cold_records(&|_, deposit| is_cold_account(deposit.account), spill);
+            self.credit_decisions.records.pack_cold_records(&|_, decision| !decision.is_served(), spill);
+            self.receivables.pack_moved_claims(&|debtor| !accounts.serves(debtor), spill);
+            self.accounts.pack_cold_accounts(&is_cold, spill);
         }
         self.accounts.hash_slots_at_last_packing.clone_from(&self.accounts.served_hash_slots);
     }

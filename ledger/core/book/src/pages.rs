@@ -27,7 +27,7 @@ pub(crate) use storage::CachedPageSource;
 pub use storage::{PageSource, PageSourceError};
 pub(crate) use tiered::{AnyTieredTable, TieredTable};
 
-use crate::packed::{PackedPage, PackedRows};
+use crate::packed::{PackedPage, PackedRows, SpillArea};
 use sparse::SparsePage;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -339,7 +339,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
                 restored.rows.read_all(records.as_mut_bytes());
                 records
             }
-            PageRepresentation::Packed(packed) => (0..PER_PAGE).map(|index| packed.read(index)).collect(),
+            PageRepresentation::Packed(packed) => packed.read_all(),
             PageRepresentation::PartlyEvicted(sparse) => {
                 let stored = self.read_checkpoint_records(page).into_iter().enumerate();
                 stored.map(|(index, record)| sparse.get(index).copied().unwrap_or(record)).collect()
@@ -348,8 +348,12 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         }
     }
 
-    /// Packs the records that `is_cold` selects by slot and value.
-    pub(crate) fn pack_cold_records(&mut self, is_cold: &dyn Fn(usize, &T) -> bool) {
+    /// Packs the records that `is_cold` selects by slot and value, and moves them to `spill`.
+    pub(crate) fn pack_cold_records(
+        &mut self,
+        is_cold: &dyn Fn(usize, &T) -> bool,
+        spill: Option<&Arc<SpillArea>>,
+    ) {
         for page in 0..self.pages.len() {
             if matches!(self.pages[page], PageRepresentation::PartlyEvicted(_) | PageRepresentation::Evicted)
             {
@@ -360,7 +364,8 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
             let flag = |(slot, record): (usize, &T)| slot < self.len && is_cold(slot, record);
             let flags: Vec<bool> = slots.zip(&records).map(flag).collect();
             if flags.contains(&true) {
-                self.pages[page] = PageRepresentation::Packed(Box::new(PackedPage::new(&records, &flags)));
+                self.pages[page] =
+                    PageRepresentation::Packed(Box::new(PackedPage::new(&records, &flags, spill)));
             }
         }
     }
@@ -582,7 +587,7 @@ mod tests {
             let value = u128::from(random) << (step % 96);
             let slot = usize::try_from(random >> 8).unwrap() % plain.len();
             match random % 32 {
-                0 => packed.pack_cold_records(&|other, _| other % 7 <= slot % 7),
+                0 => packed.pack_cold_records(&|other, _| other % 7 <= slot % 7, None),
                 1..=3 => packed.free_unpacked_records(),
                 4..=6 if !plain.has_frozen() => assert_eq!(packed.freeze(), plain.freeze()),
                 7..=9 => assert!(packed.take_frozen(1) == plain.take_frozen(1), "step {step}"),

@@ -46,9 +46,11 @@ impl Book {
         retirement.switch_to_checkpoint(source, tables);
     }
 
-    /// Returns the reason why a retired record could not be read, if that has happened.
+    /// Returns the reason why a retired or spilled record could not be read, if that has happened.
     pub fn storage_failure(&self) -> Option<&str> {
-        self.record_retirement.checkpoint_pages.as_ref()?.first_read_error()
+        let retired =
+            self.record_retirement.checkpoint_pages.as_ref().and_then(|pages| pages.first_read_error());
+        retired.or_else(|| self.spill_area.as_ref()?.first_read_error())
     }
 
     /// Ends the sweep, and returns the list of retired records for the checkpoint that is starting.

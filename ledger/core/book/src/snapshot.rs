@@ -496,6 +496,7 @@ impl Restore {
             pendings: Pendings::restore(self.pendings),
             journal_tail: Tail::restore(chunk, header.last_transfer_stamp),
             accounts,
+            spill_area: None,
             loans,
             payment_files: Batches::restore(&self.payment_file_bytes)?,
             callers: self.callers,

@@ -6,7 +6,8 @@
 #![allow(clippy::arithmetic_side_effects, reason = "positions and counts are bounded by the size of a page")]
 
 use super::columns::{COLUMN_BYTES, PackedRows};
-use std::sync::OnceLock;
+use super::spill::{ColdRows, SpillArea};
+use std::sync::{Arc, OnceLock};
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
 const RECORDS_PER_GROUP: usize = 32;
@@ -30,7 +31,7 @@ enum HotOrColdPosition {
 pub(crate) struct PackedPage<T> {
     group_layouts: Box<[RecordGroupLayout]>,
     hot_records: Box<[T]>,
-    packed_cold_records: PackedRows,
+    packed_cold_records: ColdRows,
     cold_len: usize,
     unpacked_cold_records: OnceLock<Box<[T]>>,
     /// Whether `unpacked_cold_records` may differ from `packed_cold_records`.
@@ -39,7 +40,7 @@ pub(crate) struct PackedPage<T> {
 
 impl<T: Copy + FromBytes + IntoBytes + Immutable> PackedPage<T> {
     /// Creates a page of these records. `is_cold` has a flag for each of them.
-    pub(crate) fn new(records: &[T], is_cold: &[bool]) -> Self {
+    pub(crate) fn new(records: &[T], is_cold: &[bool], spill: Option<&Arc<SpillArea>>) -> Self {
         assert!(records.len() == is_cold.len(), "every record is either hot or cold");
         assert!(size_of::<T>().is_multiple_of(COLUMN_BYTES), "a record consists of whole columns");
         let mut preceding_cold_count = 0;
@@ -61,7 +62,7 @@ impl<T: Copy + FromBytes + IntoBytes + Immutable> PackedPage<T> {
         Self {
             group_layouts,
             hot_records,
-            packed_cold_records: cold,
+            packed_cold_records: ColdRows::new(cold, cold_len, spill),
             cold_len,
             unpacked_cold_records: OnceLock::new(),
             is_modified: false,
@@ -83,14 +84,29 @@ impl<T: Copy + FromBytes + IntoBytes + Immutable> PackedPage<T> {
 
     fn unpack_record(&self, position: usize) -> T {
         let mut record = T::new_zeroed();
-        self.packed_cold_records.read(position, record.as_mut_bytes());
+        self.packed_cold_records.with_rows(|rows| rows.read(position, record.as_mut_bytes()));
         record
     }
 
     #[cold]
     fn unpacked_cold_records(&self) -> &[T] {
-        self.unpacked_cold_records
-            .get_or_init(|| (0..self.cold_len).map(|position| self.unpack_record(position)).collect())
+        self.unpacked_cold_records.get_or_init(|| self.unpack_all())
+    }
+
+    fn unpack_all(&self) -> Box<[T]> {
+        let mut records = vec![T::new_zeroed(); self.cold_len];
+        self.packed_cold_records.with_rows(|rows| rows.read_all(records.as_mut_bytes()));
+        records.into_boxed_slice()
+    }
+
+    /// Returns copies of all records, without keeping the cold ones unpacked.
+    pub(crate) fn read_all(&self) -> Vec<T> {
+        let cold = self.unpacked_cold_records.get().cloned().unwrap_or_else(|| self.unpack_all());
+        let record = |index| match self.locate(index) {
+            HotOrColdPosition::Hot(position) => self.hot_records[position],
+            HotOrColdPosition::Cold(position) => cold[position],
+        };
+        (0..self.hot_records.len() + self.cold_len).map(record).collect()
     }
 
     /// Returns a record. If it is cold, calls `on_unpack`.
@@ -132,7 +148,8 @@ impl<T: Copy + FromBytes + IntoBytes + Immutable> PackedPage<T> {
     pub(crate) fn free_unpacked_records(&mut self) {
         let is_modified = core::mem::take(&mut self.is_modified);
         if let Some(unpacked) = self.unpacked_cold_records.take().filter(|_| is_modified) {
-            self.packed_cold_records = PackedRows::pack(unpacked.as_bytes(), size_of::<T>());
+            self.packed_cold_records =
+                ColdRows::InMemory(PackedRows::pack(unpacked.as_bytes(), size_of::<T>()));
         }
     }
 

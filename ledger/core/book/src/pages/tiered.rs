@@ -15,6 +15,7 @@ use super::sparse::{ResidencyBitmap, SparsePage};
 use super::storage::CachedPageSource;
 use super::{LoadedPage, PageRepresentation, PagedTable, Record, page_bytes};
 use crate::codec::{FieldReader, FieldWriter};
+use crate::packed::SpillArea;
 use crate::tables::{Table, TablePage};
 use sha2::{Digest, Sha256};
 use std::borrow::Cow;
@@ -295,8 +296,12 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
     }
 
     /// See [`PagedTable::pack_cold_records`].
-    pub(crate) fn pack_cold_records(&mut self, is_cold: &dyn Fn(usize, &T) -> bool) {
-        self.table.pack_cold_records(is_cold);
+    pub(crate) fn pack_cold_records(
+        &mut self,
+        is_cold: &dyn Fn(usize, &T) -> bool,
+        spill: Option<&Arc<SpillArea>>,
+    ) {
+        self.table.pack_cold_records(is_cold, spill);
     }
 
     pub(crate) fn free_unpacked_records(&mut self) {

@@ -4,10 +4,38 @@
 use super::{ACCOUNTS, Bank};
 use crate::common::InMemoryCheckpoint;
 use fen_book::home::{Home, SLOTS, Slots, home};
-use fen_book::{AccountId, AccountSlot, Book, Side};
+use fen_book::pages::PageSourceError;
+use fen_book::{AccountId, AccountSlot, Book, Side, SpillStorage};
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Mutex;
 
 const SCENARIOS: u64 = 12;
 const COMMANDS_PER_PHASE: usize = 40;
+
+/// Rejects every `rejection_period`-th block, like a disk that is sometimes full.
+#[derive(Default)]
+struct InMemorySpillStorage {
+    blocks: Mutex<Vec<Vec<u8>>>,
+    rejection_period: usize,
+    fails_reads: bool,
+}
+
+impl SpillStorage for InMemorySpillStorage {
+    fn append(&self, block: &[u8]) -> Option<u64> {
+        let mut blocks = self.blocks.lock().unwrap();
+        blocks.push(block.to_vec());
+        // All offsets map to the same cache entry, so that blocks are read again.
+        (!blocks.len().is_multiple_of(self.rejection_period))
+            .then(|| u64::try_from(blocks.len() - 1).unwrap() * 251)
+    }
+
+    fn read(&self, offset: u64, _len: usize) -> Result<Vec<u8>, PageSourceError> {
+        if self.fails_reads {
+            return Err("injected read error".into());
+        }
+        Ok(self.blocks.lock().unwrap()[usize::try_from(offset / 251).unwrap()].clone())
+    }
+}
 
 fn slots_of(customers: &[u64]) -> Slots {
     let mut slots = Slots::NONE;
@@ -100,7 +128,12 @@ fn packing_customers_of_other_shards_changes_no_result() {
     let mut all = Slots::NONE;
     (0..SLOTS).for_each(|slot| all.add(slot));
     for seed in 0..SCENARIOS {
-        let (plain, packed) = (Bank::new(seed, false), Bank::new(seed, false));
+        let (plain, mut packed) = (Bank::new(seed, false), Bank::new(seed, false));
+        // No block is spilled, two thirds are, or all are.
+        let rejection_period = [1, 3, 0][usize::try_from(seed / 4 % 3).unwrap()];
+        packed
+            .book
+            .set_spill_storage(Box::new(InMemorySpillStorage { rejection_period, ..Default::default() }));
         let mut twins = PlainAndPackedBanks {
             seed,
             plain,
@@ -121,4 +154,15 @@ fn packing_customers_of_other_shards_changes_no_result() {
         twins.split(&moving, Side::Parent, &served.without(&moving));
         twins.run_phase();
     }
+}
+
+#[test]
+fn an_unreadable_spilled_record_is_a_storage_failure_and_never_a_result() {
+    let mut book = Bank::new(0, false).book;
+    book.set_spill_storage(Box::new(InMemorySpillStorage { fails_reads: true, ..Default::default() }));
+    book.serve(&slots_of(&[7]), &slots_of(&[7]));
+    book.pack_customers_of_other_shards();
+    assert_eq!(book.storage_failure(), None);
+    assert!(catch_unwind(AssertUnwindSafe(|| book.accounts().scan().count())).is_err());
+    assert!(book.storage_failure().unwrap().contains("injected read error"));
 }

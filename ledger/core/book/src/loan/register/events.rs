@@ -11,10 +11,11 @@ use super::blobs::BlobStore;
 use super::record::{EventRecord, EventSlot, EventTable};
 use crate::bank_ids::{HighestIds, is_bank_generated_id};
 use crate::codec::{FieldReader, FieldWriter};
-use crate::packed::PackedIndex;
+use crate::packed::{PackedIndex, SpillArea};
 use crate::quantity::{AccountId, Amount};
 use crate::slots::{SlotIndex, hash_of};
 use std::borrow::Cow;
+use std::sync::Arc;
 
 /// The table of accepted loan commands. See the module documentation.
 pub(crate) struct LoanEventStore {
@@ -140,10 +141,10 @@ impl LoanEventStore {
     }
 
     /// Packs the commands of the loans that `is_cold` selects by slot.
-    pub(super) fn pack_cold_events(&mut self, is_cold: &dyn Fn(u32) -> bool) {
+    pub(super) fn pack_cold_events(&mut self, is_cold: &dyn Fn(u32) -> bool, spill: Option<&Arc<SpillArea>>) {
         let recent = self.table.indexed_slot_count..self.table.len();
         let flags: Vec<bool> = recent.map(|slot| is_cold(self.table.read(slot).loan_slot)).collect();
-        self.table.pack_cold_records(&|_, event| is_cold(event.loan_slot));
+        self.table.pack_cold_records(&|_, event| is_cold(event.loan_slot), spill);
         let first = to_event_slot(self.table.indexed_slot_count);
         let is_cold_value = |value| flags[to_usize(index_value_to_slot(first, value).saturating_sub(first))];
         self.packed_index.take_cold_entries_from(&mut self.index, &is_cold_value);

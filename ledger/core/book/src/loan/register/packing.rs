@@ -2,6 +2,8 @@
 //! entries.
 
 use super::{LoanRegister, LoanSlot, to_usize};
+use crate::packed::SpillArea;
+use std::sync::Arc;
 
 impl LoanRegister {
     /// Returns whether a loan has moved to another shard. Scans use this, because it does not unpack a page.
@@ -15,15 +17,15 @@ impl LoanRegister {
         self.slots().filter(|slot| !self.has_moved_to_other_shard(*slot))
     }
 
-    pub(crate) fn pack_moved_loans(&mut self) {
+    pub(crate) fn pack_moved_loans(&mut self, spill: Option<&Arc<SpillArea>>) {
         let mut has_moved = vec![false; self.len()];
         for (slot, record) in self.records.resident_records() {
             has_moved[slot] = record.has_moved_to_other_shard();
         }
         let is_cold = |slot: LoanSlot| has_moved[to_usize(slot)];
-        self.records.pack_cold_records(&|slot, _| has_moved[slot]);
-        self.origination_records.pack_cold_records(&|slot, _| has_moved[slot]);
-        self.events.pack_cold_events(&is_cold);
+        self.records.pack_cold_records(&|slot, _| has_moved[slot], spill);
+        self.origination_records.pack_cold_records(&|slot, _| has_moved[slot], spill);
+        self.events.pack_cold_events(&is_cold, spill);
         self.packed_index.take_cold_entries_from(&mut self.index, &is_cold);
         self.open_loans_by_borrower.shrink_to_fit();
     }
