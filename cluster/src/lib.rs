@@ -20,6 +20,7 @@
 //! most once.
 
 pub mod certificates;
+pub mod cgroup;
 pub mod clock;
 mod command_subjects;
 mod compat_0_2_0_3;

@@ -1,5 +1,6 @@
 //! Process resource usage as reported by the kernel: memory, CPU and disk.
 
+use fen_cluster::shard::machine::SEALER_THREAD_NAME;
 use rustix::time::{ClockId, clock_gettime};
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;
@@ -12,8 +13,6 @@ const IDLE_WRITTEN_BYTES_MAX: u64 = 1 << 20;
 const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(250);
 const REQUIRED_IDLE_DURATION: Duration = Duration::from_secs(1);
 const BACKGROUND_WORK_TIMEOUT: Duration = Duration::from_mins(2);
-/// The kernel's name for a thread that seals journal segments.
-const SEALER_THREAD_NAME: &str = "fen-seal";
 
 fn read_cpu_clock(clock: ClockId) -> Duration {
     let time = clock_gettime(clock);

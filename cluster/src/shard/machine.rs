@@ -14,10 +14,12 @@ mod aligned_buffer;
 mod checkpoint_writer;
 pub(crate) mod followed;
 mod free_memory;
-mod seal_pace;
+mod seal_schedule;
 mod sealer;
 #[cfg(test)]
 pub(crate) mod tests;
+
+pub use seal_schedule::SEALER_THREAD_NAME;
 
 use super::checkpoint_tables::{encode_cluster_table_pages, encode_time_page, restore_ledger};
 use super::meta::{append_snapshot_mark, read_snapshot_mark};

@@ -10,6 +10,7 @@ use super::plan::CapMechanism;
 use crate::error::{LoadError, LoadResult};
 use crate::measure::process_ticks;
 use crate::teardown::{self, send_signal};
+use fen_cluster::cgroup::{CgroupVersion, own_cpu_cgroup};
 use rustix::process::Signal;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -24,51 +25,22 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// The CPU seconds that a paused-and-resumed node can save up: two ticks of the kernel's process clock.
 const BURST_SECONDS: f64 = 0.02;
 
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum CgroupVersion {
-    V1,
-    V2,
-}
-
-impl CgroupVersion {
-    /// Sets a cgroup's quota in microseconds per period, or lifts it.
-    fn set_cpu_quota(self, cgroup: &Path, quota_us: Option<u32>) -> io::Result<()> {
-        match (self, quota_us) {
-            (Self::V1, Some(quota)) => {
-                write(cgroup, "cpu.cfs_period_us", &PERIOD_US.to_string())?;
-                write(cgroup, "cpu.cfs_quota_us", &quota.to_string())
-            }
-            (Self::V1, None) => write(cgroup, "cpu.cfs_quota_us", "-1"),
-            (Self::V2, Some(quota)) => write(cgroup, "cpu.max", &format!("{quota} {PERIOD_US}")),
-            (Self::V2, None) => write(cgroup, "cpu.max", "max"),
+/// Sets a cgroup's quota in microseconds per period, or lifts it.
+fn set_cpu_quota(version: CgroupVersion, cgroup: &Path, quota_us: Option<u32>) -> io::Result<()> {
+    match (version, quota_us) {
+        (CgroupVersion::V1, Some(quota)) => {
+            write(cgroup, "cpu.cfs_period_us", &PERIOD_US.to_string())?;
+            write(cgroup, "cpu.cfs_quota_us", &quota.to_string())
         }
+        (CgroupVersion::V1, None) => write(cgroup, "cpu.cfs_quota_us", "-1"),
+        (CgroupVersion::V2, Some(quota)) => write(cgroup, "cpu.max", &format!("{quota} {PERIOD_US}")),
+        (CgroupVersion::V2, None) => write(cgroup, "cpu.max", "max"),
     }
 }
 
 /// Writes to a control file, which must exist.
 fn write(cgroup: &Path, file: &str, value: &str) -> io::Result<()> {
     std::fs::File::options().write(true).open(cgroup.join(file))?.write_all(value.as_bytes())
-}
-
-/// Returns the directory of this process's CPU cgroup, given `/proc/self/cgroup` and `/proc/self/mountinfo`.
-fn own_cgroup(cgroups: &str, mounts: &str) -> Option<(CgroupVersion, PathBuf)> {
-    let has_cpu = |list: &str| list.split(',').any(|controller| controller == "cpu");
-    let entries = || cgroups.lines().filter_map(|line| line.split_once(':')?.1.split_once(':'));
-    let (version, own) = match entries().find(|(controllers, _)| has_cpu(controllers)) {
-        Some((_, own)) => (CgroupVersion::V1, own),
-        None => (CgroupVersion::V2, entries().find(|(controllers, _)| controllers.is_empty())?.1),
-    };
-    mounts.lines().find_map(|line| {
-        let (mount, file_system) = line.split_once(" - ")?;
-        let (mut mount, mut file_system) = (mount.split(' '), file_system.split(' '));
-        let (root, mount_point) = (mount.nth(3)?, mount.next()?);
-        let is_match = match (version, file_system.next()?) {
-            (CgroupVersion::V1, kind) => kind == "cgroup" && has_cpu(file_system.nth(1)?),
-            (CgroupVersion::V2, kind) => kind == "cgroup2",
-        };
-        let relative = Path::new(own).strip_prefix(root).ok().filter(|_| is_match)?;
-        Some((version, Path::new(mount_point).join(relative)))
-    })
 }
 
 /// A CPU quota that is in force until it is dropped.
@@ -96,16 +68,14 @@ impl CpuQuota {
     }
 
     fn with_cgroups(processes: &[u32], percent: u32) -> io::Result<Self> {
-        let cgroups = std::fs::read_to_string("/proc/self/cgroup")?;
-        let mounts = std::fs::read_to_string("/proc/self/mountinfo")?;
-        let (version, parent) = own_cgroup(&cgroups, &mounts).ok_or(io::ErrorKind::NotFound)?;
+        let (version, parent) = own_cpu_cgroup().ok_or(io::ErrorKind::NotFound)?;
         let (mut quota, mut registry) = (Self::default(), teardown::lock_registry());
         for process in processes {
             let cgroup = parent.join(format!("fen-bench-{}-{process}", std::process::id()));
             std::fs::create_dir(&cgroup)?;
             registry.cgroups.push(cgroup.clone());
             quota.cgroups.push((version, cgroup.clone()));
-            version.set_cpu_quota(&cgroup, Some(PERIOD_US / 100 * percent))?;
+            set_cpu_quota(version, &cgroup, Some(PERIOD_US / 100 * percent))?;
             write(&cgroup, "cgroup.procs", &process.to_string())?;
         }
         Ok(quota)
@@ -125,7 +95,7 @@ impl Drop for CpuQuota {
     fn drop(&mut self) {
         for (version, cgroup) in &self.cgroups {
             // If this fails, the node stays slow until it is killed.
-            let _lifted = version.set_cpu_quota(cgroup, None);
+            let _lifted = set_cpu_quota(*version, cgroup, None);
         }
         if let Some((stop, thread)) = self.pausing_thread.take() {
             drop(stop);
@@ -174,25 +144,12 @@ fn pause_over_quota(processes: &[u32], share: f64, stopped: &Receiver<()>) {
 mod tests {
     use super::*;
 
-    const SAMPLE_MOUNTINFO: &str = "30 25 0:26 / /sys/fs/cgroup/cpuset rw - cgroup cgroup rw,cpuset\n\
-                          31 25 0:27 /pod /sys/fs/cgroup/cpu rw shared:9 - cgroup cgroup rw,cpu,cpuacct\n\
-                          32 25 0:28 / /sys/fs/cgroup/unified rw - cgroup2 cgroup2 rw\n";
-
-    #[test]
-    fn own_cgroup_is_found_in_either_hierarchy() {
-        let v1 = own_cgroup("3:cpuset:/\n2:cpu,cpuacct:/pod/a\n0::/b\n", SAMPLE_MOUNTINFO);
-        assert_eq!(v1, Some((CgroupVersion::V1, "/sys/fs/cgroup/cpu/a".into())));
-        let v2 = own_cgroup("3:cpuset:/\n0::/b\n", SAMPLE_MOUNTINFO);
-        assert_eq!(v2, Some((CgroupVersion::V2, "/sys/fs/cgroup/unified/b".into())));
-        assert_eq!(own_cgroup("2:cpu:/elsewhere\n", SAMPLE_MOUNTINFO), None);
-    }
-
     #[test]
     fn a_missing_controller_is_an_error() {
         let cgroup = tempfile::tempdir().unwrap();
-        assert!(CgroupVersion::V2.set_cpu_quota(cgroup.path(), Some(5_000)).is_err());
+        assert!(set_cpu_quota(CgroupVersion::V2, cgroup.path(), Some(5_000)).is_err());
         std::fs::write(cgroup.path().join("cpu.max"), "").unwrap();
-        CgroupVersion::V2.set_cpu_quota(cgroup.path(), Some(5_000)).unwrap();
+        set_cpu_quota(CgroupVersion::V2, cgroup.path(), Some(5_000)).unwrap();
         assert_eq!(std::fs::read_to_string(cgroup.path().join("cpu.max")).unwrap(), "5000 100000");
     }
 }

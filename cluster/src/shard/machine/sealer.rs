@@ -2,7 +2,8 @@
 //! state machine does not, because reads queue behind its jobs. A second worker then merges the index, which
 //! may take seconds and delays no payment.
 
-use super::seal_pace::SealingThrottle;
+use super::seal_schedule::{SEALER_THREAD_NAME, SealingThrottle, allowed_seal_delay, run_on_shared_thread};
+use crate::cgroup::has_cpu_quota;
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded, unbounded};
 use fen_book::Chunk;
 use fen_ledger::shard::touched_ids;
@@ -34,11 +35,12 @@ enum SealError {
 
 /// The state machine's handle to the background sealer.
 pub(super) struct JournalChunkSealer {
-    /// Ends the pauses of the chunk that is being sealed.
-    skip_pauses_signal: Sender<()>,
-    /// The time at which the last chunk was full. `None` in a simulation, where sealing must not pause.
+    /// Ends the delay of the chunk that is being sealed.
+    end_delay_signal: Sender<()>,
+    /// The time at which the last chunk was full. `None` in a simulation, where sealing must not be delayed.
     last_chunk_filled_at: Option<Instant>,
-    sealing_worker: BackgroundWorker<(Arc<Chunk>, SealingThrottle)>,
+    /// Takes a chunk and the time by which its sealing may be delayed.
+    sealing_worker: BackgroundWorker<(Arc<Chunk>, Duration)>,
     result_receiver: Receiver<Result<u32, SealError>>,
     /// Sealing results that were received but not yet consumed.
     unconsumed_results: VecDeque<Result<u32, SealError>>,
@@ -46,7 +48,7 @@ pub(super) struct JournalChunkSealer {
     in_flight_chunk_count: usize,
     /// Chunks that are not submitted yet. While the disk is full, this can grow to as many as fitted into the
     /// log.
-    unsubmitted_chunks: VecDeque<(Arc<Chunk>, SealingThrottle)>,
+    unsubmitted_chunks: VecDeque<(Arc<Chunk>, Duration)>,
     disk_space: DiskSpace,
     /// The first journal chunk that the current checkpoint does not depend on. Index runs are merged up to it.
     first_uncheckpointed_chunk: Arc<AtomicU32>,
@@ -66,11 +68,11 @@ impl JournalChunkSealer {
         let mut merger =
             start_index_merger(executor, journal.clone(), first_uncheckpointed_chunk.clone(), done.clone())?;
         let (notify_sender, notify_receiver): (Sender<u32>, Receiver<u32>) = bounded(1);
-        let (skip_pauses_signal, hurry_receiver) = bounded(1);
-        let work = move |(chunk, mut pace): (Arc<Chunk>, SealingThrottle)| {
+        let (end_delay_signal, hurry_receiver) = bounded(1);
+        let work = move |(chunk, mut delay): (Arc<Chunk>, Duration)| {
             let number = chunk.number;
             let result = disk_space.retry_while_full(JournalError::is_full, || {
-                seal(&journal, &chunk, &mut || pace.pause(&hurry_receiver))
+                seal_within(std::mem::take(&mut delay), &hurry_receiver, &journal, &chunk)
             });
             let result = match result {
                 Some(result) => result.map(|()| number).map_err(SealError::Journal),
@@ -81,11 +83,11 @@ impl JournalChunkSealer {
             drop((done.send(result), notify_sender.try_send(number)));
             merger.submit_or_drop(());
         };
-        let sealing_worker = executor.spawn_background("fen-seal", QUEUED_CHUNKS_MAX, work)?;
+        let sealing_worker = executor.spawn_background(SEALER_THREAD_NAME, QUEUED_CHUNKS_MAX, work)?;
         let (unconsumed_results, unsubmitted_chunks) = (VecDeque::new(), VecDeque::new());
         Ok((
             Self {
-                skip_pauses_signal,
+                end_delay_signal,
                 last_chunk_filled_at: executor.may_block_on_workers().then(Instant::now),
                 sealing_worker,
                 result_receiver,
@@ -104,9 +106,9 @@ impl JournalChunkSealer {
         let fill_time =
             self.last_chunk_filled_at.as_mut().map(|at| std::mem::replace(at, Instant::now()).elapsed());
         self.hurry();
-        // Only a chunk with none ahead of it is paced, so one request to hurry is enough.
-        let pace = fill_time.filter(|_| self.in_flight_chunk_count == 0).map(SealingThrottle::for_fill_time);
-        self.unsubmitted_chunks.push_back((chunk, pace.unwrap_or_default()));
+        // Only a chunk with none ahead of it is delayed, so one request to hurry is enough.
+        let delay = fill_time.filter(|_| self.in_flight_chunk_count == 0).map(allowed_seal_delay);
+        self.unsubmitted_chunks.push_back((chunk, delay.unwrap_or_default()));
         self.submit_queued_chunks()?;
         while !self.unsubmitted_chunks.is_empty() && !self.disk_space.has_waiters() {
             match self.result_receiver.recv_timeout(DISK_FULL_POLL_INTERVAL) {
@@ -121,10 +123,10 @@ impl JournalChunkSealer {
         Ok(())
     }
 
-    /// Seals the submitted chunks without further pauses, because a checkpoint or another chunk waits for them.
+    /// Seals the submitted chunks without further delay, because a checkpoint or another chunk waits for them.
     pub(super) fn hurry(&self) {
         if self.in_flight_chunk_count > 0 {
-            let _already_requested = self.skip_pauses_signal.try_send(());
+            let _already_requested = self.end_delay_signal.try_send(());
         }
     }
 
@@ -189,6 +191,25 @@ fn start_index_merger(
         }
     };
     executor.spawn_background("fen-merge", 1, merge)
+}
+
+/// Seals a chunk, and makes use of `delay` as `seal_schedule` describes.
+fn seal_within(
+    delay: Duration,
+    hurry: &Receiver<()>,
+    journal: &Arc<Journal>,
+    chunk: &Arc<Chunk>,
+) -> Result<(), JournalError> {
+    if delay.is_zero() {
+        return seal(journal, chunk, &mut || {});
+    }
+    if has_cpu_quota() {
+        let mut throttle = SealingThrottle::spread_over(delay);
+        return seal(journal, chunk, &mut || throttle.pause(hurry));
+    }
+    let (shared_journal, shared_chunk) = (journal.clone(), chunk.clone());
+    run_on_shared_thread(delay, hurry, move || seal(&shared_journal, &shared_chunk, &mut || {}))
+        .unwrap_or_else(|| seal(journal, chunk, &mut || {}))
 }
 
 fn seal(journal: &Journal, chunk: &Chunk, pause: &mut dyn FnMut()) -> Result<(), JournalError> {
