@@ -11,7 +11,8 @@ use std::time::{Duration, Instant};
 const IDLE_CPU_MAX: Duration = Duration::from_millis(20);
 const IDLE_WRITTEN_BYTES_MAX: u64 = 1 << 20;
 const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(250);
-const REQUIRED_IDLE_DURATION: Duration = Duration::from_secs(1);
+/// The time within which a node starts to add a sealed segment to its secondary indexes.
+pub(crate) const INDEXING_INTERVAL: Duration = Duration::from_millis(2_200);
 const BACKGROUND_WORK_TIMEOUT: Duration = Duration::from_mins(2);
 
 fn read_cpu_clock(clock: ClockId) -> Duration {
@@ -152,8 +153,8 @@ pub(crate) fn process_ticks(process: u32) -> Duration {
 /// Waits until `processes` processes have finished their background work, such as indexing, compaction and
 /// checkpoints. `usage` returns their combined usage. Returns the time until the work ended, and the usage then.
 ///
-/// The work has ended once the processes have been nearly idle for a second and have sealed nothing, because paced
-/// sealing looks idle. The wait is bounded, and skipped in a debug build, which is not measured.
+/// The work has ended once the processes have been nearly idle for longer than their indexing interval and have sealed
+/// nothing, because paced sealing looks idle. The wait is bounded, and skipped in a debug build, which is not measured.
 pub fn wait_for_background_work(
     processes: u32,
     usage: impl Fn() -> ProcessUsage,
@@ -162,7 +163,7 @@ pub fn wait_for_background_work(
     let (mut busy_until, mut previous) = (started, usage());
     let mut settled = previous;
     while !cfg!(debug_assertions)
-        && busy_until.elapsed() < REQUIRED_IDLE_DURATION
+        && busy_until.elapsed() < INDEXING_INTERVAL
         && started.elapsed() < BACKGROUND_WORK_TIMEOUT
     {
         std::thread::sleep(IDLE_POLL_INTERVAL);

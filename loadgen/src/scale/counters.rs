@@ -3,7 +3,7 @@
 use super::nodes::ScaleCluster;
 use super::pace::PacedResult;
 use crate::error::{LoadError, LoadResult};
-use crate::measure::{cpu_by_thread, process_cpu, process_ticks, sealing_cpu};
+use crate::measure::{INDEXING_INTERVAL, cpu_by_thread, process_cpu, process_ticks, sealing_cpu};
 use std::collections::BTreeMap;
 use std::io::{self, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -12,8 +12,6 @@ use std::time::{Duration, Instant};
 
 /// The maximum error of a difference of two process totals, whose user and system times are in 10 ms ticks.
 const TICK_ERROR_MAX: Duration = Duration::from_millis(20);
-/// The time within which the secondary indexes read a new segment.
-const INDEXING_INTERVAL: Duration = Duration::from_millis(2_200);
 const SCRAPE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The metrics for bytes sent to peers, frames sent to peers and durable log writes.
