@@ -272,18 +272,20 @@ impl Gateway {
         let wanted = |order: &LoanOrder| {
             (order.loan_id, account_shard(order).filter(|_| opened_loan_id(order).is_none()))
         };
-        if orders.len() >= BATCH_JOB_OPERATIONS_MIN && should_locate_by_home_shard(directory) {
-            let existing: Vec<IdWithShardHint> =
-                with_loan.clone().filter(|order| opened_loan_id(order).is_none()).map(wanted).collect();
-            self.cache_owners_from_local_replicas(directory, IdKind::Loan, existing).await;
-        }
-        let wanted: Vec<IdWithShardHint> = with_loan.map(wanted).collect();
         let loan_shards = if should_locate_by_home_shard(directory) {
-            self.locate_owning_shards_in_order(directory, IdKind::Loan, &wanted, call).await?
+            let owners = if orders.len() >= BATCH_JOB_OPERATIONS_MIN {
+                let if_existing = |order| opened_loan_id(order).is_none().then(|| wanted(order));
+                let existing: Vec<Option<IdWithShardHint>> = with_loan.clone().map(if_existing).collect();
+                self.find_owners_on_local_replicas(directory, IdKind::Loan, &existing).await
+            } else {
+                vec![None; with_loan.clone().count()]
+            };
+            let wanted: Vec<IdWithShardHint> = with_loan.map(wanted).collect();
+            self.locate_owning_shards_in_order(directory, IdKind::Loan, (&wanted, owners), call).await?
         } else {
-            let found =
-                self.search_loans_and_events(wanted.iter().map(|(id, _)| *id).collect(), call).await?;
-            wanted.iter().map(|(id, _)| found.get(id).copied()).collect()
+            let ids: Vec<u128> = with_loan.map(|order| order.loan_id).collect();
+            let found = self.search_loans_and_events(ids.iter().copied().collect(), call).await?;
+            ids.iter().map(|id| found.get(id).copied()).collect()
         };
         let mut loan_shards = loan_shards.into_iter();
         let bare_event = |order: &LoanOrder| order.act.event().filter(|_| order.loan_id == 0);

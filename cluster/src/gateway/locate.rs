@@ -2,7 +2,7 @@
 //! number of shards. Each step is one batched query for each shard involved:
 //!
 //! ```text
-//! 1. this node's cache, which large batches first fill from this node's replicas
+//! 1. this node's cache; for large batches, this node's replicas before that
 //! 2. the shard of the account that the request names, if any
 //! 3. the id's home shard, which has the object, a forwarding record, or neither
 //! 4. the shard that the record names, because the record may be an orphan
@@ -140,23 +140,27 @@ impl Gateway {
         wanted: Vec<IdWithShardHint>,
         call: &CallContext,
     ) -> Result<BTreeMap<u128, GroupId>, ServeError> {
-        let shards = self.locate_owning_shards_in_order(directory, kind, &wanted, call).await?;
+        let unknown = vec![None; wanted.len()];
+        let shards = self.locate_owning_shards_in_order(directory, kind, (&wanted, unknown), call).await?;
         Ok(wanted.into_iter().zip(shards).filter_map(|((id, _), shard)| Some((id, shard?))).collect())
     }
 
-    /// Like [`Gateway::locate_owning_shards`], but returns one element for each of `wanted`.
+    /// Like [`Gateway::locate_owning_shards`], but returns one element for each of `wanted`. `owners` has one
+    /// too: the owner, if it is already known.
     pub(super) async fn locate_owning_shards_in_order(
         &self,
         directory: &Directory,
         kind: IdKind,
-        wanted: &[IdWithShardHint],
+        (wanted, mut owners): (&[IdWithShardHint], Vec<Option<OwningCustomer>>),
         call: &CallContext,
     ) -> Result<Vec<Option<GroupId>>, ServeError> {
         // Nothing else is done in this loop, so that the CPU cache misses of several ids overlap.
-        let mut owners: Vec<Option<OwningCustomer>> = {
+        {
             let mut cache = self.id_location_cache.lock_generations();
-            wanted.iter().map(|(id, _)| cache.get(kind, *id)).collect()
-        };
+            for ((id, _), owner) in wanted.iter().zip(&mut owners) {
+                *owner = owner.or_else(|| cache.get(kind, *id));
+            }
+        }
         let uncached = wanted.iter().zip(&owners).filter(|(_, owner)| owner.is_none());
         let uncached: Vec<IdWithShardHint> = uncached.map(|(wanted, _)| *wanted).collect();
         if !uncached.is_empty() {
@@ -175,34 +179,39 @@ impl Gateway {
         Ok(owners.into_iter().map(|owner| owner.map(|owner| directory.shard_of_owner(owner))).collect())
     }
 
-    /// Caches the owners of the objects that this node's replicas have. That takes no message to another node. A
-    /// replica may lag, but an object that it has exists and never changes its owner. Absence proves nothing.
-    pub(super) async fn cache_owners_from_local_replicas(
+    /// Returns, for each of `wanted`, its owner if a replica on this node has the object. That takes no message to
+    /// another node. A replica may lag, but an object that it has exists and never changes its owner. Absence proves
+    /// nothing. The results are not cached: a batch job visits each object once, and would only evict other entries.
+    pub(super) async fn find_owners_on_local_replicas(
         &self,
         directory: &Directory,
         kind: IdKind,
-        mut wanted: Vec<IdWithShardHint>,
-    ) {
-        {
-            let mut cache = self.id_location_cache.lock_generations();
-            wanted.retain(|(id, _)| cache.get(kind, *id).is_none());
+        wanted: &[Option<IdWithShardHint>],
+    ) -> Vec<Option<OwningCustomer>> {
+        let mut positions_and_ids_by_shard: BTreeMap<GroupId, (Vec<usize>, Vec<u128>)> = BTreeMap::new();
+        for (position, wanted) in wanted.iter().enumerate() {
+            let Some((id, likely)) = *wanted else { continue };
+            let shard = likely.unwrap_or_else(|| directory.home_shard_of(id));
+            let (positions, ids) = positions_and_ids_by_shard.entry(shard).or_default();
+            positions.push(position);
+            ids.push(id);
         }
-        let mut ids_by_shard: BTreeMap<GroupId, Vec<u128>> = BTreeMap::new();
-        for (id, likely) in wanted {
-            ids_by_shard.entry(likely.unwrap_or_else(|| directory.home_shard_of(id))).or_default().push(id);
-        }
-        let reads = ids_by_shard.into_iter().map(|(group, ids)| async move {
-            let replica = self.node_context.shard_router.proposer(group)?;
-            let read = Box::pin(replica.serve(PeerRequest::StaleRead(build_locate_query(kind, &ids))));
+        let reads = positions_and_ids_by_shard.iter().map(|(group, (_, ids))| async move {
+            let replica = self.node_context.shard_router.proposer(*group)?;
+            let read = Box::pin(replica.serve(PeerRequest::StaleRead(build_locate_query(kind, ids))));
             IdQueryResponse::decode(&tokio::time::timeout(LOCAL_REPLICA_TIMEOUT, read).await.ok()?.ok()?)
         });
-        let listings = join_all(reads).await;
-        let mut cache = self.id_location_cache.lock_generations();
-        for entry in listings.iter().flatten().flat_map(|listing| &listing.entries) {
-            if entry.action_or_status == IdPresence::HasObject {
-                cache.insert(entry.id_with_owner);
+        let responses = join_all(reads).await;
+        let mut owners = vec![None; wanted.len()];
+        for ((positions, ids), response) in positions_and_ids_by_shard.values().zip(responses) {
+            let entries = response.map(|response| response.entries).unwrap_or_default();
+            for ((position, id), entry) in positions.iter().zip(ids).zip(entries) {
+                if entry.action_or_status == IdPresence::HasObject && entry.id_with_owner.id == *id {
+                    owners[*position] = Some(entry.id_with_owner.owner);
+                }
             }
         }
+        owners
     }
 
     async fn run_id_location_search(

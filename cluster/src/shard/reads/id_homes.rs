@@ -4,7 +4,11 @@
 use super::ShardReader;
 use crate::error::ServeError;
 use crate::shard::id_entries::{self, BackfillStage, IdEntry, IdPresence, IdQueryPurpose};
+use crate::shard::new_ids::IdKind;
 use bytes::Bytes;
+
+/// The number of lookups whose CPU cache misses overlap.
+const IDS_PER_PREFETCH: usize = 32;
 
 impl ShardReader<'_> {
     pub(super) async fn locate_ids(&self, query: Bytes) -> Result<Bytes, ServeError> {
@@ -28,8 +32,18 @@ impl ShardReader<'_> {
                     books.id_presence(query.id_with_owner)
                 }
             };
-            let entries = queries.into_iter().zip(are_announced).map(presence);
-            books.serves_queries(&[]).then(|| books.build_id_query_response(entries.collect()))
+            let (book, mut entries) = (books.shard().book(), Vec::with_capacity(queries.len()));
+            for (queries, are_announced) in
+                queries.chunks(IDS_PER_PREFETCH).zip(are_announced.chunks(IDS_PER_PREFETCH))
+            {
+                let loans = queries
+                    .iter()
+                    .map(|query| query.id_with_owner)
+                    .filter(|object| object.kind == IdKind::Loan);
+                book.loans().prefetch_borrower_accounts(loans.map(|loan| loan.id), book.accounts());
+                entries.extend(queries.iter().copied().zip(are_announced.iter().copied()).map(presence));
+            }
+            books.serves_queries(&[]).then(|| books.build_id_query_response(entries))
         });
         Ok(listing.await?.ok_or(ServeError::Busy)?.encode())
     }

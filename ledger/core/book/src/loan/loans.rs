@@ -185,6 +185,16 @@ impl Loans {
         self.register.slots_of_account(account).map(|slot| self.register.record(slot).id).collect()
     }
 
+    /// Starts loading into the CPU cache what [`Loans::borrower_account`] reads for these loans, so that the cache misses
+    /// overlap. It is effective for a few dozen ids at a time.
+    pub fn prefetch_borrower_accounts(&self, ids: impl Iterator<Item = LoanId> + Clone, accounts: &Accounts) {
+        let hashes = ids.map(crate::slots::hash_of);
+        hashes.clone().for_each(|hash| self.register.prefetch_index_entry(hash));
+        let slots = hashes.filter_map(|hash| self.register.likely_slot_for_hash(hash));
+        slots.clone().for_each(|slot| self.register.prefetch(slot));
+        slots.for_each(|slot| accounts.prefetch(self.register.record(slot).account));
+    }
+
     /// Returns a loan's borrower account, even if the loan has moved to another shard.
     pub fn borrower_account(&self, id: LoanId, accounts: &Accounts) -> Option<AccountId> {
         let slot = self.register.find_slot(id, false).or_else(|| self.register.find_slot(id, true))?;
