@@ -32,7 +32,8 @@ use std::{io, iter};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
-/// The interval between scrubbing two segments.
+/// The interval between scrubbing two segments on a node. Its shards share this rate, so the cost of scrubbing and the
+/// duration of a pass depend on the amount of history and not on how it is divided.
 const SCRUB_INTERVAL: Duration = Duration::from_secs(1);
 /// The shortest time between the starts of two passes, so that a short history is not read over and over.
 const SCRUB_PASS_MIN: Duration = Duration::from_secs(20);
@@ -97,7 +98,8 @@ pub(crate) async fn run_shard_scrubber(router: ShardRouter, proposer: Proposer) 
         }
         let has_ended_pass = next > 0 && next >= journal.sealed_chunk_count();
         let rest_of_pass = SCRUB_PASS_MIN.saturating_sub(pass_started_at.elapsed());
-        let interval = if has_ended_pass { rest_of_pass.max(SCRUB_INTERVAL) } else { SCRUB_INTERVAL };
+        let shard_interval = SCRUB_INTERVAL * u32::try_from(router.proposers().len()).unwrap_or(1).max(1);
+        let interval = if has_ended_pass { rest_of_pass.max(shard_interval) } else { shard_interval };
         let pause = tokio::time::timeout(interval, proposer.repair_signal().notified());
         if pause.await.is_ok() {
             (next, unthrottled) = (journal.sealed_chunk_count(), journal.sealed_chunk_count());

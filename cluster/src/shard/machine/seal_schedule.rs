@@ -24,12 +24,18 @@ const DELAY_MAX: Duration = Duration::from_secs(8);
 /// indexed. A larger segment's further writes are not paced.
 const PAUSES_PER_CHUNK: u32 = 50;
 
+/// The approximate size of the buffers for sealing one chunk.
+const SEAL_BUFFER_BYTES: usize = 16 << 20;
+
 type SealJob = Box<dyn FnOnce() + Send>;
 
 /// Hands a job to the shared thread when it is idle. The thread inherits the low priority of the sealer that starts it.
 static SHARED_THREAD: LazyLock<Sender<SealJob>> = LazyLock::new(|| {
     let (sender, jobs) = bounded::<SealJob>(0);
     let thread = std::thread::Builder::new().name(SEALER_THREAD_NAME.to_owned());
+    // glibc keeps twice the size of the largest block that was ever freed, and returns the rest of a heap's free end
+    // to the kernel. After this untouched block it keeps the buffers, instead of faulting them in for each chunk.
+    drop(std::hint::black_box(Vec::<u8>::with_capacity(SEAL_BUFFER_BYTES)));
     // Without the thread, sending fails and each shard uses its own.
     drop(thread.spawn(move || jobs.into_iter().for_each(|job| job())));
     sender
