@@ -378,7 +378,7 @@ impl FeedPageBuilder {
         }
         if expected < below {
             self.report_missing_records(expected..below, reason);
-            // The last record's timestamp is unknown.
+            // The last record is missing, so the cursor takes the last account's timestamp instead.
             (self.output.next.records_read, self.output.next.timestamp) =
                 (below, self.last_account_timestamp);
         }

@@ -26,7 +26,7 @@ const TOOLCHAINS: [(&str, &str, &str); 4] = [
 ];
 
 pub(crate) fn check_clients(arguments: &[String]) -> Result<(), ExitCode> {
-    install_toolchains()?;
+    install_client_toolchains()?;
     lint_go()?;
     lint_typescript()?;
     let (program, options) = find_or_build_program(arguments, &[])?;
@@ -42,7 +42,7 @@ pub(crate) fn check_clients(arguments: &[String]) -> Result<(), ExitCode> {
     )
 }
 
-pub(crate) fn install_toolchains() -> Result<(), ExitCode> {
+pub(crate) fn install_client_toolchains() -> Result<(), ExitCode> {
     let runs = |name, argument| {
         command_without_package_env(name).arg(argument).output().is_ok_and(|output| output.status.success())
     };

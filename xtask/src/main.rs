@@ -198,7 +198,7 @@ fn install_system_packages() -> Result<(), ExitCode> {
             install_packages(&[package])?;
         }
     }
-    clients::install_toolchains()
+    clients::install_client_toolchains()
 }
 
 /// The cargo command that builds the tests. Installs the library that their optional features need.

@@ -260,7 +260,7 @@ impl Benchmark {
             Self::Transfers | Self::Singles => {
                 let workload = plan.workload();
                 let batches = plan.transfers.div_ceil(u64::from(plan.batch_size));
-                transfers::run(server, &workload, batches, plan.clients)
+                transfers::measure_postgres_throughput(server, &workload, batches, plan.clients)
             }
             Self::DayEnd => {
                 let borrowers = Borrowers {

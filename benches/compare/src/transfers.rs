@@ -16,7 +16,7 @@ use uuid::Uuid;
 pub(crate) const BANK_SCHEMA_SQL: &str = include_str!("../sql/bank.sql");
 
 /// Returns the transfers per second, after verifying that the database holds all of them.
-pub(crate) fn run(
+pub(crate) fn measure_postgres_throughput(
     server: &PostgresServer,
     workload: &Workload,
     batches: u64,

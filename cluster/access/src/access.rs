@@ -417,7 +417,10 @@ impl AccessControl {
         }
         let officers = self.security_officer_count();
         if officers < SECURITY_OFFICERS_MIN {
-            return Err(AccessChangeError::TooFewOfficers { min: SECURITY_OFFICERS_MIN, count: officers });
+            return Err(AccessChangeError::TooFewOfficersToStartEnforcing {
+                min: SECURITY_OFFICERS_MIN,
+                count: officers,
+            });
         }
         self.persisted_state.enforcement_start = Some(EnforcementStart { enabled_at_ms, enabled_by });
         self.persisted_state.grants_version = self.persisted_state.grants_version.saturating_add(1);

@@ -47,7 +47,7 @@ pub enum AccessChangeError {
     #[error(
         "{min} security officers are required, because one approves the other's grants; currently: {count}"
     )]
-    TooFewOfficers {
+    TooFewOfficersToStartEnforcing {
         /// The minimum number of security officers.
         min: usize,
         /// The current number.

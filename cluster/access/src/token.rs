@@ -95,7 +95,7 @@ pub enum ClaimError {
     #[error("it is missing")]
     Missing,
     /// A standard claim has the wrong type.
-    #[error("it has an invalid format")]
+    #[error("its value has the wrong type or format")]
     InvalidFormat,
     /// The claim that names the principal is missing or is not a string.
     #[error("it is missing, but is required to identify the caller")]

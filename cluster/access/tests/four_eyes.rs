@@ -76,7 +76,7 @@ fn enforcement_requires_two_security_officers() {
     change(&mut access, order(officer("sun"), "sun", 1, None)).unwrap();
     assert_eq!(
         change(&mut access, close("sun")),
-        Err(AccessChangeError::TooFewOfficers { min: 2, count: 1 })
+        Err(AccessChangeError::TooFewOfficersToStartEnforcing { min: 2, count: 1 })
     );
     // An alias of the same person does not count as a second officer.
     let alias = AccessCommand::Grant {
@@ -88,7 +88,7 @@ fn enforcement_requires_two_security_officers() {
     change(&mut access, order(alias, "sun", 2, None)).unwrap();
     assert_eq!(
         change(&mut access, close("sun")),
-        Err(AccessChangeError::TooFewOfficers { min: 2, count: 1 })
+        Err(AccessChangeError::TooFewOfficersToStartEnforcing { min: 2, count: 1 })
     );
     change(&mut access, order(officer("wu"), "sun", 3, None)).unwrap();
     change(&mut access, close("wu")).unwrap();

@@ -52,7 +52,7 @@ pub enum MergedRequestOutcome {
     /// Every event has a result.
     Succeeded(SubmissionResults),
     /// The events may have been applied.
-    Failed,
+    MaybeApplied,
     /// No event was applied, for example because the node does not accept merged requests.
     NotSent,
 }
@@ -226,7 +226,7 @@ async fn merge(client: &impl BatchSender, calls: Vec<QueuedCall>) {
             client.batcher().lock_queue().update_expected_call_count();
             return distribute_results(calls, &submitted);
         }
-        MergedRequestOutcome::Succeeded(_) | MergedRequestOutcome::Failed => {
+        MergedRequestOutcome::Succeeded(_) | MergedRequestOutcome::MaybeApplied => {
             client.batcher().lock_queue().merging_paused_until =
                 Some(Instant::now() + MERGE_BACKOFF_AFTER_FAILURE);
             true

@@ -93,7 +93,7 @@ impl LogWriter {
             staged_writes: Vec::new(),
             failure_sender,
             disk_space: disk_space.clone(),
-            spare_segment: SpareSegmentState::default(),
+            disk_reserve_state: DiskReserveState::default(),
         };
         executor.spawn_worker("fen-log-writer", worker.run()).map_err(|source| WalError::Disk {
             file: directory.display().to_string(),
@@ -253,14 +253,14 @@ struct LogWorker {
     staged_writes: Vec<StagedWrite>,
     failure_sender: watch::Sender<Option<String>>,
     disk_space: DiskSpace,
-    spare_segment: SpareSegmentState,
+    disk_reserve_state: DiskReserveState,
 }
 
 /// The state of the spare segment file. Heartbeat responses queue behind earlier entries, so entries waiting
 /// for disk space would block reads too. New writes are therefore rejected while there is still space for
 /// those in flight.
 #[derive(Default)]
-struct SpareSegmentState {
+struct DiskReserveState {
     /// The segment that was active when the reserve was last checked.
     segment_at_last_check: Option<SegmentNumber>,
     /// Set while there is no spare segment.
@@ -295,7 +295,7 @@ impl LogWorker {
                     timeout = COMMIT_INDEX_FLUSH_DELAY;
                     self.executor.simulate_delay("log-writer").await;
                     self.stage_queued_commands(command).await?;
-                    if self.spare_segment.segment_at_last_check != Some(self.wal.current_segment()) {
+                    if self.disk_reserve_state.segment_at_last_check != Some(self.wal.current_segment()) {
                         self.ensure_spare_segment()?;
                     }
                     has_unflushed = self.staged_writes.is_empty();
@@ -314,7 +314,7 @@ impl LogWorker {
                     }
                     self.wal.commit_and_mark_complete()?;
                     self.ensure_spare_segment()?;
-                    if self.spare_segment.low_space_guard.is_none() {
+                    if self.disk_reserve_state.low_space_guard.is_none() {
                         timeout = IDLE_MAINTENANCE_INTERVAL;
                     }
                 }
@@ -326,13 +326,13 @@ impl LogWorker {
     /// Ensures that a spare segment exists. If there is no space for one, marks the node as low on disk
     /// space.
     fn ensure_spare_segment(&mut self) -> Result<(), WalError> {
-        self.spare_segment.segment_at_last_check = Some(self.wal.current_segment());
+        self.disk_reserve_state.segment_at_last_check = Some(self.wal.current_segment());
         match self.wal.spare_pool().ensure_spare_file() {
-            Ok(()) => self.spare_segment.low_space_guard = None,
+            Ok(()) => self.disk_reserve_state.low_space_guard = None,
             Err(error @ WalError::DiskFull { .. }) => {
-                if self.spare_segment.low_space_guard.is_none() {
+                if self.disk_reserve_state.low_space_guard.is_none() {
                     tracing::error!(fault = %error, "no disk space for a spare write-ahead log segment; rejecting new writes");
-                    self.spare_segment.low_space_guard = Some(self.disk_space.wait());
+                    self.disk_reserve_state.low_space_guard = Some(self.disk_space.wait());
                 }
             }
             Err(error) => return Err(error),
@@ -566,7 +566,7 @@ mod tests {
             staged_writes: Vec::new(),
             failure_sender,
             disk_space: DiskSpace::default(),
-            spare_segment: SpareSegmentState::default(),
+            disk_reserve_state: DiskReserveState::default(),
         };
         (worker, tail)
     }

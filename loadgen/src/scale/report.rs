@@ -159,7 +159,7 @@ pub struct CappedTrial {
 /// A goal and its outcome.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct ScaleGoal {
-    /// The ratio that is measured.
+    /// The goal's name, which says which two measurements are compared.
     pub name: String,
     /// Its value, or `None` if a measurement was zero, negative or overloaded.
     #[serde(rename = "times")]

@@ -66,7 +66,7 @@ fn write(ledger: &Ledger, out: &mut dyn Write, destination: &Path) -> Result<Exp
         let page = ledger.feed(&request).map_err(|error| ledger_error(&error))?;
         page.gaps.iter().for_each(|gap| written.report_corruption(&gap.reason));
         let changes: Vec<Change> = page.changes.into_iter().map(|(_, change)| change).collect();
-        for record in extract_commands(ledger, &changes)? {
+        for record in commands_from_changes(ledger, &changes)? {
             loans.add_loans_from_record(&record);
             let mut line = String::new();
             write_non_monetary_record(&mut line, &record);
@@ -109,7 +109,7 @@ impl SeenLoans {
 /// Extracts the commands from a list of changes, excluding plain transfers. Commands that moved no money are
 /// returned as recorded. Disbursements and repayments are found through their first posting, which has the
 /// event's id.
-fn extract_commands(ledger: &Ledger, changes: &[Change]) -> Result<Vec<NonMoneyRecord>, ExportError> {
+fn commands_from_changes(ledger: &Ledger, changes: &[Change]) -> Result<Vec<NonMoneyRecord>, ExportError> {
     let ids: Vec<TransferId> =
         changes.iter().filter_map(|change| Some(as_first_loan_posting(change)?.id)).collect();
     let events = ledger.look(move |book| {

@@ -147,7 +147,7 @@ impl From<ConnectionError> for Failure {
 impl From<ImportError> for Failure {
     fn from(error: ImportError) -> Self {
         let failure = match error.cause {
-            ImportErrorCause::Rejected(message) => Self::rejected(message),
+            ImportErrorCause::InvalidInput(message) => Self::rejected(message),
             ImportErrorCause::Usage(message) => Self::usage(message),
             ImportErrorCause::Unreachable(message) => Self::unreachable(message),
             ImportErrorCause::Connection(error) => (*error).into(),

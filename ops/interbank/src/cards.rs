@@ -182,7 +182,9 @@ impl CardService {
 }
 
 /// Returns the method, path and body of the request for a command. A card number is rejected before it is sent.
-pub fn build_card_request(command: &CardCommand) -> Result<(&'static str, String, Vec<u8>), ApiError> {
+pub fn http_request_for_card_command(
+    command: &CardCommand,
+) -> Result<(&'static str, String, Vec<u8>), ApiError> {
     let (CardCommand::Issue { card, .. }
     | CardCommand::Block { card }
     | CardCommand::Unblock { card }

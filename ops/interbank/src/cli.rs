@@ -177,9 +177,8 @@ fn build_service_call(task: &InterbankSubcommand) -> Result<HttpRequestParts, In
         }
         T::Screening(action) => screening::build_screening_request(action)
             .map_err(|error| InterbankError::Invalid(error.to_string()))?,
-        T::Card(command) => {
-            cards::build_card_request(command).map_err(|error| InterbankError::Invalid(error.to_string()))?
-        }
+        T::Card(command) => cards::http_request_for_card_command(command)
+            .map_err(|error| InterbankError::Invalid(error.to_string()))?,
     })
 }
 

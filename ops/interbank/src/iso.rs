@@ -7,7 +7,7 @@
 //! | pacs.004 | return | `Returns` |
 //! | pacs.028 | status request | `StatusRequests` |
 //! | camt.056 | recall | `Recalls` |
-//! | camt.029 | response to a recall | `Resolutions` |
+//! | camt.029 | response to a recall | `RecallResolutions` |
 //! | camt.053, camt.054 | statement, debit or credit notification | `Statements`, `Notifications` |
 //! | admi.002 | rejection of an unreadable message | `Rejection` |
 //!

@@ -1,4 +1,5 @@
-//! The life cycle of a payment, as a pure function.
+//! The life cycle of a payment, as a pure function. The diagram has the phases' stored names; see the `serde`
+//! attributes of [`PaymentPhase`].
 //!
 //! ```text
 //! outgoing   Reserving -> Screening -> Sent -> Posting -> Settled
@@ -180,7 +181,7 @@ pub enum PaymentPosting {
     /// Reserves the cover: a transfer from the in-doubt account to the settlement account, which replaces the payer's
     /// reservation.
     ReserveBankCover,
-    /// Posts the cover.
+    /// Posts the bank's reservation from the in-doubt account, which replaced the payer's.
     PostBankCover,
     /// Voids the cover.
     VoidBankCover,

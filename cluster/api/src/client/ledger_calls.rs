@@ -209,14 +209,15 @@ impl BatchSender for Client {
         request.set_timeout(timeout);
         let mut service = new_ledger_client(connection);
         let Ok(Ok(response)) = tokio::time::timeout(timeout, service.submit(request)).await else {
-            return MergedRequestOutcome::Failed;
+            return MergedRequestOutcome::MaybeApplied;
         };
         shared.first_contact_timeout.record_outcome(Some(&Ok(())));
         self.record_response(index, response.metadata());
         let was_retried = response.metadata().contains_key(RETRIED_METADATA_KEY);
-        records::unpack_results(&response.get_ref().results).map_or(MergedRequestOutcome::Failed, |results| {
-            MergedRequestOutcome::Succeeded(SubmissionResults { results, was_retried })
-        })
+        records::unpack_results(&response.get_ref().results)
+            .map_or(MergedRequestOutcome::MaybeApplied, |results| {
+                MergedRequestOutcome::Succeeded(SubmissionResults { results, was_retried })
+            })
     }
 }
 

@@ -297,7 +297,8 @@ pub(super) async fn check_uploaded_file(posted: PostedForm) -> PageResult {
                 rules_file_name: posted.field_text("rules"),
                 message_id: posted.field_text("message_id"),
             };
-            let body = check_result::render_check_result_page(session, &check, &submitted, &payee_check);
+            let body =
+                check_result::render_payment_file_check_page(session, &check, &submitted, &payee_check);
             Ok(layout::render_page(session, &fill!(strings.file_of, upload = upload.name), &body)
                 .into_response())
         }

@@ -177,11 +177,12 @@ impl BatchSender for MergeQueue {
         match response {
             Ok(response) => {
                 last_leader_id.store(response.leader.0, Ordering::Relaxed);
-                records::unpack_results(&response.bytes).map_or(MergedRequestOutcome::Failed, |results| {
-                    MergedRequestOutcome::Succeeded(SubmissionResults { results, was_retried })
-                })
+                records::unpack_results(&response.bytes)
+                    .map_or(MergedRequestOutcome::MaybeApplied, |results| {
+                        MergedRequestOutcome::Succeeded(SubmissionResults { results, was_retried })
+                    })
             }
-            Err(error) if was_retried || error.is_outcome_unknown() => MergedRequestOutcome::Failed,
+            Err(error) if was_retried || error.is_outcome_unknown() => MergedRequestOutcome::MaybeApplied,
             Err(_not_executed) => MergedRequestOutcome::NotSent,
         }
     }

@@ -46,7 +46,7 @@ impl ArchivePosition {
         Ok(fields.map(|(next_log_index, latest_log_time)| Self { next_log_index, latest_log_time }))
     }
 
-    /// Returns whether `time` is valid for a reader whose next entry is `next`. A position that precedes the end of
+    /// Returns whether `latest_log_time` is valid for a reader whose next entry is `next`. A position that precedes the end of
     /// the reader's last file adds no information, and may describe another history.
     pub(crate) fn is_valid_for_reader(self, next: u64, has_read_files: bool) -> bool {
         self.next_log_index == next || (self.next_log_index < next && !has_read_files)

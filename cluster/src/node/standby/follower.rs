@@ -82,7 +82,7 @@ pub(crate) struct StandbyReplicator {
     /// When progress was last reported to the primary.
     progress_reported_at: Instant,
     /// The shard copy that the standby must make next to follow a split of the primary, according to the last read.
-    next_shard_copy: Option<SplitCopyOrigin>,
+    next_split_to_copy: Option<SplitCopyOrigin>,
     /// The new shard of the split whose outcome the standby is waiting for, and the log time before which all logs are
     /// complete.
     awaited_split: Option<(u32, u64)>,
@@ -114,7 +114,7 @@ impl StandbyReplicator {
             replication_blocked_reason: None,
             promotion_blocked_reason: None,
             progress_reported_at: Instant::now(),
-            next_shard_copy: None,
+            next_split_to_copy: None,
             awaited_split: None,
             abandoned_split_shard: None,
         }
@@ -207,7 +207,7 @@ impl StandbyReplicator {
             self.primary_log_readers = standby.primary_log_indexes.iter().map(log).collect();
         }
         let read = self.read_round(&disk, standby, directory).await;
-        if let Some(copy) = self.next_shard_copy.take()
+        if let Some(copy) = self.next_split_to_copy.take()
             && self.primary_log_readers.get(&copy.parent_shard).is_some_and(|parent| {
                 parent.last_consumed_index() > copy.copied_parent_log_index
                     || standby.primary_log_indexes.get(&copy.parent_shard)
@@ -383,7 +383,7 @@ impl StandbyReplicator {
         let (mut logs, disk, directory) =
             (std::mem::take(&mut self.primary_log_readers), disk.clone(), directory.clone());
         let (reached, abandoned) = (standby.replicated_log_time, self.abandoned_split_shard);
-        (self.next_shard_copy, self.awaited_split) = (None, None);
+        (self.next_split_to_copy, self.awaited_split) = (None, None);
         let read = move || {
             for log in logs.values_mut() {
                 log.read_new_entries(&*disk)?;
@@ -410,7 +410,7 @@ impl StandbyReplicator {
         self.replication_blocked_reason =
             read.as_ref().err().map(|error| format!("the archive cannot be read: {error}"));
         let (logs, (until, complete_until), entries_by_group, splits, has_any) = read?;
-        (self.primary_log_readers, self.next_shard_copy) = (logs, splits.pending_shard_copy);
+        (self.primary_log_readers, self.next_split_to_copy) = (logs, splits.pending_shard_copy);
         self.awaited_split = splits.pending_child_shard.map(|group| (group, complete_until));
         let newest =
             self.primary_log_readers.values().map(ArchivedLogReader::newest_log_time).max().unwrap_or(0);

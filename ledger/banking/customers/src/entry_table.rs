@@ -345,7 +345,7 @@ impl EntryFileIndex {
                     std::mem::replace(&mut self.entry_versions[row_index], (entry_number, version));
                 self.bucket_digests[bucket] ^= entry_digest(previous);
                 if row_index >= first_new {
-                    // The same customer occurs twice in this batch.
+                    // This batch already added the customer, so overwrite its buffered entry.
                     let from = (row_index - first_new) * KEY_ENTRY_BYTES;
                     appended[from..from + KEY_ENTRY_BYTES].copy_from_slice(&entry);
                 } else {

@@ -40,7 +40,7 @@ struct SpreadsheetRoundingDetector {
     /// The count of numbers that end in zeros as if rounded, and the first such number.
     rounded_count: u64,
     first_rounded_number: Option<(u64, String)>,
-    /// The total number of those zeros.
+    /// The total number of trailing zeros in the numbers that look rounded by a spreadsheet.
     trailing_zero_count: usize,
     has_unrounded_number: bool,
 }

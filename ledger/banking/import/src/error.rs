@@ -7,7 +7,7 @@ use fen_connection::ConnectionError;
 pub enum ImportErrorCause {
     /// The input is invalid or was rejected.
     #[error("{0}")]
-    Rejected(String),
+    InvalidInput(String),
     /// The mapping or an option is invalid.
     #[error("{0}")]
     Usage(String),
@@ -31,7 +31,7 @@ pub struct ImportError {
 
 impl ImportError {
     pub(crate) fn rejected(message: impl Into<String>) -> Self {
-        Self { cause: ImportErrorCause::Rejected(message.into()), help: None }
+        Self { cause: ImportErrorCause::InvalidInput(message.into()), help: None }
     }
 
     pub(crate) fn usage(message: impl Into<String>) -> Self {

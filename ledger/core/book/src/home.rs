@@ -158,7 +158,7 @@ pub enum Path {
     WithPending,
 }
 
-/// Returns a transfer's route.
+/// Returns the hash slots that a transfer is routed to, which determine the shards that execute it.
 pub fn path(transfer: &Transfer) -> Path {
     let resolving_flags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
     if transfer.flags.intersects(resolving_flags) {

@@ -50,7 +50,7 @@ struct TreeNode {
 const MISSING_GOES_LEFT_FLAG: u8 = 1;
 const ZERO_GOES_LEFT_FLAG: u8 = 2;
 const CATEGORY_SPLIT_FLAG: u8 = 4;
-/// The value of `next` when the child is a leaf.
+/// The value in `child_indices` when the child is a leaf.
 const LEAF_MARKER: u32 = 1 << 31;
 
 /// An ensemble of trees whose outputs add up to a score.

@@ -141,7 +141,7 @@ named! {
     MaturedOn {
         /// The principal only.
         Deposit = 1, "deposit";
-        /// The principal and its interest.
+        /// Both the principal and its interest earn interest after maturity.
         DepositAndInterest = 2, "deposit_and_interest";
     }
 }

@@ -70,7 +70,7 @@ pub enum LoadKeysError {
 pub enum CipherError {
     /// The key ring is empty.
     #[error("no encryption key is configured")]
-    NoKey,
+    NoKeyConfigured,
     /// The file's key cannot be derived from its salt.
     #[error("key derivation failed")]
     KeyDerivation,

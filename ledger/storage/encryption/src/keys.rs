@@ -123,7 +123,7 @@ impl Keys {
     /// Returns an error if the system's random number generator fails.
     pub fn seal(&self, name: &str, plaintext: &[u8]) -> Result<Vec<u8>, CipherError> {
         let failed = |_| CipherError::Encryption;
-        let key = self.0.first().ok_or(CipherError::NoKey)?;
+        let key = self.0.first().ok_or(CipherError::NoKeyConfigured)?;
         let mut salt = [0; SALT_BYTES];
         SystemRandom::new().fill(&mut salt).map_err(failed)?;
         let mut sealed = Vec::with_capacity(HEADER_BYTES + plaintext.len() + AUTH_TAG_BYTES);

@@ -135,14 +135,14 @@ pub enum WalControl<'a> {
         /// At most [`CONTROL_BLOB_BYTES_MAX`] bytes.
         body: &'a [u8],
     },
-    /// Discards the group's entries from `from` on. Other entries will replace them.
+    /// Discards the group's entries from `from_index` on. Other entries will replace them.
     Truncate {
         /// The owning group.
         group: GroupId,
         /// The first discarded index.
         from_index: LogIndex,
     },
-    /// Marks the group's entries up to `up_to` as no longer needed. The mark survives the release of
+    /// Marks the group's entries up to `up_to_index` as no longer needed. The mark survives the release of
     /// segments.
     Purge {
         /// The owning group.

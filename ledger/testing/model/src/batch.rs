@@ -157,7 +157,7 @@ pub(crate) fn is_transient(rejection: CreateTransferStatus) -> bool {
 }
 
 /// Runs a batch whose last event has the timestamp `timestamp`.
-pub(crate) fn run<E: BatchEvent>(
+pub(crate) fn apply_batch<E: BatchEvent>(
     model: &mut Model,
     events: &[E],
     timestamp: Timestamp,

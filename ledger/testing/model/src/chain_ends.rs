@@ -49,7 +49,7 @@ impl Model {
         }
         let transfers = self.build_posts_or_voids(end);
         let last = Timestamp::new(first.get() + transfers.len() as u64 - 1);
-        let outcomes = batch::run(self, &transfers, last);
+        let outcomes = batch::apply_batch(self, &transfers, last);
         // For a failed chain, report the member that caused the failure. Otherwise report the first member.
         let decisive = outcomes.iter().find(|outcome| outcome.status != Status::LinkedEventFailed);
         let outcome = *decisive.expect("a chain either succeeds or has a member that failed");

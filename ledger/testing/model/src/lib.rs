@@ -67,12 +67,12 @@ impl Model {
     pub fn apply(&mut self, command: &Command<'_>, timestamp: Timestamp) -> Reply {
         self.expire_timed_out_pendings(timestamp_before_batch(timestamp, command.stamp_count()));
         match command {
-            Command::CreateAccounts(events) => Reply::Accounts(batch::run(self, events, timestamp)),
-            Command::CreateTransfers(events) => Reply::Transfers(batch::run(self, events, timestamp)),
+            Command::CreateAccounts(events) => Reply::Accounts(batch::apply_batch(self, events, timestamp)),
+            Command::CreateTransfers(events) => Reply::Transfers(batch::apply_batch(self, events, timestamp)),
             Command::CreateTransfersWithBalances(events) => {
                 Reply::Receipts(self.post_with_receipts(events, timestamp))
             }
-            Command::OpenAccounts(events) => Reply::Openings(batch::run(self, events, timestamp)),
+            Command::OpenAccounts(events) => Reply::Openings(batch::apply_batch(self, events, timestamp)),
             Command::SetLimits(events) => Reply::Limits(self.set_limits(events, timestamp)),
             Command::EndChains(events) => Reply::ChainEnds(self.resolve_pending_chains(events, timestamp)),
             Command::Loans(body) => Reply::Loans(self.execute_loan_command(body, timestamp)),

@@ -8,7 +8,7 @@ impl Model {
     /// Posts a batch, and recomputes the balances from the journal up to each transfer.
     pub(crate) fn post_with_receipts(&mut self, events: &[Transfer], timestamp: Timestamp) -> Vec<Receipt> {
         let mut receipts = Vec::new();
-        for (event, outcome) in events.iter().zip(batch::run(self, events, timestamp)) {
+        for (event, outcome) in events.iter().zip(batch::apply_batch(self, events, timestamp)) {
             let mut receipt = Receipt { outcome, debit: None, credit: None };
             if outcome.status == CreateTransferStatus::Created {
                 let is_match = |transfer: &Transfer| transfer.id == event.id;

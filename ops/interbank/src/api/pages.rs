@@ -5,7 +5,7 @@ mod forms;
 mod views;
 
 use super::auth::ApiCaller;
-use super::payments::parse_work_list;
+use super::payments::parse_work_list_name;
 use super::{
     FormFields, InterbankApi, authorization_header, build_response, decode_path_segment, parse_form_fields,
     read_body, route_not_found_error,
@@ -98,7 +98,7 @@ async fn route_page_request(
             render_page(
                 200,
                 "Payments",
-                &views::render_payment_list(engine, parse_work_list(name)?, name, after)?,
+                &views::render_payment_list(engine, parse_work_list_name(name)?, name, after)?,
             )
         }
         ["new"] => {

@@ -23,7 +23,7 @@ fn parse<T: serde::de::DeserializeOwned>(body: &[u8]) -> Result<T, InterbankErro
 }
 
 /// Returns the work list with this name, or `None` for all payments.
-pub(super) fn parse_work_list(name: &str) -> Result<Option<WorkList>, InterbankError> {
+pub(super) fn parse_work_list_name(name: &str) -> Result<Option<WorkList>, InterbankError> {
     match WorkList::ALL.into_iter().find(|(_, other, _)| *other == name) {
         Some((list, ..)) => Ok(Some(list)),
         None if name == "all" => Ok(None),
@@ -76,7 +76,7 @@ pub(super) async fn handle_payments_request(
             json!({"file": file.id, "payments": submit_orders(engine, file.orders, user).await})
         }
         ("GET", ["payments"]) => {
-            let list = parse_work_list(query.get("list").map_or("open", String::as_str))?;
+            let list = parse_work_list_name(query.get("list").map_or("open", String::as_str))?;
             let after = query.remove("after").map(PaymentId::try_from).transpose();
             let payments = engine.list_payments(
                 list,

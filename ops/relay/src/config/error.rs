@@ -29,9 +29,9 @@ pub(super) enum RelayConfigError {
     DuplicateWebhook { name: String },
     #[error("kafka: {0}")]
     Kafka(#[source] SettingError),
-    #[error("mark '{name}': {source}")]
+    #[error("balance threshold (mark) '{name}': {source}")]
     InvalidBalanceThreshold { name: String, source: SettingError },
-    #[error("mark '{name}': the name is already in use")]
+    #[error("balance threshold (mark) '{name}': the name is already in use")]
     DuplicateThreshold { name: String },
 }
 

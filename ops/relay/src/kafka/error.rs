@@ -19,7 +19,7 @@ pub(super) enum DeliveryError {
     )]
     UnknownTopic { topic: String },
     #[error(transparent)]
-    PartitionCount(TryFromIntError),
+    PartitionCountOverflow(TryFromIntError),
     #[error("timed out reading topic '{topic}'")]
     ReadTimeout { topic: String },
     #[error("timed out reading topic '{topic}' to its end")]

@@ -96,7 +96,7 @@ impl PositionTopic {
         if partitions == 0 {
             return Err(DeliveryError::UnknownTopic { topic: topic.to_owned() });
         }
-        i32::try_from(partitions).map_err(DeliveryError::PartitionCount)
+        i32::try_from(partitions).map_err(DeliveryError::PartitionCountOverflow)
     }
 
     /// Explains a request that got no response.

@@ -18,7 +18,7 @@ pub(super) struct FileSubmissionParameters<'a> {
     pub(super) message_id: &'a str,
 }
 
-pub(super) fn render_check_result_page(
+pub(super) fn render_payment_file_check_page(
     session: &Session,
     check: &FileCheckResult,
     parameters: &FileSubmissionParameters<'_>,

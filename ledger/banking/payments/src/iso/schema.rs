@@ -400,10 +400,10 @@ const DIRECT_DEBIT_TRANSACTION: &[ElementDecl] = &[
 
 const REMITTANCE_ELEMENTS: &[ElementDecl] = &[
     repeated_element("Ustrd", Text(140), (0, UNBOUNDED), ElementTag::UnstructuredRemittance),
-    repeated_element("Strd", Sequence(STRUCTURED_REMITTANCE), (0, UNBOUNDED), ElementTag::None),
+    repeated_element("Strd", Sequence(STRUCTURED_REMITTANCE_ELEMENTS), (0, UNBOUNDED), ElementTag::None),
 ];
 
-const STRUCTURED_REMITTANCE: &[ElementDecl] = &[
+const STRUCTURED_REMITTANCE_ELEMENTS: &[ElementDecl] = &[
     ignored_repeated_element("RfrdDocInf", UNBOUNDED),
     ignored_element("RfrdDocAmt"),
     optional("CdtrRefInf", Sequence(CREDITOR_REFERENCE), ElementTag::None),

@@ -23,7 +23,7 @@ const OPEN_STORES_MAX: usize = 64;
 pub struct RemittanceStore {
     /// The directory of each file, by key.
     directories: HashMap<u128, PathBuf>,
-    nodes: Option<Arc<dyn RemittanceNodes>>,
+    fallback_nodes: Option<Arc<dyn RemittanceNodes>>,
     /// The files whose texts are on the nodes. Loaded on the first lookup of a file that is not local.
     remote_file_keys: Option<HashSet<u128>>,
     /// The open stores, most recently used first. Statements tend to list a file's payments consecutively.
@@ -40,7 +40,7 @@ impl RemittanceStore {
     pub(crate) fn new(directories: HashMap<u128, PathBuf>) -> Self {
         Self {
             directories,
-            nodes: None,
+            fallback_nodes: None,
             remote_file_keys: None,
             open_stores: Vec::new(),
             files_with_loans: None,
@@ -52,7 +52,7 @@ impl RemittanceStore {
     /// Adds the nodes of a cluster as a source.
     #[must_use]
     pub fn with_nodes(self, nodes: Option<Arc<dyn RemittanceNodes>>) -> Self {
-        Self { nodes, ..self }
+        Self { fallback_nodes: nodes, ..self }
     }
 
     /// Returns the texts of a statement line, or `None` if it is not from a known file or was erased.
@@ -113,7 +113,7 @@ impl RemittanceStore {
     }
 
     fn instruction_file_keys(&self) -> Vec<u128> {
-        let on_nodes = self.nodes.iter().flat_map(|nodes| nodes.keys(false).unwrap_or_default());
+        let on_nodes = self.fallback_nodes.iter().flat_map(|nodes| nodes.keys(false).unwrap_or_default());
         let keys: BTreeSet<u128> = self.directories.keys().copied().chain(on_nodes).collect();
         keys.into_iter().filter(|key| is_instruction_key(*key)).collect()
     }
@@ -123,7 +123,7 @@ impl RemittanceStore {
             self.directories.iter().filter(|(_, directory)| directory.join(HAS_LOANS_MARKER_FILE).exists());
         let mut keys: HashSet<u128> = local.map(|(key, _)| *key).collect();
         // If the nodes are unreachable, the statement has fewer texts but is otherwise correct.
-        keys.extend(self.nodes.iter().flat_map(|nodes| nodes.keys(true).unwrap_or_default()));
+        keys.extend(self.fallback_nodes.iter().flat_map(|nodes| nodes.keys(true).unwrap_or_default()));
         keys.into_iter().collect()
     }
 
@@ -133,7 +133,7 @@ impl RemittanceStore {
         if self.directories.contains_key(&key) {
             return true;
         }
-        let Some(nodes) = &self.nodes else { return false };
+        let Some(nodes) = &self.fallback_nodes else { return false };
         let load_keys = || nodes.keys(false).unwrap_or_default().into_iter().collect();
         self.remote_file_keys.get_or_insert_with(load_keys).contains(&key)
     }
@@ -160,6 +160,6 @@ impl RemittanceStore {
             .directories
             .get(&key)
             .and_then(|directory| FileRemittanceStore::open(directory, file_ids).ok());
-        local.or_else(|| open_remote_text_store(self.nodes.as_ref()?, file_ids))
+        local.or_else(|| open_remote_text_store(self.fallback_nodes.as_ref()?, file_ids))
     }
 }

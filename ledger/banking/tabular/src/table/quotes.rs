@@ -15,7 +15,7 @@ pub(super) struct RawRecord<'r> {
 }
 
 /// The offsets of a quoted cell within its record.
-struct QuotedCell {
+struct QuotedCellSpan {
     /// The offset after the opening quote.
     begin: usize,
     /// The offset of the closing quote, or the end of the record if there is none.
@@ -62,14 +62,14 @@ impl RawRecord<'_> {
     }
 
     /// Returns the quoted cells, split the same way as by the table reader.
-    fn quoted_cells(self) -> Vec<QuotedCell> {
+    fn quoted_cells(self) -> Vec<QuotedCellSpan> {
         let (mut cells, mut offset) = (Vec::new(), 0);
         while offset < self.bytes.len() {
             if self.bytes[offset] == self.quote {
                 let begin = offset + 1;
                 let end = self.closing_quote(begin);
                 let is_closed = end < self.bytes.len();
-                cells.push(QuotedCell { begin, end, is_closed });
+                cells.push(QuotedCellSpan { begin, end, is_closed });
                 offset = end + 1;
             }
             // Text after the closing quote, or an unquoted cell, extends to the next delimiter.
@@ -102,7 +102,7 @@ impl RawRecord<'_> {
     }
 
     /// Returns whether any line within a cell resembles the row that contains the cell.
-    fn cell_contains_row(self, cell: &QuotedCell) -> bool {
+    fn cell_contains_row(self, cell: &QuotedCellSpan) -> bool {
         let begin = self.bytes.iter().position(|byte| !is_line_end(*byte)).unwrap_or_default();
         let text = &self.bytes[cell.begin..cell.end];
         if begin >= cell.begin || !text.iter().any(|byte| is_line_end(*byte)) {

@@ -335,7 +335,8 @@ impl Receivables {
         claim.part_count = claim.part_count.saturating_sub(1);
     }
 
-    /// Adds a part of a claim to a holder. `reserved_for` is the assignment for which the part is reserved.
+    /// Adds a part of a claim to a holder. `reserving_assignment_link` identifies the assignment for which the part is
+    /// reserved.
     pub(crate) fn add_part(
         &mut self,
         index: u32,

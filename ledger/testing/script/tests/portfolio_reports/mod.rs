@@ -10,7 +10,8 @@ use bank::{Bank, query};
 use fen_book::home::{SLOTS, Side, Slots};
 use fen_terms::Day;
 use naive::{
-    ExpectedLoan, MonthEndLoans, ReportSums, add, add_expected_month_figures, capture_month_end_loans,
+    ExpectedLoan, MonthEndLoans, ReportSums, add_expected_month_figures, add_to_report_sum,
+    capture_month_end_loans,
 };
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,8 +23,8 @@ fn day(text: &str) -> Day {
     Day::parse(text).unwrap()
 }
 
-/// Returns a bank on 1 January 2026. Loans of product 1 are compact, and the late fee of product 2 makes
-/// them folded.
+/// Returns a bank on 1 January 2026. Loans of product 1 keep their state in a compact record. Those of
+/// product 2 have a late fee, so their state is recomputed from their events.
 fn open_bank() -> Bank {
     let mut bank = Bank::new();
     let product = |id: u32, fees: Value| {
@@ -194,7 +195,7 @@ fn reported_sums(shards: &[Bank], by: &str) -> ReportSums {
                 (row["month_end"].as_str().unwrap_or("now"), keys.collect::<Vec<_>>().join(" "));
             for name in names.split(' ') {
                 let amount = row[name].to_string().trim_matches('"').parse().unwrap();
-                add(&mut sums, format!("{report} {month} {keys} {name}"), amount);
+                add_to_report_sum(&mut sums, format!("{report} {month} {keys} {name}"), amount);
             }
         }
     }

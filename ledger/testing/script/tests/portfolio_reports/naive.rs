@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 /// Sums by a textual key. A key whose sum is zero is absent.
 pub(super) type ReportSums = BTreeMap<String, i128>;
 
-pub(super) fn add(sums: &mut ReportSums, key: String, amount: i128) {
+pub(super) fn add_to_report_sum(sums: &mut ReportSums, key: String, amount: i128) {
     let sum = sums.get(&key).copied().unwrap_or(0) + amount;
     if sum == 0 {
         sums.remove(&key);
@@ -177,11 +177,11 @@ pub(super) fn add_expected_month_figures(
             ("written_off", now.principal_written_off - before.principal_written_off),
         ];
         for (name, amount) in quality {
-            add(sums, format!("quality {prefix} {name}"), amount);
+            add_to_report_sum(sums, format!("quality {prefix} {name}"), amount);
         }
         if before.is_open() {
             for (name, amount) in [("loans", 1), ("principal", before.principal)] {
-                add(
+                add_to_report_sum(
                     sums,
                     format!(
                         "roll {prefix} {} {} {name}",
@@ -200,7 +200,7 @@ pub(super) fn add_expected_month_figures(
             ("written_off", now.principal_written_off),
         ];
         for (name, amount) in vintage.into_iter().filter(|_| label != "now") {
-            add(sums, format!("vintage {prefix} {} {name}", now.vintage), amount);
+            add_to_report_sum(sums, format!("vintage {prefix} {} {name}", now.vintage), amount);
         }
     }
 }

@@ -6,7 +6,7 @@
 //! materialized as a [`Loan`], because its events are linked from newest to oldest. The indexes (ids,
 //! calendar, borrowers) are derived from the records and rebuilt on restart.
 //!
-//! **Invariants.** A slot is never reused. A loan is in `expanded` if its record has no compact state, unless it
+//! **Invariants.** A slot is never reused. A loan is in `expanded_loans` if its record has no compact state, unless it
 //! has been retired (see `retirement`). `borrowers` and `calendar` agree with the records' `owed` and `next_processing_day`.
 
 mod agreements;
