@@ -132,8 +132,8 @@ impl From<ConnectionError> for Failure {
             ConnectionError::Unavailable { tried_addresses, elapsed_seconds, last_error, .. } => {
                 let message = translate!(
                     "cli-connect-no-node-responded",
-                    tried_addresses,
-                    elapsed_seconds,
+                    nodes = tried_addresses,
+                    seconds = elapsed_seconds,
                     reason = last_error
                 );
                 crate::connect::unreachable_failure(message)

@@ -16,11 +16,11 @@
 //! use fen_tabular::{AmountFormat, TableReader, TableConfig};
 //!
 //! let file = "Statement of March;\n\nDate;Amount;Text\n2026-03-02;-1.234,50;rent\n";
-//! let config = TableConfig { columns: vec!["date".into(), "amount".into()], ..TableConfig::default() };
+//! let config = TableConfig { expected_column_names: vec!["date".into(), "amount".into()], ..TableConfig::default() };
 //! let mut table = TableReader::open(file.as_bytes(), &config).unwrap();
 //! let amount = table.find_column("AMOUNT").unwrap().unwrap();
 //!
-//! let euros = AmountFormat { decimal: Some(','), ..AmountFormat::with_decimals(2) };
+//! let euros = AmountFormat { decimal_separator: Some(','), ..AmountFormat::with_decimals(2) };
 //! let row = table.next_row().unwrap().unwrap();
 //! assert_eq!((row.line(), euros.read(row.cell(amount)).unwrap()), (4, -123_450));
 //! assert!(table.next_row().unwrap().is_none());

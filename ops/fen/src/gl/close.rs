@@ -104,15 +104,20 @@ fn close_months(
         return Ok(Exit::Success);
     }
     if *preview {
-        print_stdout(&translate!("cli-gl-value-dates-up-to-would-no-longer", last_day, notes))?;
+        print_stdout(&translate!("cli-gl-value-dates-up-to-would-no-longer", last = last_day, notes))?;
         return Ok(Exit::Success);
     }
     let mut outcome = period::close(books.as_ref(), last_day)?;
     if let Some(fields) = outcome.result.as_object_mut() {
         fields.insert("forgotten".to_owned(), json!(forgotten));
     }
-    let message =
-        translate!("cli-gl-closed-to-value-dates-up", first_day, last_day, through = last_day, notes);
+    let message = translate!(
+        "cli-gl-closed-to-value-dates-up",
+        first = first_day,
+        last = last_day,
+        through = last_day,
+        notes
+    );
     print_outcome(&outcome, &[], message.trim_end(), json)
 }
 

@@ -287,7 +287,11 @@ pub(crate) fn repay_loan(arguments: &RepayLoanArguments, json: bool) -> Result<E
     let name = print::format_id(arguments.loan);
     let refund_hint = (after.overpaid.0 > 0).then(|| {
         let amount = format_money(ledger, after.overpaid.0.unsigned_abs());
-        next_step(&translate!("cli-loan-is-owed-to-customer", amount), &format!("loan refund {name}"), books)
+        next_step(
+            &translate!("cli-loan-is-owed-to-customer", sum = amount),
+            &format!("loan refund {name}"),
+            books,
+        )
     });
     let message = translate!(
         "cli-loan-repaid-of-loan",
