@@ -7,7 +7,7 @@
 //! and unwinds the stack, so that it can never become a status or a missing record.
 
 use super::columns::PackedRows;
-use crate::pages::PageSourceError;
+use std::error::Error;
 use std::panic::{RefUnwindSafe, resume_unwind};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
@@ -23,7 +23,7 @@ pub trait SpillStorage: Send + Sync + RefUnwindSafe {
     ///
     /// # Errors
     /// Returns an error if the block is corrupt or cannot be read.
-    fn read(&self, offset: u64, len: usize) -> Result<Vec<u8>, PageSourceError>;
+    fn read(&self, offset: u64, len: usize) -> Result<Vec<u8>, Box<dyn Error + Send + Sync>>;
 }
 
 /// The rows of the block at an offset.
