@@ -389,7 +389,7 @@ impl ShardStarter {
     /// Watches the cluster directory, starting the shards assigned to this node and stopping those that are
     /// removed.
     async fn supervise_shards(self, mut changes: watch::Receiver<Arc<Directory>>) {
-        let mut failed = self.router.failures().subscribe_to_failures();
+        let mut failed = self.router.failed_command_registry().subscribe_to_failures();
         loop {
             let directory = changes.borrow_and_update().clone();
             self.peer_connections.peer_versions().activate_behaviour(directory.behaviour_version);
@@ -403,7 +403,7 @@ impl ShardStarter {
             }
             let mut retry_after = None;
             for shard in directory.all_shard_entries().filter(|shard| is_assigned(shard)) {
-                let failures = self.router.failures().for_shard(shard.group);
+                let failures = self.router.failed_command_registry().for_shard(shard.group);
                 failures.set_skip_list(directory.skipped_commands_of_shard(shard.group));
                 // The replica halted at a command that is now skipped, so reopen it from its checkpoint.
                 if failures.can_restart()
@@ -568,7 +568,7 @@ impl ShardStarter {
             .with_apply_observer(self.environment.apply_observer.clone())
             .with_repairer(repairer)
             .with_log_time(log_time);
-        let failures = self.router.failures().for_shard(shard.group);
+        let failures = self.router.failed_command_registry().for_shard(shard.group);
         let machine = machine.with_failures(failures.clone());
         let hints = machine.proposer_hints();
         let tracker = machine.shared_cross_shard_outcomes();

@@ -48,7 +48,7 @@ pub fn run(
         return saving::run(plan, host, progress);
     }
     if plan.scenario.has_loans() {
-        return lending::runner::run(plan, host, progress);
+        return lending::runner::run_loan_scenario(plan, host, progress);
     }
     if plan.scenario == Scenario::Restart && plan.is_embedded() {
         return restart::run(plan, host.fen_binary, progress);

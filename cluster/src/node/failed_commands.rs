@@ -54,7 +54,7 @@ fn failure_reports_to_send(
 pub(crate) async fn report_failed_commands(context: Arc<NodeContext>) {
     let router = &context.shard_router;
     let (mut failed, mut changes) =
-        (router.failures().subscribe_to_failures(), router.subscribe_to_directory());
+        (router.failed_command_registry().subscribe_to_failures(), router.subscribe_to_directory());
     let mut reported: Vec<(u32, FailedCommand)> = Vec::new();
     let mut known_count = None;
     loop {
@@ -67,7 +67,7 @@ pub(crate) async fn report_failed_commands(context: Arc<NodeContext>) {
         }
         known_count = Some(skipped_count);
         let mut all_reported = true;
-        let due = failure_reports_to_send(&directory, router.failures().failed_shards());
+        let due = failure_reports_to_send(&directory, router.failed_command_registry().failed_shards());
         reported.retain(|report| due.contains(report));
         for report in due {
             if reported.contains(&report)

@@ -141,7 +141,7 @@ impl ShardRouter {
     }
 
     /// Returns the commands on which this node's shard replicas fail.
-    pub(crate) fn failures(&self) -> &FailureRegistry {
+    pub(crate) fn failed_command_registry(&self) -> &FailureRegistry {
         &self.failed_commands
     }
 

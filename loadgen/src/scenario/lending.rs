@@ -271,7 +271,7 @@ impl LendingRun<'_> {
     }
 
     fn close_days(&self, tally: &mut ExpectedLendingState, report: &mut RunReport) -> LoadResult<()> {
-        // The April days to close, and the number of March days whose loans are then collected.
+        // Closing the April `days` collects the loans that were disbursed on the first `collected_days` days of March.
         let (days, collected_days) = if self.plan.all_loans_due_same_day {
             self.disburse_for_one_due_date(tally, report)?;
             // One day-end makes the instalments due, and the next collects them.
@@ -457,7 +457,7 @@ mod tests {
     use super::*;
     use crate::deployment::RunHost;
     use crate::scenario::Scenario;
-    use crate::scenario::lending::runner::run;
+    use crate::scenario::lending::runner::run_loan_scenario;
     use std::path::Path;
 
     #[test]
@@ -470,9 +470,12 @@ mod tests {
             data_dir: data,
             ..BenchmarkPlan::for_scenario(Scenario::DayEnd)
         };
-        let report =
-            run(&plan, RunHost { fen_binary: Path::new("fen"), external_cluster: None }, &NoProgress)
-                .unwrap();
+        let report = run_loan_scenario(
+            &plan,
+            RunHost { fen_binary: Path::new("fen"), external_cluster: None },
+            &NoProgress,
+        )
+        .unwrap();
         assert_eq!(report.verification_errors, Vec::<String>::new());
         assert_eq!(report.day_end.map(|closed| (closed.days, closed.loans_changed)), Some((2, 600)));
     }
@@ -489,7 +492,7 @@ mod tests {
                 ..BenchmarkPlan::for_scenario(scenario)
             };
             let host = RunHost { fen_binary: Path::new("fen"), external_cluster: None };
-            let report = run(&plan, host, &NoProgress).unwrap();
+            let report = run_loan_scenario(&plan, host, &NoProgress).unwrap();
             assert_eq!(report.verification_errors, Vec::<String>::new(), "{scenario:?}");
             assert!(report.verified && report.measured_transfers > 0, "{scenario:?}");
             assert!(

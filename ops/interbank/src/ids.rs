@@ -40,7 +40,7 @@ impl ConsumedTransferIdCounts {
             | P::Post
             | P::Void
             | P::VoidBankCover
-            | P::CollectFromPayer(_)
+            | P::RecoverFromPayer(_)
             | P::AssignFromSuspense(_)
             | P::RepayLoan => {
                 return false;
@@ -104,7 +104,7 @@ impl PaymentId {
                 ("book", consumed.in_doubt_settlement)
             }
             PaymentPosting::VoidBankCover => ("void cover", 0),
-            PaymentPosting::CollectFromPayer(attempt) => ("collect", attempt),
+            PaymentPosting::RecoverFromPayer(attempt) => ("collect", attempt),
             PaymentPosting::CreditSuspense => ("suspend", consumed.suspense_credit),
             PaymentPosting::AssignFromSuspense(attempt) => ("assign", attempt),
             PaymentPosting::RepayLoan => ("repay", 0),

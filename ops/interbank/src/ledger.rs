@@ -135,7 +135,7 @@ impl SchemeLedger {
                 ((in_doubt, settlement), F::VOID_PENDING_TRANSFER, Some(P::ReserveBankCover), code)
             }
             P::PayFromInDoubtAccount => ((in_doubt, settlement), F::NONE, None, code),
-            P::CollectFromPayer(_) => ((customer, in_doubt), F::NONE, None, IN_DOUBT_TRANSFER_CODE),
+            P::RecoverFromPayer(_) => ((customer, in_doubt), F::NONE, None, IN_DOUBT_TRANSFER_CODE),
             P::CreditSuspense => ((settlement, suspense), F::NONE, None, code),
             P::AssignFromSuspense(_) | P::RepayLoan => {
                 ((suspense, customer), F::NONE, None, SUSPENSE_TO_CUSTOMER_CODE)

@@ -67,7 +67,7 @@ pub enum PaymentPhase {
     PayingFromInDoubtAccount,
     /// The payer is being debited for what the bank paid.
     #[serde(rename = "collecting")]
-    CollectingFromPayer,
+    RecoveringFromPayer,
     /// The payer could not be debited yet.
     #[serde(rename = "owed")]
     OwedByPayer,
@@ -188,7 +188,7 @@ pub enum PaymentPosting {
     /// Transfers from the in-doubt account to the settlement account. It shares its id with [`Self::PostBankCover`].
     PayFromInDoubtAccount,
     /// Transfers from the payer to the in-doubt account. The field is the attempt number.
-    CollectFromPayer(u32),
+    RecoverFromPayer(u32),
     /// Transfers from the settlement account to the suspense account.
     CreditSuspense,
     /// Transfers from the suspense account to the payee. The field is the attempt number.
@@ -256,7 +256,7 @@ impl PaymentState {
             P::PostingCover => PaymentPosting::PostBankCover,
             P::VoidingCover => PaymentPosting::VoidBankCover,
             P::PayingFromInDoubtAccount => PaymentPosting::PayFromInDoubtAccount,
-            P::CollectingFromPayer => PaymentPosting::CollectFromPayer(self.rejected_attempts),
+            P::RecoveringFromPayer => PaymentPosting::RecoverFromPayer(self.rejected_attempts),
             P::CreditingSuspense => PaymentPosting::CreditSuspense,
             P::AssigningFromSuspense => PaymentPosting::AssignFromSuspense(self.rejected_attempts),
             P::RepayingLoan => PaymentPosting::RepayLoan,
@@ -307,7 +307,7 @@ impl PaymentState {
         use PaymentPhase as P;
         matches!(
             self.phase,
-            P::CollectingFromPayer
+            P::RecoveringFromPayer
                 | P::OwedByPayer
                 | P::Settled
                 | P::Suspense
@@ -359,7 +359,7 @@ fn next_outgoing_state(state: PaymentState, event: PaymentEvent) -> Option<Payme
         // The ledger already has this payment's reservation, although the journal has no record of the payment.
         (P::Reserving, E::AlreadyVoided) => known.with_phase(P::Rejected),
         (P::Reserving | P::VoidingUnpostableDebit, E::AlreadyPosted)
-        | (P::Posting | P::CollectingFromPayer, E::ActionSucceeded) => known.with_phase(P::Settled),
+        | (P::Posting | P::RecoveringFromPayer, E::ActionSucceeded) => known.with_phase(P::Settled),
         (P::Screening, E::ActionSucceeded) => known.with_phase(P::Sent),
         (P::Screening, E::HoldRequired) => state.with_phase(P::Held),
         (P::Screening | P::Held, E::ActionRejected) | (P::Sent | P::InDoubt, E::RejectedByClearingHouse) => {
@@ -380,9 +380,9 @@ fn next_outgoing_state(state: PaymentState, event: PaymentEvent) -> Option<Payme
             state.with_phase(P::PayingFromInDoubtAccount)
         }
         (P::PostingCover | P::PayingFromInDoubtAccount, E::ActionSucceeded) | (P::OwedByPayer, E::Retry) => {
-            state.with_phase(P::CollectingFromPayer)
+            state.with_phase(P::RecoveringFromPayer)
         }
-        (P::CollectingFromPayer, E::ActionRejected) => PaymentState {
+        (P::RecoveringFromPayer, E::ActionRejected) => PaymentState {
             rejected_attempts: state.rejected_attempts.checked_add(1)?,
             ..state.with_phase(P::OwedByPayer)
         },

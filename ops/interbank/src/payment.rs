@@ -349,7 +349,7 @@ impl PaymentRecord {
             | P::VoidingCover
             | P::VoidingUnpostableDebit
             | P::PayingFromInDoubtAccount
-            | P::CollectingFromPayer
+            | P::RecoveringFromPayer
             | P::ReservingIncomingCredit
             | P::Crediting
             | P::VoidingRejectedCredit

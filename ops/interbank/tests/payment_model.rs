@@ -79,7 +79,7 @@ impl PaymentModelLedger {
             PaymentPosting::PayFromInDoubtAccount => {
                 move_one_unit(&mut self.in_doubt_balance, &mut self.settlement_balance);
             }
-            PaymentPosting::CollectFromPayer(_) => {
+            PaymentPosting::RecoverFromPayer(_) => {
                 move_one_unit(&mut self.customer_balance, &mut self.in_doubt_balance);
             }
             PaymentPosting::CreditSuspense => {
@@ -109,7 +109,7 @@ fn void(reservation: &mut Reservation) -> PaymentEvent {
 
 fn can_be_rejected(posting: PaymentPosting) -> bool {
     matches!(posting, PaymentPosting::Reserve | PaymentPosting::Post | PaymentPosting::RepayLoan)
-        || matches!(posting, PaymentPosting::CollectFromPayer(n) | PaymentPosting::AssignFromSuspense(n) if n < REJECTIONS_MAX)
+        || matches!(posting, PaymentPosting::RecoverFromPayer(n) | PaymentPosting::AssignFromSuspense(n) if n < REJECTIONS_MAX)
 }
 
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]

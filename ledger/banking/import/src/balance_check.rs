@@ -28,7 +28,7 @@ pub(crate) struct BalanceCheckedRow {
 
 /// The running totals of one account.
 #[derive(Clone, Copy, Default)]
-struct RunningTotals {
+struct AccountRunningBalance {
     last_printed_balance: Option<i128>,
     sum: i128,
 }
@@ -68,7 +68,7 @@ pub(crate) struct BalanceChecker {
     row_order: RowOrder,
     rounding_tolerance: i128,
     opening_balance_rule: OpeningRule,
-    running_totals: Vec<RunningTotals>,
+    running_totals: Vec<AccountRunningBalance>,
     counts: BalanceCheckCounts,
 }
 
@@ -131,10 +131,10 @@ impl BalanceChecker {
         order_by_running_balance(opening, &printed, self.rounding_tolerance)
     }
 
-    fn running_totals(&mut self, account: u32) -> &mut RunningTotals {
+    fn running_totals(&mut self, account: u32) -> &mut AccountRunningBalance {
         let index = account as usize;
         if index >= self.running_totals.len() {
-            self.running_totals.resize(index + 1, RunningTotals::default());
+            self.running_totals.resize(index + 1, AccountRunningBalance::default());
         }
         &mut self.running_totals[index]
     }

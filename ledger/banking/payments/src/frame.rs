@@ -14,7 +14,7 @@ const TAG_ITEM: u8 = 3;
 const TAG_END: u8 = 4;
 
 /// The index is the format's number in parse caches, so append new formats at the end.
-const FORMATS: [PaymentFileFormat; 8] = [
+const FORMATS_BY_CACHE_NUMBER: [PaymentFileFormat; 8] = [
     PaymentFileFormat::CreditTransfer(9),
     PaymentFileFormat::CreditTransfer(11),
     PaymentFileFormat::DirectDebit(8),
@@ -43,7 +43,10 @@ impl FrameWriter<'_> {
             Some(FileElement::Header(head)) => {
                 self.0.push(TAG_HEADER);
                 self.write_size(
-                    FORMATS.iter().position(|candidate| *candidate == format).unwrap_or_default(),
+                    FORMATS_BY_CACHE_NUMBER
+                        .iter()
+                        .position(|candidate| *candidate == format)
+                        .unwrap_or_default(),
                 );
                 for text in [&head.message_id, &head.initiator, &head.created_at] {
                     self.write_text(text);
@@ -141,7 +144,7 @@ impl<'a> FrameReader<'a> {
     pub(crate) fn read_record(&mut self, format: &mut PaymentFileFormat) -> Option<Option<FileElement>> {
         Some(Some(match self.read_byte()? {
             TAG_HEADER => {
-                *format = *FORMATS.get(self.read_size()?)?;
+                *format = *FORMATS_BY_CACHE_NUMBER.get(self.read_size()?)?;
                 FileElement::Header(Box::new(FileHeader {
                     message_id: self.read_text()?,
                     initiator: self.read_text()?,

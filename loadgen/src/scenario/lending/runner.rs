@@ -13,7 +13,7 @@ use crate::{ProgressWatch, check};
 /// # Errors
 /// Returns an error if the data directory, the ledger or the cluster fails. Mismatches between the ledger and
 /// the acknowledged results are listed in the report instead.
-pub(in crate::scenario) fn run(
+pub(in crate::scenario) fn run_loan_scenario(
     plan: &BenchmarkPlan,
     host: RunHost<'_>,
     progress: &dyn ProgressWatch,

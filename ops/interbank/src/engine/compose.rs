@@ -19,7 +19,7 @@ pub(super) const fn posting_description(posting: PaymentPosting) -> &'static str
             "Debit the account for payments in doubt"
         }
         PaymentPosting::VoidBankCover => "Release the reservation on the account for payments in doubt",
-        PaymentPosting::CollectFromPayer(_) => "Debit the payer after late settlement",
+        PaymentPosting::RecoverFromPayer(_) => "Debit the payer after late settlement",
         PaymentPosting::CreditSuspense => "Credit the suspense account",
         PaymentPosting::AssignFromSuspense(_) => "Credit the customer from the suspense account",
         PaymentPosting::RepayLoan => "Repay the loan",
@@ -54,7 +54,7 @@ pub(super) fn record_posting_result(
             };
             let transfer = Uuid::from_u128(payment.transfer_id(posting).get()).to_string();
             payment.add_history_line(format!("{action}: {result}")).transfer = Some(transfer);
-            if matches!(posting, PaymentPosting::CollectFromPayer(_) | PaymentPosting::AssignFromSuspense(_))
+            if matches!(posting, PaymentPosting::RecoverFromPayer(_) | PaymentPosting::AssignFromSuspense(_))
             {
                 payment.reason = None;
             }

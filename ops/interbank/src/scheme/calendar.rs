@@ -32,7 +32,7 @@ enum NonBankingDayRule {
     },
     /// Days after Western Easter Sunday.
     DaysAfterEaster(i8),
-    Once(Date),
+    SingleDate(Date),
 }
 
 const WEEKDAY_NAMES: [&str; 7] =
@@ -52,7 +52,7 @@ impl NonBankingDayRule {
         let yearly = format!("2000-{text}").parse::<Date>().ok().filter(|_| text.len() == "12-25".len());
         yearly
             .map(|date| Self::Yearly { month: date.month(), day: date.day() })
-            .or(text.parse().ok().map(Self::Once))
+            .or(text.parse().ok().map(Self::SingleDate))
     }
 
     fn contains(self, date: Date) -> bool {
@@ -62,7 +62,7 @@ impl NonBankingDayRule {
             Self::DaysAfterEaster(days) => {
                 easter_sunday(date.year()).is_some_and(|easter| easter.saturating_add(days.days()) == date)
             }
-            Self::Once(day) => date == day,
+            Self::SingleDate(day) => date == day,
         }
     }
 }

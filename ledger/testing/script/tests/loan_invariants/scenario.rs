@@ -123,7 +123,7 @@ fn format_options(options: &ScriptOptions) -> String {
     })
 }
 
-fn parse(line: &Value) -> ExecCommand {
+fn parse_json_command(line: &Value) -> ExecCommand {
     let text = line.to_string();
     let command = parse_command(&fen_json::parse(&text).unwrap());
     command.unwrap_or_else(|error| panic!("{text}: {}: {}", error.field, error.reason))
@@ -138,7 +138,9 @@ impl LoanHarness {
         let mut line = serde_json::to_value(text.parse::<toml::Table>().unwrap()).unwrap();
         line["op"] = json!("put_product");
         set_json_fields(&mut line, &setup.product_overrides);
-        let ExecCommand::PutProducts(products) = parse(&line) else { panic!("expected a product") };
+        let ExecCommand::PutProducts(products) = parse_json_command(&line) else {
+            panic!("expected a product")
+        };
         let product = products.into_iter().next().unwrap();
         let (today, example, overrides) =
             (setup.starts_on, setup.example_product, format_options(&setup.product_overrides));
@@ -198,7 +200,9 @@ impl LoanHarness {
             write!(words, " {}.{:02}", amount / 100, amount % 100).unwrap();
         }
         let named: ScriptOptions = options.iter().filter(|(key, _)| *key != "kind").cloned().collect();
-        let ExecCommand::LoanEvents(_, events) = parse(&line) else { panic!("expected a loan event") };
+        let ExecCommand::LoanEvents(_, events) = parse_json_command(&line) else {
+            panic!("expected a loan event")
+        };
         let orders: Vec<_> = events.into_iter().map(LoanEventRequest::into_command).collect();
         self.reschedule_preview = None;
         if let LoanAction::Reschedule(change) = orders[0].act {

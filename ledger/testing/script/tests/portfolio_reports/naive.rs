@@ -154,7 +154,7 @@ fn due(before: &MonthEndLoan, now: &MonthEndLoan, (first, last): (Day, Day)) -> 
     instalments.iter().filter(|(day, _)| counts(*day)).map(|(_, amount)| amount).sum()
 }
 
-/// Adds the figures of all three reports for one month. `label` names the month.
+/// Adds one month's expected figures for the three portfolio reports to `sums`. `label` names the month.
 pub(super) fn add_expected_month_figures(
     sums: &mut ReportSums,
     by: &str,
