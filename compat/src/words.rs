@@ -83,6 +83,10 @@ fn snake_case(name: &str) -> String {
     snake
 }
 
+fn snake_case_literal(literal: &str) -> String {
+    format!("\"{}\"", snake_case(literal.trim_matches('"')))
+}
+
 /// Collects field or variant names. Each follows any attributes and precedes `:`, `,`, `=`, a group or the
 /// end.
 fn collect_field_and_variant_names(body: TokenStream, words: &mut BTreeSet<String>) {
@@ -112,7 +116,12 @@ fn collect(tokens: TokenStream, in_response_macro: bool, words: &mut BTreeSet<St
     let (mut is_serde, mut is_type, mut previous_ident) = (in_response_macro, false, String::new());
     for token in tokens {
         match token {
-            TokenTree::Literal(literal) => collect_from_literal(&literal.to_string(), words),
+            TokenTree::Literal(literal) => {
+                let literal = literal.to_string();
+                // A variant's name is collected in snake case, so the same applies to a name that replaces it.
+                let literal = if previous_ident == "rename" { snake_case_literal(&literal) } else { literal };
+                collect_from_literal(&literal, words);
+            }
             TokenTree::Ident(name) if name == "struct" || name == "enum" => is_type = true,
             TokenTree::Punct(punct) if punct.as_char() == ';' => {
                 (is_serde, is_type) = (in_response_macro, false);
