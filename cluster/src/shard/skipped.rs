@@ -11,7 +11,7 @@
 //! **Invariants.** A command is skipped by every replica or by none: a replica that does not have the list
 //! yet fails and waits for it. While the list is empty, the overhead is one atomic load per command.
 //!
-//! `node/failed_commands.rs` reports failures to the cluster directory, and `server.rs` reopens the replicas.
+//! `node/failed_commands.rs` reports failures to the cluster directory, and the shard supervisor reopens the replicas.
 
 use crate::entry_batch::PackedCommand;
 use crate::shard::cross_shard_transfer::steps;

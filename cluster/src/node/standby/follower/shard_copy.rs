@@ -1,7 +1,7 @@
 //! A standby's part in a split: it pauses the parent shard at one log entry until a quorum of the new shard's
 //! replicas has a copy of the parent.
 //!
-//! Each node of the parent copies its own replica (`server.rs`). All copies are identical, so none of these nodes
+//! Each node of the parent copies its own replica (`server/shard_supervisor.rs`). All copies are identical, so none of these nodes
 //! is essential. A node that makes no copy during the pause receives a snapshot later.
 
 use super::{ROUND_TIMEOUT, StandbyReplicator, split_into_chunks};

@@ -1,0 +1,298 @@
+//! Starts the shards that the cluster directory assigns to this node, and stops those that it removes.
+
+use crate::config::Config;
+use crate::directory::{Directory, ShardEntry};
+use crate::environment::NodeEnvironment;
+use crate::error::NodeError;
+use crate::node::cross_shard_driver::CrossShardDriver;
+use crate::node::indexes::maintain_indexes;
+use crate::node::repair::{self, SnapshotFetcher};
+use crate::node::router::ShardRouter;
+use crate::shard::copy_start::CopiedShardLogStart;
+use crate::shard::proposer::Proposer;
+use crate::shard::shard_dir::{CorruptionError, ShardDir};
+use crate::shard::{ShardMachine, read_snapshot_mark, shard_dir};
+use fen_lookup::Lookup;
+use fen_net::{LinkPool, NodeId};
+use fen_raft::{
+    GroupContext, GroupId, GroupRegistry, LogWriter, Members, Peer, ReplicationGroup, SnapshotInbox,
+    SnapshotMetadata,
+};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+
+/// How long each bootstrap node waits for the one ranked before it.
+const BOOTSTRAP_STAGGER: Duration = Duration::from_secs(1);
+
+/// Interval between attempts to copy another shard's ledger.
+const SHARD_COPY_RETRY_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Interval between attempts to start a shard that failed to start; a peer that it needs may not be up yet.
+const START_RETRY_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The outcome of an attempt to start a shard.
+enum ShardStartOutcome {
+    Started,
+    /// The shard's initial state is not available yet.
+    InitialStateNotReady,
+}
+
+/// The resources needed to start a shard.
+pub(super) struct ShardStarter {
+    pub(super) config: Config,
+    pub(super) environment: NodeEnvironment,
+    pub(super) log_writer: LogWriter,
+    pub(super) peer_connections: LinkPool,
+    pub(super) snapshot_inbox: SnapshotInbox,
+    pub(super) raft_groups: GroupRegistry,
+    pub(super) router: ShardRouter,
+}
+
+impl ShardStarter {
+    pub(super) fn group_context(&self) -> GroupContext<'_> {
+        GroupContext {
+            node: self.config.node_id(),
+            log_writer: &self.log_writer,
+            peer_connections: self.peer_connections.clone(),
+            snapshot_inbox: self.snapshot_inbox.clone(),
+            timing: self.config.raft_timing(),
+            replay_bytes_max: self.config.limits.checkpoint_after_log_mb << 20,
+            retained_log_entries: self.config.limits.retained_log_entries,
+        }
+    }
+
+    fn snapshot_fetcher(&self) -> SnapshotFetcher<'_> {
+        SnapshotFetcher {
+            router: &self.router,
+            snapshot_inbox: &self.snapshot_inbox,
+            executor: &self.environment.executor,
+        }
+    }
+
+    /// Watches the cluster directory, starting the shards assigned to this node and stopping those that are
+    /// removed.
+    pub(super) async fn supervise_shards(self, mut changes: watch::Receiver<Arc<Directory>>) {
+        let mut failed = self.router.failed_command_registry().subscribe_to_failures();
+        loop {
+            let directory = changes.borrow_and_update().clone();
+            self.peer_connections.peer_versions().activate_behaviour(directory.behaviour_version);
+            self.peer_connections.peer_versions().set_peers(directory.peer_identities());
+            let is_assigned = |shard: &ShardEntry| shard.replica_nodes.contains(&self.config.node_id);
+            for proposer in self.router.proposers() {
+                if !directory.shard_entry(proposer.group().id()).is_some_and(is_assigned) {
+                    self.stop_shard(&proposer).await;
+                    tracing::info!(shard = proposer.group().id().0, "shard moved away from this node");
+                }
+            }
+            let mut retry_after = None;
+            for shard in directory.all_shard_entries().filter(|shard| is_assigned(shard)) {
+                let failures = self.router.failed_command_registry().for_shard(shard.group);
+                failures.set_skip_list(directory.skipped_commands_of_shard(shard.group));
+                // The replica halted at a command that is now skipped, so reopen it from its checkpoint.
+                if failures.can_restart()
+                    && let Some(proposer) = self.router.proposer(GroupId(shard.group))
+                {
+                    self.stop_shard(&proposer).await;
+                } else if failures.is_stopped_on_unconfirmed_failure() {
+                    continue;
+                }
+                if let Some(proposer) = self.router.proposer(GroupId(shard.group)) {
+                    let is_initialized = !proposer.group().status().voters.is_empty();
+                    if is_initialized || !self.must_make_final_split_copy(shard, &directory) {
+                        continue;
+                    }
+                    // Stop the shard to replace its preliminary copy of the parent's ledger with the final one.
+                    self.stop_shard(&proposer).await;
+                }
+                match Box::pin(self.start_shard(shard, &directory)).await {
+                    Ok(ShardStartOutcome::Started) => {}
+                    Ok(ShardStartOutcome::InitialStateNotReady) => {
+                        retry_after = Some(SHARD_COPY_RETRY_INTERVAL);
+                    }
+                    Err(error) => {
+                        tracing::error!(shard = shard.group, fault = %error, "shard failed to start; retrying");
+                        retry_after = retry_after.or(Some(START_RETRY_INTERVAL));
+                    }
+                }
+            }
+            // A replica that halts may have to restart immediately, because other replicas may already have
+            // halted at the same command.
+            let changed = async {
+                tokio::select! {
+                    changed = changes.changed() => changed,
+                    changed = failed.changed() => changed,
+                }
+            };
+            let changed = match retry_after {
+                Some(retry_after) => tokio::time::timeout(retry_after, changed).await.unwrap_or(Ok(())),
+                None => changed.await,
+            };
+            if changed.is_err() {
+                return;
+            }
+        }
+    }
+
+    async fn stop_shard(&self, proposer: &Proposer) {
+        let group = proposer.group().id();
+        self.router.stop_serving_shard(group);
+        self.raft_groups.remove(group);
+        proposer.group().stop().await;
+    }
+
+    /// Returns whether this node must now make the final copy that a new shard starts from.
+    fn must_make_final_split_copy(&self, shard: &ShardEntry, directory: &Directory) -> bool {
+        let split = directory.active_split().filter(|split| split.new_shard.group == shard.group);
+        split.is_some_and(|split| split.nodes_making_final_copy().contains(&self.config.node_id))
+    }
+
+    /// Ensures that a new shard has its initial copy of the parent's ledger. Every replica fetches a
+    /// preliminary copy while customers are still served, so that little remains to fetch once they are
+    /// paused; the first bootstrap node then makes the final copy. Returns `false` if no copy can be made yet
+    /// or the attempt fails.
+    async fn ensure_parent_ledger_copy(
+        &self,
+        shard: &ShardEntry,
+        directory: &Directory,
+    ) -> Result<bool, NodeError> {
+        let Some(shard_split) =
+            directory.active_split().filter(|shard_split| shard_split.new_shard.group == shard.group)
+        else {
+            return Ok(true);
+        };
+        let shard_dir = ShardDir::open(self.environment.disk.clone(), shard_dir(shard.group))?;
+        let (has_any, is_initialized) = {
+            let store = shard_dir.open_checkpoint_store()?;
+            (store.generation_number() > 0, read_snapshot_mark(store.header())?.position.is_some())
+        };
+        let (at_least, snapshot_metadata) = if self.must_make_final_split_copy(shard, directory) {
+            let peer = |node: &u64| {
+                let entry = directory.node_entry(NodeId(*node))?;
+                Some((NodeId(*node), Peer { address: entry.peer_address.clone() }))
+            };
+            let voters: Option<Members> = shard_split.nodes_making_final_copy().iter().map(peer).collect();
+            let (Some(at), Some(voters)) = (shard_split.parent_release_log_index, voters) else {
+                return Ok(false);
+            };
+            (at, SnapshotMetadata::initial(&voters))
+        } else {
+            (0, SnapshotMetadata::default())
+        };
+        // Once customers are paused, the other replicas get what they are missing from the first bootstrap
+        // node.
+        if is_initialized
+            || snapshot_metadata.position.is_none()
+                && (has_any || shard_split.parent_release_log_index.is_some())
+        {
+            return Ok(true);
+        }
+        let groups = (GroupId(shard_split.parent_shard), GroupId(shard.group));
+        let start = CopiedShardLogStart {
+            snapshot_metadata,
+            primary_site_log_index: shard_split.copied_parent_log_index,
+        };
+        match self.snapshot_fetcher().copy_shard_state(groups, shard_dir, at_least, start).await {
+            Ok(from) => tracing::info!(shard = shard.group, %from, "copied the parent shard's ledger"),
+            Err(error) => {
+                tracing::warn!(shard = shard.group, fault = %error, "cannot copy the parent shard's ledger yet");
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    async fn start_shard(
+        &self,
+        shard: &ShardEntry,
+        directory: &Directory,
+    ) -> Result<ShardStartOutcome, NodeError> {
+        let id = GroupId(shard.group);
+        if !self.ensure_parent_ledger_copy(shard, directory).await? {
+            return Ok(ShardStartOutcome::InitialStateNotReady);
+        }
+        let (disk, executor) = (self.environment.disk.clone(), self.environment.executor.clone());
+        let shard_path = shard_dir(shard.group);
+        let (number, behaviour_max, disk_space) = (
+            shard.group,
+            self.environment.supported_versions.behaviour_version_max,
+            self.log_writer.disk_space().clone(),
+        );
+        let open = move || {
+            ShardMachine::open(
+                number,
+                behaviour_max,
+                executor,
+                ShardDir::open(disk, shard_path)?,
+                &disk_space,
+            )
+        };
+        let machine = match self.environment.executor.run_blocking(open.clone()).await? {
+            Err(error) if CorruptionError::is_corruption(&error) => {
+                tracing::error!(shard = shard.group, fault = %error, "shard ledger is corrupt; replacing it with a copy from another replica");
+                let shard_dir = ShardDir::open(self.environment.disk.clone(), shard_dir(shard.group))?;
+                let from = self
+                    .snapshot_fetcher()
+                    .restore_state(id, shard_dir, self.log_writer.last_purged_index(id))
+                    .await?;
+                tracing::warn!(shard = shard.group, %from, "shard ledger repaired");
+                self.environment.executor.run_blocking(open).await?
+            }
+            opened => opened,
+        }?;
+        let journal = machine.shard().journal().clone();
+        let repairer = repair::build_segment_repairer(
+            self.router.clone(),
+            self.environment.executor.clone(),
+            id,
+            journal,
+        );
+        let log_time = self.router.clocks().log_time().clone();
+        let machine = machine
+            .with_apply_observer(self.environment.apply_observer.clone())
+            .with_repairer(repairer)
+            .with_log_time(log_time);
+        let failures = self.router.failed_command_registry().for_shard(shard.group);
+        let machine = machine.with_failures(failures.clone());
+        let hints = machine.proposer_hints();
+        let tracker = machine.shared_cross_shard_outcomes();
+        let group = ReplicationGroup::start(&self.group_context(), id, machine).await?;
+        self.raft_groups.add(group.clone());
+        let rank = shard.bootstrap_nodes.iter().position(|node| *node == self.config.node_id);
+        if let Some(rank) = rank.filter(|_| !shard.is_copied_from_parent) {
+            let address = |node: &u64| {
+                let entry = directory.node_entry(NodeId(*node));
+                entry.map(|entry| (NodeId(*node), Peer { address: entry.peer_address.clone() }))
+            };
+            let members: Members = shard.bootstrap_nodes.iter().filter_map(address).collect();
+            tokio::spawn(bootstrap_staggered(group.clone(), members, rank));
+        }
+        let shard_path = |data: &PathBuf| data.join(shard_dir(shard.group)).join("lookup");
+        let lookup = self
+            .environment
+            .secondary_index_dir
+            .as_ref()
+            .map(|data| Arc::new(Lookup::new(&shard_path(data))));
+        let node_environment = (self.config.node_id(), self.environment.clone());
+        let files = (self.log_writer.disk_space().clone(), lookup);
+        let proposer = Proposer::start(group, hints, tracker.clone(), node_environment, files, failures);
+        self.router.start_serving_shard(id, proposer.clone());
+        tokio::spawn(maintain_indexes(self.router.clone(), proposer.clone()));
+        tokio::spawn(repair::run_shard_scrubber(self.router.clone(), proposer.clone()));
+        CrossShardDriver::start(self.router.clone(), proposer, tracker, self.config.cross_shard);
+        Ok(ShardStartOutcome::Started)
+    }
+}
+
+/// Bootstraps the group on the first bootstrap node, so that two nodes do not start an election at once. The
+/// others wait their turn in case it is down.
+async fn bootstrap_staggered(group: ReplicationGroup<ShardMachine>, members: Members, rank: usize) {
+    let delay = BOOTSTRAP_STAGGER.saturating_mul(u32::try_from(rank).unwrap_or(u32::MAX));
+    let bootstrapped = group.wait_for_status(delay, |status| !status.voters.is_empty()).await;
+    if bootstrapped.is_err()
+        && let Err(error) = group.bootstrap(&members).await
+    {
+        tracing::error!(group = group.id().0, fault = %error, "cannot bootstrap the shard");
+    }
+}
