@@ -431,6 +431,11 @@ impl Shard {
         self.book.record_grants(grants);
     }
 
+    /// See [`Book::prefault_journal_memory`].
+    pub fn prefault_journal_memory(&mut self) {
+        self.book.prefault_journal_memory();
+    }
+
     /// See [`Book::free_unpacked_records`].
     pub fn free_unpacked_records(&mut self) {
         self.book.free_unpacked_records();

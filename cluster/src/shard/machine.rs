@@ -143,7 +143,12 @@ impl ShardMachine {
     ) -> io::Result<Self> {
         let mut store = shard_directory.open_checkpoint_store()?;
         let spill_file = executor.may_block_on_workers().then(|| shard_directory.new_spill_file());
-        let shard_ledger = restore_ledger(shard_number, behaviour_version_max, &store, &journal, spill_file)?;
+        let mut shard_ledger =
+            restore_ledger(shard_number, behaviour_version_max, &store, &journal, spill_file)?;
+        // The first payments should not wait for page faults. Simulations and tests start too many replicas to pay for this.
+        if executor.may_block_on_workers() && !cfg!(debug_assertions) {
+            shard_ledger.shard_mut().prefault_journal_memory();
+        }
         let snapshot_metadata = read_snapshot_mark(store.header())?;
         let current_checkpoint = store.current();
         let (latest_log_time, primary_site_applied_index, copied_parent_log_index) =

@@ -186,6 +186,12 @@ impl Book {
         &self.journal_tail
     }
 
+    /// Maps the 18 MiB that a busy ledger uses for its newest journal records, so that its first 131,072 records cause no
+    /// page faults there. No result changes.
+    pub fn prefault_journal_memory(&mut self) {
+        self.journal_tail.prefault();
+    }
+
     /// Evicts the full chunk `number`, which storage has sealed and indexed. No result changes.
     pub fn evict_sealed_chunk(&mut self, number: u32) {
         self.journal_tail.evict_chunk(number);

@@ -62,6 +62,14 @@ fn empty_chunk(number: u32) -> Chunk {
     }
 }
 
+/// Writes to the unused part of a buffer with one element per record, so that the kernel maps its pages.
+fn prefault_buffer<T: Clone + Default>(buffer: &mut Vec<T>) {
+    let len = buffer.len();
+    buffer.reserve_exact(CHUNK_RECORDS.saturating_sub(len));
+    buffer.resize(CHUNK_RECORDS.max(len), T::default());
+    core::hint::black_box(&mut *buffer).truncate(len);
+}
+
 /// The tail of the journal. See the module documentation.
 pub struct Tail {
     open_chunk: Chunk,
@@ -69,7 +77,7 @@ pub struct Tail {
     full_chunks: VecDeque<(Arc<Chunk>, ChunkIndex)>,
     /// An upper bound of the ids in the full chunks, so that a time-ordered id need not be compared with each.
     highest_ids_in_full_chunks: HighestIds,
-    /// The memory of an evicted chunk. Reusing it avoids page faults.
+    /// An empty chunk whose memory is already mapped, usually that of an evicted one. Using it avoids page faults.
     spare_chunk: Option<(Chunk, ChunkIndex)>,
     last_transfer_timestamp: Timestamp,
 }
@@ -93,6 +101,17 @@ impl Tail {
             highest_ids_in_full_chunks,
             spare_chunk: None,
             last_transfer_timestamp,
+        }
+    }
+
+    /// Maps the memory of the open chunk and of the next one.
+    pub(crate) fn prefault(&mut self) {
+        let (spare, spare_index) =
+            self.spare_chunk.get_or_insert_with(|| (empty_chunk(0), ChunkIndex::new()));
+        core::hint::black_box(spare_index).ids.clear();
+        for chunk in [&mut self.open_chunk, spare] {
+            prefault_buffer(&mut chunk.records);
+            prefault_buffer(&mut chunk.slots);
         }
     }
 
@@ -239,4 +258,27 @@ impl Tail {
 /// Builds the marker record for a permanently rejected id.
 pub(crate) fn rejected_id_record(id: TransferId, timestamp: Timestamp) -> Transfer {
     Transfer { id, flags: TransferFlags::BURNED, timestamp, ..Transfer::default() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn prefaulting_changes_no_record() {
+        let ids = (1..=CHUNK_RECORDS as u128 + 2).map(TransferId::new);
+        let mut tail = Tail::new();
+        for (position, id) in ids.clone().enumerate() {
+            if [0, 7, CHUNK_RECORDS, CHUNK_RECORDS + 1].contains(&position) {
+                tail.prefault();
+            }
+            tail.reserve_record_space();
+            tail.push(&Transfer { id, ..Transfer::default() }, [AccountSlot::new(1); 2]);
+        }
+        let sizes = tail.chunks().map(|chunk| (chunk.number, chunk.records.len(), chunk.slots.len()));
+        assert_eq!(sizes.collect::<Vec<_>>(), [(0, CHUNK_RECORDS, CHUNK_RECORDS), (1, 2, 2)]);
+        for id in ids {
+            assert_eq!(tail.find(id).map(|record| record.id), Some(id));
+        }
+    }
 }
