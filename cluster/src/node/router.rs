@@ -9,6 +9,7 @@ pub(crate) mod gather;
 mod id_backfill;
 mod id_claims;
 mod id_homes;
+mod leader_wait;
 mod peers;
 mod quota_rounds;
 mod read_authorisation;
@@ -28,7 +29,6 @@ use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::peer_request::{self, PeerRequest, Priority};
 use crate::shard::caller::Caller;
-use crate::shard::cross_shard_transfer::submit::BULK_LATENCY_EXPECTED;
 use crate::shard::proposer::Proposer;
 use crate::shard::skipped::FailureRegistry;
 use crate::traces;
@@ -48,7 +48,7 @@ use tracing::Instrument as _;
 const NO_LEADER_RETRY_DELAY: Duration = Duration::from_millis(5);
 /// How long to wait for leadership to move to a replica with free disk space, if enough replicas have some.
 const DISK_FULL_FAILOVER_TIMEOUT: Duration = Duration::from_secs(6);
-/// Timeout for a request to a peer, after which another one is tried.
+/// Timeout for a request to a peer, after which another one is tried. For commands, see `leader_wait.rs`.
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 /// The same for a batch with bulk priority, which may wait for two paced rounds.
 const BULK_PEER_TIMEOUT: Duration = Duration::from_secs(4);
@@ -433,54 +433,13 @@ impl ShardRouter {
         holder.map_or(self.node, NodeId)
     }
 
-    /// Sends a request to the presumed leader and waits until this node learns of a newer leader. There is no
-    /// retry on a short timeout, which would only add load to a busy leader.
-    async fn send_to_presumed_leader(
-        &self,
-        target: NodeId,
-        group: GroupId,
-        request: &PeerRequest,
-    ) -> Result<Bytes, ServeError> {
-        // A replica that has not joined its group yet would never learn of a leader.
-        let replica = self.proposer(group).map(|proposer| (proposer.group().status().term, proposer));
-        let Some((term, proposer)) = replica.filter(|(term, _)| *term > 0) else {
-            return self.send_to_node(target, group, request).await;
-        };
-        let later_leader = async {
-            if matches!(request, PeerRequest::SubmitCrossShardBatch(_, Priority::Bulk)) {
-                tokio::time::sleep(BULK_LATENCY_EXPECTED).await;
-            }
-            loop {
-                tokio::time::sleep(LEADER_POLL_INTERVAL).await;
-                let status = proposer.group().status();
-                let leader = status.leader.filter(|leader| *leader != target && status.term > term);
-                if let Some(leader) = leader {
-                    return leader;
-                }
-            }
-        };
-        tokio::select! {
-            response = self.request_node_with_timeout(target, group, request, SLOW_QUERY_TIMEOUT) => response,
-            leader = later_leader => Err(ServeError::NotLeader(Some(leader))),
-        }
-    }
-
     async fn send_to_node(
         &self,
         target: NodeId,
         group: GroupId,
         request: &PeerRequest,
     ) -> Result<Bytes, ServeError> {
-        let is_slow =
-            matches!(request, PeerRequest::Read(read) | PeerRequest::StaleRead(read) if read.is_slow_query());
-        let timeout = if is_slow {
-            SLOW_QUERY_TIMEOUT
-        } else if matches!(request, PeerRequest::SubmitCrossShardBatch(_, Priority::Bulk)) {
-            BULK_PEER_TIMEOUT
-        } else {
-            PEER_TIMEOUT
-        };
-        self.request_node_with_timeout(target, group, request, timeout).await
+        self.request_node_with_timeout(target, group, request, peer_timeout(request)).await
     }
 
     async fn request_node_with_timeout(
@@ -513,5 +472,16 @@ impl ShardRouter {
             Err(error) if error.is_overloaded() => Err(ServeError::Busy),
             Err(error) => Err(ServeError::Unavailable(error.to_string())),
         }
+    }
+}
+
+/// Returns the time within which a healthy peer responds to a request.
+fn peer_timeout(request: &PeerRequest) -> Duration {
+    if matches!(request, PeerRequest::Read(read) | PeerRequest::StaleRead(read) if read.is_slow_query()) {
+        SLOW_QUERY_TIMEOUT
+    } else if matches!(request, PeerRequest::SubmitCrossShardBatch(_, Priority::Bulk)) {
+        BULK_PEER_TIMEOUT
+    } else {
+        PEER_TIMEOUT
     }
 }

@@ -24,8 +24,13 @@ use std::time::Duration;
 use tokio::time::Instant;
 use zerocopy::{Immutable, IntoBytes};
 
-/// Timeout for one attempt on the other shard.
-const STEP_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Timeout for one attempt on the other shard. It is long because a second copy would only slow down a busy shard. The
+/// router retries sooner if the leader fails.
+const STEP_ATTEMPT_TIMEOUT: Duration = Duration::from_mins(1);
+/// The interval at which an attempt without a response is checked for whether it is still needed.
+const ATTEMPT_CHECK_INTERVAL: Duration = Duration::from_secs(5);
+/// Timeout for recording ranges, after which individual decisions are recorded instead.
+const RANGES_TIMEOUT: Duration = Duration::from_secs(5);
 /// Delay between attempts.
 const STEP_RETRY_DELAY: Duration = Duration::from_millis(10);
 
@@ -133,7 +138,7 @@ impl CrossShardStepSender {
             let command =
                 encode_step_command(StepDestination::SourceShard, kind::ACCEPT_RANGES_ON_SOURCE, &ranges);
             let response = self.router.submit_if_writable(&self.proposer, command);
-            let response = tokio::time::timeout(STEP_ATTEMPT_TIMEOUT, response).await;
+            let response = tokio::time::timeout(RANGES_TIMEOUT, response).await;
             if matches!(response, Ok(Ok(response)) if response == RANGES_ACCEPTED_RESPONSE) {
                 return Ok(());
             }
@@ -192,6 +197,19 @@ impl CrossShardStepSender {
         Ok(response.bytes)
     }
 
+    /// Waits until a command is known to fail, its payees have moved, or this node is no longer the leader.
+    async fn wait_until_obsolete(&self, destination: StepDestination<'_>, command: &PackedCommand) {
+        loop {
+            tokio::time::sleep(ATTEMPT_CHECK_INTERVAL).await;
+            if self.router.directory().is_known_to_fail(self.destination_group(destination), command)
+                || self.has_any_transfer_changed_stream(destination)
+                || !self.proposer.group().status().is_leader
+            {
+                return;
+            }
+        }
+    }
+
     /// Retries a command on a shard until it responds, as long as this node is leader and the payees have not
     /// moved. Returns `None` if the command fails deterministically on the shard's replicas.
     async fn submit_with_retry(
@@ -205,7 +223,14 @@ impl CrossShardStepSender {
             if self.router.directory().is_known_to_fail(group, command) {
                 return Ok(None);
             }
-            let error = match self.try_send_to_leader(group, &request).await {
+            let response = tokio::select! {
+                biased;
+                response = self.try_send_to_leader(group, &request) => response,
+                () = self.wait_until_obsolete(destination, command) => {
+                    Err(ServeError::Unavailable("the request timed out".to_owned()))
+                }
+            };
+            let error = match response {
                 Ok(response) if response.is_empty() && command.kind != kind::RECORD_LEG_END_ON_SOURCE => {
                     ServeError::Unavailable("the command was skipped".to_owned())
                 }

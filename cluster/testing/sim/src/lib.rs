@@ -29,6 +29,7 @@ pub mod scale;
 pub mod scripts;
 pub mod sim_cluster;
 pub mod sites;
+pub mod stall;
 pub mod trace;
 pub mod traffic;
 pub mod wire;

@@ -84,12 +84,19 @@ pub struct NodeLatency {
     rng: Mutex<Rng>,
     job_delay_ms_max: AtomicU64,
     disk_delay_ms_max: AtomicU64,
+    state_machines_stalled_until: Mutex<Option<tokio::time::Instant>>,
 }
 
 impl NodeLatency {
     /// Sets the maximum delay of any job.
     pub fn set_delay_ms_max(&self, milliseconds: u64) {
         self.job_delay_ms_max.store(milliseconds, Ordering::SeqCst);
+    }
+
+    /// Stops the node's state machines for this long. Raft and the disk keep working.
+    pub fn stall_state_machines(&self, duration: Duration) {
+        let until = tokio::time::Instant::now() + duration;
+        *self.state_machines_stalled_until.lock().unwrap_or_else(PoisonError::into_inner) = Some(until);
     }
 
     /// Sets the maximum delay of disk jobs.
@@ -103,6 +110,11 @@ const DISK_WORKERS: [&str; 2] = ["log-writer", "aside"];
 
 impl LatencyModel for NodeLatency {
     fn job_delay(&self, worker: &str) -> Duration {
+        let stalled_until = *self.state_machines_stalled_until.lock().unwrap_or_else(PoisonError::into_inner);
+        let now = tokio::time::Instant::now();
+        if let Some(until) = stalled_until.filter(|until| worker == "machine" && *until > now) {
+            return until - now;
+        }
         let disk_delay_max =
             DISK_WORKERS.contains(&worker).then(|| self.disk_delay_ms_max.load(Ordering::SeqCst));
         let delay_max = self.job_delay_ms_max.load(Ordering::SeqCst).max(disk_delay_max.unwrap_or(0));
@@ -261,6 +273,7 @@ impl SimCluster {
                 rng: Mutex::new(Rng::new(seed ^ node_id, "pace")),
                 job_delay_ms_max: AtomicU64::new(0),
                 disk_delay_ms_max: AtomicU64::new(0),
+                state_machines_stalled_until: Mutex::default(),
             }),
             running_node: None,
             abandon_reason: None,

@@ -33,6 +33,11 @@ fn growing_from_three_to_six_nodes_pauses_payments_for_less_than_a_second() {
     simulate(&["--growth"]);
 }
 
+#[test]
+fn commands_are_not_sent_again_to_a_slow_leader() {
+    simulate(&["--stall"]);
+}
+
 /// A failover after a split, and a restore after two, yield a prefix of the real history.
 #[test]
 fn failover_and_restore_work_after_shard_splits() {

@@ -1,0 +1,88 @@
+//! A shard's leader stalls for several seconds but stays the leader. Other nodes must wait for its response, because
+//! sending a command again would add to the load of a leader that is already behind.
+
+use crate::payments::{PaymentCluster, SingleShardPaymentClient, run_scenario};
+use crate::rng::Rng;
+use crate::sim_cluster::DISABLED_BALANCER_CONFIG;
+use fen_cluster::Node;
+use fen_raft::GroupId;
+use std::process::ExitCode;
+use std::time::Duration;
+use tokio::time::Instant;
+
+const NODE_COUNT: u64 = 6;
+const SHARD_COUNT: u32 = 6;
+const STALLED_SHARD: u32 = 1;
+/// Longer than the timeouts of single requests between nodes, and shorter than that of a client's call.
+const STALL: Duration = Duration::from_secs(7);
+/// The length of each measurement, so that all include the same idle traffic.
+const MEASUREMENT_TIME: Duration = Duration::from_secs(10);
+/// Enough that one copy of a batch outweighs the idle traffic.
+const BATCH_TRANSFERS: u64 = 2_000;
+/// The most bytes that a stall may add, which is half of one copy of the batch.
+const EXTRA_BYTES_MAX: u64 = BATCH_TRANSFERS * 64;
+
+fn leads(node: &Node, shard: u32) -> bool {
+    let replica = node.context().shard_router.proposer(GroupId(shard));
+    replica.is_some_and(|replica| replica.group().status().is_leader)
+}
+
+/// Posts one batch, and returns its latency and the bytes that nodes sent to each other.
+async fn measure_batch(
+    cluster: &PaymentCluster,
+    payer: &mut SingleShardPaymentClient,
+    cross_shard_ppm: u64,
+) -> Result<(Duration, u64), String> {
+    let (network, started) = (&cluster.sim_cluster.network, Instant::now());
+    network.take_traffic();
+    payer.submit_payment_batch(BATCH_TRANSFERS, cross_shard_ppm).await?;
+    let latency = started.elapsed();
+    tokio::time::sleep_until(started + MEASUREMENT_TIME).await;
+    Ok((latency, network.take_traffic().values().map(|node| node.bytes).sum()))
+}
+
+/// Sends a batch to the stalled shard from a node without a replica of it: as a forwarded command, or as the step of
+/// cross-shard transfers.
+async fn compare_with_and_without_stall(seed: u64, is_cross_shard: bool) -> Result<(), String> {
+    let cluster = PaymentCluster::start(seed, (NODE_COUNT, SHARD_COUNT), DISABLED_BALANCER_CONFIG).await?;
+    tokio::time::sleep(MEASUREMENT_TIME).await;
+    let is_led_from_outside = |shard: &u32| {
+        let mut nodes = cluster.sim_cluster.hosts.iter().filter_map(|host| host.running_node.as_ref());
+        nodes.any(|(node, _)| {
+            leads(node, *shard) && node.context().shard_router.proposer(GroupId(STALLED_SHARD)).is_none()
+        })
+    };
+    let other_shard = (1..=SHARD_COUNT).find(is_led_from_outside).ok_or("no suitable leader")?;
+    let accounts_of = |shard: u32| cluster.accounts_by_shard[shard as usize - 1].clone();
+    let mut payer = SingleShardPaymentClient {
+        gateway: cluster.leader_gateway(other_shard)?,
+        accounts_by_shard: vec![accounts_of(STALLED_SHARD), accounts_of(other_shard)],
+        payer_shard_index: usize::from(is_cross_shard),
+        rng: Rng::new(seed, "payer"),
+    };
+    let cross_shard_ppm = if is_cross_shard { 1_000_000 } else { 0 };
+    for host in &cluster.sim_cluster.hosts {
+        if host.running_node.as_ref().is_some_and(|(node, _)| leads(node, STALLED_SHARD)) {
+            host.job_latency.stall_state_machines(STALL);
+        }
+    }
+    let (latency, stalled_bytes) = measure_batch(&cluster, &mut payer, cross_shard_ppm).await?;
+    let (_, normal_bytes) = measure_batch(&cluster, &mut payer, cross_shard_ppm).await?;
+    println!(
+        "cross-shard: {is_cross_shard}; {stalled_bytes} bytes in {latency:?}, normally {normal_bytes} bytes"
+    );
+    if latency + Duration::from_secs(1) < STALL {
+        return Err("the batch did not wait for the stalled shard".to_owned());
+    }
+    if stalled_bytes > normal_bytes + EXTRA_BYTES_MAX {
+        return Err("the batch was sent to the stalled leader more than once".to_owned());
+    }
+    Ok(())
+}
+
+/// Runs the scenario and reports whether it passed.
+pub fn run(seed: u64) -> ExitCode {
+    let forwarded = run_scenario(compare_with_and_without_stall(seed, false));
+    let cross_shard = run_scenario(compare_with_and_without_stall(seed, true));
+    if forwarded == ExitCode::SUCCESS { cross_shard } else { forwarded }
+}
