@@ -28,7 +28,7 @@ mod render;
 mod report;
 
 pub use plan::{CapMechanism, ScaleMethod, ScalePlan, ScaleWorkload};
-pub use report::{CappedRate, CappedTrial, FixedRateWindow, NodeCost, ScaleGoal, ScaleReport, ScaleRun};
+pub use report::{CappedTrial, CpuCappedRate, FixedRateWindow, NodeCost, ScaleGoal, ScaleReport, ScaleRun};
 
 use crate::ProgressWatch;
 use crate::error::LoadResult;
@@ -100,8 +100,9 @@ fn measure_cluster(
     }
     if plan.method != ScaleMethod::UsagePerOperation {
         progress.step("capped", 1);
-        run.rate_under_cpu_quota =
-            Some(capped::measure_capped_rate(plan, cluster, &mut |schedule| send(plan.workload, schedule))?);
+        run.rate_under_cpu_quota = Some(capped::measure_cpu_capped_rate(plan, cluster, &mut |schedule| {
+            send(plan.workload, schedule)
+        })?);
     }
     let terms_after = cluster.raft_terms()?;
     let elections = terms.iter().filter(|(group, term)| terms_after.get(group) != Some(term));

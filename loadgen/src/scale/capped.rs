@@ -9,7 +9,7 @@ use super::nodes::ScaleCluster;
 use super::pace::{PacedResult, SendSchedule};
 use super::plan::ScalePlan;
 use super::quota::CpuQuota;
-use super::report::{CappedRate, CappedTrial};
+use super::report::{CappedTrial, CpuCappedRate};
 use crate::error::LoadResult;
 use crate::measure::{ratio_or_zero, to_f64};
 use std::time::Duration;
@@ -29,11 +29,11 @@ const QUIET_POLLS_MAX: usize = 30;
 const QUIET_QUOTA_FRACTION: f64 = 0.6;
 
 /// Caps the nodes, searches for the highest rate, and lifts the cap.
-pub(super) fn measure_capped_rate(
+pub(super) fn measure_cpu_capped_rate(
     plan: &ScalePlan,
     cluster: &ScaleCluster,
     send: &mut dyn FnMut(SendSchedule) -> LoadResult<PacedResult>,
-) -> LoadResult<CappedRate> {
+) -> LoadResult<CpuCappedRate> {
     let quota =
         CpuQuota::apply(&cluster.processes.process_ids(), plan.cpu_quota_percent, plan.cpu_cap_mechanism)?;
     let (terms, mut trials) = (cluster.raft_terms()?, Vec::new());
@@ -60,7 +60,7 @@ pub(super) fn measure_capped_rate(
     }
     let passed = trials.iter().filter(|trial| trial.passed);
     let best_trial = passed.max_by(|one, other| one.per_second.total_cmp(&other.per_second)).copied();
-    Ok(CappedRate { mechanism: quota.mechanism_name().to_owned(), best_trial, trials })
+    Ok(CpuCappedRate { mechanism: quota.mechanism_name().to_owned(), best_trial, trials })
 }
 
 /// Waits until followers have caught up and sealing and index merges have ended.

@@ -95,7 +95,7 @@ fn summarize_run(run: &mut ScaleRun, first: &ScaleRun) {
 
 #[cfg(test)]
 mod tests {
-    use super::super::report::{CappedRate, CappedTrial, NodeCost};
+    use super::super::report::{CappedTrial, CpuCappedRate, NodeCost};
     use super::*;
 
     /// Concludes runs on 3 and 24 nodes, where 3 nodes cost 8 us per operation and reach 1,000 per second.
@@ -107,7 +107,7 @@ mod tests {
     ) -> ScaleReport {
         let run = |nodes, cpu_us, per_second| {
             let best_trial = Some(CappedTrial { per_second, ..CappedTrial::default() });
-            let rate_under_cpu_quota = Some(CappedRate { best_trial, ..CappedRate::default() });
+            let rate_under_cpu_quota = Some(CpuCappedRate { best_trial, ..CpuCappedRate::default() });
             let cost_per_operation = Some(NodeCost { cpu_us, ..NodeCost::default() });
             ScaleRun { nodes, shards: nodes, cost_per_operation, rate_under_cpu_quota, ..ScaleRun::default() }
         };

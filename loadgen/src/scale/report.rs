@@ -78,7 +78,7 @@ pub struct ScaleRun {
     pub cost_per_local_transfer: Option<NodeCost>,
     /// The results of the capped method.
     #[serde(rename = "capped")]
-    pub rate_under_cpu_quota: Option<CappedRate>,
+    pub rate_under_cpu_quota: Option<CpuCappedRate>,
 }
 
 /// The busiest node's usage per operation of its own shard, without idle cost.
@@ -129,7 +129,7 @@ pub struct FixedRateWindow {
 
 /// The results of the capped method.
 #[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize)]
-pub struct CappedRate {
+pub struct CpuCappedRate {
     /// `cgroup v1`, `cgroup v2` or `pausing`.
     pub mechanism: String,
     /// The passed trial with the highest throughput, if any passed.

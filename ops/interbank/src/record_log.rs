@@ -46,18 +46,25 @@ pub(crate) fn account_customer_number(account: u128) -> u64 {
 /// A ledger that holds record logs.
 pub(crate) trait RecordLogLedger: Connection {
     /// Looks up transfers between two of the bank's own accounts. A cluster needs only the shards that store them.
-    fn records(&self, ids: Vec<TransferId>) -> Result<Vec<Option<Transfer>>, ConnectionError>;
+    fn lookup_record_transfers(&self, ids: Vec<TransferId>)
+    -> Result<Vec<Option<Transfer>>, ConnectionError>;
 }
 
 impl RecordLogLedger for Network {
-    fn records(&self, ids: Vec<TransferId>) -> Result<Vec<Option<Transfer>>, ConnectionError> {
+    fn lookup_record_transfers(
+        &self,
+        ids: Vec<TransferId>,
+    ) -> Result<Vec<Option<Transfer>>, ConnectionError> {
         Ok(self.block_on(self.client().lookup_internal_transfers(&ids))?)
     }
 }
 
 #[cfg(test)]
 impl RecordLogLedger for fen_ledger::Ledger {
-    fn records(&self, ids: Vec<TransferId>) -> Result<Vec<Option<Transfer>>, ConnectionError> {
+    fn lookup_record_transfers(
+        &self,
+        ids: Vec<TransferId>,
+    ) -> Result<Vec<Option<Transfer>>, ConnectionError> {
         <dyn Connection>::transfers(self, ids)
     }
 }
@@ -109,7 +116,7 @@ impl RecordLog {
         &mut self,
         ledger: &dyn RecordLogLedger,
     ) -> Result<Vec<Transfer>, ConnectionError> {
-        self.read_with_lookup(&|ids| ledger.records(ids))
+        self.read_with_lookup(&|ids| ledger.lookup_record_transfers(ids))
     }
 
     fn read_with_lookup(&mut self, look_up: RecordLookup<'_>) -> Result<Vec<Transfer>, ConnectionError> {

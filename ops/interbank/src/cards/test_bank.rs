@@ -47,7 +47,10 @@ struct FaultyConnection {
 }
 
 impl RecordLogLedger for FaultyConnection {
-    fn records(&self, ids: Vec<TransferId>) -> Result<Vec<Option<Transfer>>, ConnectionError> {
+    fn lookup_record_transfers(
+        &self,
+        ids: Vec<TransferId>,
+    ) -> Result<Vec<Option<Transfer>>, ConnectionError> {
         <dyn Connection>::transfers(self, ids)
     }
 }

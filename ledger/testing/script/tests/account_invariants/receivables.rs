@@ -177,7 +177,8 @@ impl ReceivablesFixture {
     }
 }
 
-/// Runs a sequence, checks R3 to R5, and returns all balances after each step.
+/// Runs a seed's steps and returns all balances after each one. Checks the holdings, the discount income and the
+/// payouts (invariants R3 to R5).
 fn run(seed: u64, variant: RunVariant) -> Vec<Balances> {
     let rng = &mut Rng(seed);
     let (mut trade, mut books) = (ReceivablesFixture::new(seed, rng), Vec::new());

@@ -193,7 +193,7 @@ fn single_period_event_sequence(seed: u64) -> (LoanSetup, Vec<Step>) {
     (setup, steps)
 }
 
-/// Replaces a third of the events with two other kinds.
+/// Picks two kinds of step at random, and changes about a third of the steps to one of them.
 fn mix_in_other_step_kinds(steps: &mut [Step], rng: &mut Rng) {
     let others = [
         LoanStepKind::Wait(45),
