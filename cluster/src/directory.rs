@@ -52,6 +52,8 @@ use std::collections::{BTreeMap, BTreeSet};
 const DIRECTORY_FORMAT_VERSION: u32 = 1;
 /// Maximum number of shards in a cluster.
 pub const SHARDS_MAX: u32 = 256;
+/// The maximum number of nodes in a cluster, not counting replacements for lost ones that are still being removed.
+pub const NODES_MAX: usize = 256;
 /// Default number of replicas per shard, if the cluster has enough nodes.
 pub const DEFAULT_REPLICAS: usize = 3;
 /// The supported replica counts per shard. An even count tolerates no more node failures than the odd count

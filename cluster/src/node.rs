@@ -181,6 +181,9 @@ impl NodeContext {
                 self.node_id
             ));
         }
+        if request.nodes.len() > crate::directory::NODES_MAX {
+            return Err(member_check::too_many_nodes_error());
+        }
         if request.shards == 0 || request.shards > SHARDS_MAX {
             return reject(format!("shards must be 1 to {SHARDS_MAX}"));
         }

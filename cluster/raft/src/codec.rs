@@ -26,13 +26,23 @@ pub(crate) mod kind {
     pub(crate) const MEMBERSHIP: u16 = 3;
 }
 
-/// Maximum number of voters and learners in one group.
-const REPLICAS_PER_GROUP_MAX: u32 = 64;
+/// Maximum number of voters and learners in one group. Releases up to 0.3.0 read at most 64.
+const REPLICAS_PER_GROUP_MAX: u32 = 1_024;
 const ADDRESS_BYTES_MAX: u32 = 256;
 /// Maximum number of entries in one request.
 const ENTRIES_MAX: u32 = 4_096;
 /// Maximum number of groups in one heartbeat. A cluster has fewer.
 const IDLE_GROUPS_MAX: u32 = 1 << 14;
+
+/// Returns why a membership of `count` replicas that includes `peer` could not be decoded, if so. Such an entry must
+/// never be written, because every replica that reads it would stop.
+pub(crate) fn membership_limit_violation(count: usize, peer: &Peer) -> Option<String> {
+    if count > REPLICAS_PER_GROUP_MAX as usize {
+        return Some(format!("a group has at most {REPLICAS_PER_GROUP_MAX} replicas"));
+    }
+    (peer.address.len() > ADDRESS_BYTES_MAX as usize)
+        .then(|| format!("a peer address has at most {ADDRESS_BYTES_MAX} bytes"))
+}
 
 pub(crate) fn malformed_message_error(detail: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("malformed message: {detail}"))
@@ -449,6 +459,22 @@ mod tests {
             prev_log_id: Some(LogPosition { term: 2, index: 6 }.log_id()),
             entries: (7..).zip(entries).map(entry).collect(),
             leader_commit: None,
+        }
+    }
+
+    #[test]
+    fn a_membership_is_accepted_exactly_if_it_can_be_decoded() {
+        for (count, address_bytes, is_valid) in
+            [(65, 9, true), (1_024, 256, true), (1_025, 9, false), (3, 257, false)]
+        {
+            let peer = Peer { address: "a".repeat(address_bytes) };
+            let nodes: BTreeMap<u64, Peer> = (1..).take(count).map(|node| (node, peer.clone())).collect();
+            let membership = Membership::new(vec![nodes.keys().copied().collect()], nodes).unwrap();
+            let mut request = sample_append_request(&[vec![]]);
+            request.entries[0].payload = EntryPayload::Membership(membership);
+            let decoded = decode_append_request(encode_append_request(&request).into_bytes());
+            assert_eq!(decoded.is_ok(), is_valid, "{count} nodes");
+            assert_eq!(membership_limit_violation(count, &peer).is_none(), is_valid, "{count} nodes");
         }
     }
 

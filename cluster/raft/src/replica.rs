@@ -6,6 +6,7 @@
 use crate::adapter::StateMachineAdapter;
 use crate::any_result::AnyResult;
 use crate::clock::{self, HeartbeatTimer};
+use crate::codec::membership_limit_violation;
 use crate::context::GroupContext;
 use crate::idle::HeartbeatActivity;
 use crate::inbox::SnapshotInbox;
@@ -123,6 +124,11 @@ impl Replica {
 
     pub(crate) fn bootstrap(&self, nodes: BTreeMap<u64, Peer>) -> ReplicaFuture<'_, ()> {
         Box::pin(async move {
+            if let Some(reason) =
+                nodes.values().find_map(|peer| membership_limit_violation(nodes.len(), peer))
+            {
+                return Err(GroupError::Rejected(reason));
+            }
             match self.raft.initialize(nodes).await {
                 Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Ok(()),
                 Err(RaftError::APIError(error)) => Err(GroupError::Rejected(error.to_string())),
@@ -188,6 +194,11 @@ impl Replica {
 
     pub(crate) fn add_learner(&self, node: NodeId, peer: Peer, blocking: bool) -> ReplicaFuture<'_, ()> {
         Box::pin(async move {
+            let status = self.status();
+            let others = status.voters.iter().chain(&status.learners).filter(|replica| **replica != node);
+            if let Some(reason) = membership_limit_violation(others.count() + 1, &peer) {
+                return Err(GroupError::Rejected(reason));
+            }
             self.wake_and_await_quorum().await;
             self.raft.add_learner(node.0, peer, blocking).await.map(|_| ()).map_err(write_error)
         })

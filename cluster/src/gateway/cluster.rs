@@ -296,6 +296,7 @@ impl Gateway {
         let (context, deadline) = (&self.node_context, call.deadline);
         match change {
             DirectoryChange::Join { node, entry } | DirectoryChange::Replace { node, entry, .. } => {
+                context.check_node_count(*node, matches!(change, DirectoryChange::Replace { .. }))?;
                 context.check_reachable_and_compatible(&node_entry_to_wire(*node, entry), deadline).await
             }
             DirectoryChange::Remove { .. } => context.check_supports_node_removal().map_err(Into::into),

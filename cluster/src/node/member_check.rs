@@ -4,7 +4,7 @@
 //! certificates are used, that id's name (the `fen_net` handshake). One response therefore proves that the
 //! node is running, is the right one and is reachable from here.
 
-use crate::directory::LEAVING_SINCE;
+use crate::directory::{LEAVING_SINCE, NODES_MAX};
 use crate::error::ServeError;
 use crate::node::NodeContext;
 use fen_api::findings::{Finding, FindingCode};
@@ -18,6 +18,8 @@ use tokio::time::Instant;
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The delay between attempts.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
+/// The number of nodes beyond which releases up to 0.3.0 cannot read the directory's log.
+const NODES_MAX_BEFORE_BEHAVIOUR_6: usize = 64;
 
 /// The reason why a membership change may not start.
 pub(crate) enum MemberCheckError {
@@ -41,7 +43,20 @@ impl From<MemberCheckError> for ServeError {
     }
 }
 
+pub(super) fn too_many_nodes_error() -> ServeError {
+    ServeError::InvalidRequest(format!("a cluster has at most {NODES_MAX} nodes"))
+}
+
 impl NodeContext {
+    /// Checks that the cluster can take this node. The replacement for a lost node may exceed [`NODES_MAX`].
+    pub(crate) fn check_node_count(&self, node: u64, is_replacement: bool) -> Result<(), ServeError> {
+        let others = self.shard_router.directory().nodes.keys().filter(|other| **other != node).count();
+        if others >= NODES_MAX && !is_replacement {
+            return Err(too_many_nodes_error());
+        }
+        if others >= NODES_MAX_BEFORE_BEHAVIOUR_6 { self.check_has_balancer() } else { Ok(()) }
+    }
+
     /// Rejects a change that involves a node which is unresponsive or whose binary is too old.
     pub(crate) async fn check_reachable_and_compatible(
         &self,

@@ -61,7 +61,7 @@ struct SimOptions {
     #[arg(long, conflicts_with_all = ["seeds", "minutes", "sites", "scripts", "failures", "growth"])]
     stall: bool,
     /// Counts the messages and bytes per transfer in a cluster of this many nodes, without faults.
-    #[arg(long, requires = "shards", value_parser = clap::value_parser!(u64).range(3..=1_000))]
+    #[arg(long, requires = "shards", value_parser = clap::value_parser!(u64).range(3..=256))]
     nodes: Option<u64>,
     /// The number of shards for `--nodes`.
     #[arg(long, requires = "nodes", value_parser = clap::value_parser!(u32).range(2..=256))]

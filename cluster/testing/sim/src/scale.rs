@@ -18,8 +18,9 @@ const BATCH_TRANSFERS: u32 = 100;
 const BATCH_INTERVAL: Duration = Duration::from_millis(100);
 /// The length of each measurement, in batches.
 const BATCHES_PER_MEASUREMENT: u32 = 10;
-/// The time that the cluster needs to elect its leaders and become idle.
+/// The cluster is idle once its directory has not changed for this long.
 const SETTLING_TIME: Duration = Duration::from_secs(3);
+const SETTLING_ROUNDS_MAX: u32 = 20;
 /// The workloads, with their share of cross-shard transfers in parts per million.
 const WORKLOADS: [(&str, u64); 3] = [("local", 0), ("10 % cross-shard", 100_000), ("cross-shard", 1_000_000)];
 
@@ -60,10 +61,26 @@ async fn send_load(
     Ok(started.elapsed())
 }
 
+/// Waits until a new cluster has recorded its nodes and chosen the directory's voters, which takes longer the more
+/// nodes it has.
+async fn wait_until_idle(cluster: &PaymentCluster) -> Result<(), String> {
+    let first_node = cluster.sim_cluster.hosts[0].running_node.as_ref();
+    let group = first_node.and_then(|(node, _)| node.context().shard_router.directory_group());
+    let group = group.ok_or("the first node is not running")?;
+    for _round in 0..SETTLING_ROUNDS_MAX {
+        let before = group.status().last_applied;
+        tokio::time::sleep(SETTLING_TIME).await;
+        if group.status().last_applied == before {
+            return Ok(());
+        }
+    }
+    Err("the cluster directory keeps changing".to_owned())
+}
+
 async fn measure_peer_traffic(seed: u64, nodes: u64, shards: u32) -> Result<(), String> {
     let cluster = PaymentCluster::start(seed, (nodes, shards), DISABLED_BALANCER_CONFIG).await?;
     let (network, mut rng) = (&cluster.sim_cluster.network, Rng::new(seed, "load"));
-    tokio::time::sleep(SETTLING_TIME).await;
+    wait_until_idle(&cluster).await?;
     network.take_traffic();
     tokio::time::sleep(Duration::from_secs(1)).await;
     let idle = total_messages_and_bytes(&network.take_traffic());
