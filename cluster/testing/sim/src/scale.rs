@@ -20,7 +20,7 @@ const BATCH_INTERVAL: Duration = Duration::from_millis(100);
 const BATCHES_PER_MEASUREMENT: u32 = 10;
 /// The cluster is idle once its directory has not changed for this long.
 const SETTLING_TIME: Duration = Duration::from_secs(3);
-const SETTLING_ROUNDS_MAX: u32 = 20;
+const SETTLING_ROUNDS_MAX: u32 = 100;
 /// The workloads, with their share of cross-shard transfers in parts per million.
 const WORKLOADS: [(&str, u64); 3] = [("local", 0), ("10 % cross-shard", 100_000), ("cross-shard", 1_000_000)];
 
@@ -70,9 +70,12 @@ async fn wait_until_idle(cluster: &PaymentCluster) -> Result<(), String> {
     for _round in 0..SETTLING_ROUNDS_MAX {
         let before = group.status().last_applied;
         tokio::time::sleep(SETTLING_TIME).await;
-        if group.status().last_applied == before {
+        let status = group.status();
+        if status.last_applied == before {
             return Ok(());
         }
+        let index = status.last_applied.map_or(0, |position| position.index);
+        eprintln!("starting: the cluster directory is at entry {index} of term {}", status.term);
     }
     Err("the cluster directory keeps changing".to_owned())
 }
