@@ -266,7 +266,7 @@ mod tests {
 
     #[test]
     fn prefaulting_changes_no_record() {
-        let ids = (1..=CHUNK_RECORDS as u128 + 2).map(TransferId::new);
+        let ids = (1..).take(CHUNK_RECORDS + 2).map(TransferId::new);
         let mut tail = Tail::new();
         for (position, id) in ids.clone().enumerate() {
             if [0, 7, CHUNK_RECORDS, CHUNK_RECORDS + 1].contains(&position) {
