@@ -123,19 +123,30 @@ impl Acceptor for TcpAcceptor {
 mod tests {
     use super::*;
 
-    /// The local port of an outgoing connection can be bound both while the connection is open and after it
-    /// closes.
-    #[tokio::test]
-    async fn outgoing_connection_does_not_block_its_local_port() {
+    /// Returns whether the local port of a new outgoing connection can be bound both while the connection is open
+    /// and after it closes.
+    async fn can_bind_local_port_of_new_connection() -> bool {
         let mut acceptor = TcpTransport.listen("127.0.0.1:0".parse().unwrap()).await.unwrap();
         let (stream, accepted) = tokio::join!(connect(acceptor.address()), acceptor.accept());
         let (stream, (accepted_stream, _peer)) = (stream.unwrap(), accepted.unwrap());
         let local_address = stream.local_addr().unwrap();
-        drop(TcpTransport.listen(local_address).await.unwrap());
+        let can_bind_while_open = TcpTransport.listen(local_address).await.is_ok();
         // Closing our side first leaves the socket in `TIME_WAIT` for a minute.
         drop(stream);
         drop(accepted_stream);
-        TcpTransport.listen(local_address).await.unwrap();
+        can_bind_while_open && TcpTransport.listen(local_address).await.is_ok()
+    }
+
+    /// The OS may give the same local port to another program's connection, which then blocks it, so several ports
+    /// are tried. Without `SO_REUSEADDR` every one is blocked.
+    #[tokio::test]
+    async fn outgoing_connection_does_not_block_its_local_port() {
+        for _ in 0..20 {
+            if can_bind_local_port_of_new_connection().await {
+                return;
+            }
+        }
+        panic!("20 outgoing connections blocked their local ports");
     }
 
     #[tokio::test]
