@@ -36,9 +36,9 @@ pub(crate) fn run(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>) -> Resul
                 .env("RUSTDOC", crate::rustdoc_wrapper()),
         )
     });
-    let failed = queue.lock_state().failed_tests.clone();
-    for program in &failed {
-        eprintln!("failed: {}", program.display());
+    let failed = std::mem::take(&mut queue.lock_state().failures);
+    for failure in &failed {
+        eprintln!("failed: {}\n{}", failure.program.display(), failure.details);
     }
     built.and(if failed.is_empty() { Ok(()) } else { Err(ExitCode::FAILURE) })
 }
@@ -81,7 +81,14 @@ struct QueueState {
     runnable_tests: Vec<BuiltExecutable>,
     /// Whether all tests have been queued.
     is_closed: bool,
-    failed_tests: Vec<PathBuf>,
+    failures: Vec<Failure>,
+}
+
+/// A test binary that failed. It is reported again at the end, where a truncated log still shows it.
+struct Failure {
+    program: PathBuf,
+    /// The names and the output of the failed tests, or how the process ended.
+    details: String,
 }
 
 impl TestQueue {
@@ -124,8 +131,8 @@ impl TestQueue {
 
     /// Runs a test binary and records whether it failed.
     fn run(&self, test: &BuiltExecutable, kind: SchedulingClass) {
-        if !run_test_binary(test, kind == SchedulingClass::Other) {
-            self.lock_state().failed_tests.push(test.path.clone());
+        if let Err(failure) = run_test_binary(test, kind == SchedulingClass::Other) {
+            self.lock_state().failures.push(failure);
         }
     }
 }
@@ -177,7 +184,7 @@ fn build(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>, queue: &TestQueue
     if cargo.wait().map_err(spawn_error)?.success() { Ok(()) } else { Err(ExitCode::from(101)) }
 }
 
-fn run_test_binary(test: &BuiltExecutable, is_low_priority: bool) -> bool {
+fn run_test_binary(test: &BuiltExecutable, is_low_priority: bool) -> Result<(), Failure> {
     let BuiltExecutable { package_dir, path: program, .. } = test;
     let started_at = Instant::now();
     let mut command = Command::new(if is_low_priority { Path::new("nice") } else { program });
@@ -186,10 +193,8 @@ fn run_test_binary(test: &BuiltExecutable, is_low_priority: bool) -> bool {
     }
     let output =
         command.current_dir(package_dir).env("CARGO_MANIFEST_DIR", package_dir).stdin(Stdio::null()).output();
-    let Ok(output) = output else {
-        eprintln!("cannot start {}", program.display());
-        return false;
-    };
+    let failure = |details| Failure { program: program.clone(), details };
+    let output = output.map_err(|error| failure(format!("cannot start it: {error}")))?;
     let mut out = std::io::stdout().lock();
     let name = program.file_name().unwrap_or_default().to_string_lossy();
     let header =
@@ -197,5 +202,10 @@ fn run_test_binary(test: &BuiltExecutable, is_low_priority: bool) -> bool {
     let report = [header.as_bytes(), &output.stdout, &output.stderr].concat();
     // Ignore a closed stdout; the test result still counts.
     drop(out.write_all(&report).and_then(|()| out.flush()));
-    output.status.success()
+    if output.status.success() {
+        return Ok(());
+    }
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    let failed_tests = stdout.split_once("\nfailures:\n").map(|(_passed, failed)| failed.to_owned());
+    Err(failure(failed_tests.unwrap_or_else(|| output.status.to_string())))
 }
