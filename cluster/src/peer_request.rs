@@ -8,7 +8,7 @@ mod error;
 mod reads;
 
 pub use error::PeerRequestError;
-pub use reads::ShardQuery;
+pub use reads::{ShardQuery, ShardReportRequest};
 
 use crate::compat_0_2_0_3::{decode_denial, encode_denial};
 use crate::entry_batch::PackedCommand;

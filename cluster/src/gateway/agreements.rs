@@ -324,7 +324,7 @@ impl Gateway {
             }
             return Ok(rejections);
         }
-        let query = ShardQuery::Report(wire::Command { json: Report::Decisions(ids).to_request_line() });
+        let query = ShardQuery::from(Report::Decisions(ids));
         let found = self
             .query_all_shards_and_decode::<wire::LoanDocuments>(&query, &call.with_leader_only_reads())
             .await?;

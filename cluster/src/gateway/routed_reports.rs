@@ -20,13 +20,13 @@ type ReportDocuments = Vec<Option<String>>;
 /// Builds a report about some ids.
 type ReportConstructor = fn(Vec<u128>) -> Report;
 
-/// Returns the query for a report. It is forwarded in the same text form that clients use.
+/// Returns the query for a report.
 fn report_to_shard_query(report: &Report) -> ShardQuery {
     if let Report::Loans(ids) = report {
         // Nodes of the first releases support only this form of the query.
         ShardQuery::Loans(super::execute::to_wire_ids(ids.iter().copied()))
     } else {
-        ShardQuery::Report(wire::Command { json: report.to_request_line() })
+        ShardQuery::from(report.clone())
     }
 }
 

@@ -30,6 +30,14 @@ pub enum PeerRequestError {
     /// This release has no request with this tag.
     #[error("unknown query number {0}")]
     UnknownQueryNumber(u8),
+    /// This release has no such report, or its parameters are invalid.
+    #[error("{field}: {reason}")]
+    InvalidReport {
+        /// The path of the invalid field.
+        field: String,
+        /// What is wrong with the field.
+        reason: String,
+    },
     /// The name of a caller or a file is not valid UTF-8.
     #[error(transparent)]
     InvalidName(#[from] Utf8Error),

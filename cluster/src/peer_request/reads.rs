@@ -9,6 +9,7 @@ use super::decode_request_message;
 use super::error::PeerRequestError;
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 use fen_api::wire;
+use fen_json::report::Report;
 use prost::Message;
 
 /// The first peer protocol version that identifies queries by name.
@@ -24,6 +25,38 @@ enum QueryCost {
     Slow,
     /// Slow, and runs on the thread that applies commands, which it blocks; see `ShardRouter::read_from_follower`.
     BlocksStateMachine,
+}
+
+/// The parameters of a query. They are encoded only when the query is sent to another node.
+trait QueryMessage: Sized {
+    fn put(&self, bytes: &mut BytesMut);
+    fn parse(bytes: Bytes) -> Result<Self, PeerRequestError>;
+}
+
+impl<M: Message + Default> QueryMessage for M {
+    fn put(&self, bytes: &mut BytesMut) {
+        self.encode(bytes).expect("a growable buffer cannot run out of capacity");
+    }
+
+    fn parse(bytes: Bytes) -> Result<Self, PeerRequestError> {
+        decode_request_message(bytes)
+    }
+}
+
+/// A report request. Between nodes it is a [`wire::Command`] with the line that `fen exec` accepts.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ShardReportRequest(pub Box<Report>);
+
+impl QueryMessage for ShardReportRequest {
+    fn put(&self, bytes: &mut BytesMut) {
+        wire::Command { json: self.0.to_request_line() }.put(bytes);
+    }
+
+    fn parse(bytes: Bytes) -> Result<Self, PeerRequestError> {
+        let report = Report::from_line(&wire::Command::parse(bytes)?.json)
+            .map_err(|error| PeerRequestError::InvalidReport { field: error.field, reason: error.reason })?;
+        Ok(Self(Box::new(report)))
+    }
 }
 
 /// Defines the queries. Each line gives a query, its message and, if it has one, its number in protocol 3.
@@ -64,7 +97,7 @@ macro_rules! queries {
             fn put_message(&self, bytes: &mut BytesMut) {
                 match self {
                     $(Self::$name $(($request))? => {
-                        $($request.encode(bytes).expect("a growable buffer cannot run out of capacity");)?
+                        $(QueryMessage::put($request, bytes);)?
                     })*
                 }
             }
@@ -72,7 +105,7 @@ macro_rules! queries {
             #[allow(unused_variables, reason = "some queries have no message")]
             fn by_name(name: &str, message: Bytes) -> Result<Self, PeerRequestError> {
                 match name {
-                    $(stringify!($name) => Ok(Self::$name $((decode_request_message::<$message>(message)?))?),)*
+                    $(stringify!($name) => Ok(Self::$name $((<$message as QueryMessage>::parse(message)?))?),)*
                     _ => Err(PeerRequestError::UnknownQueryName(name.to_owned())),
                 }
             }
@@ -100,8 +133,8 @@ queries! {
     Slow QueryTransfers(filter: wire::QueryFilter) = 70;
     /// Returns [`wire::LoanDocuments`].
     Quick Loans(ids: wire::Ids) = 71;
-    /// A `fen exec` line that requests a [`fen_json::report::Report`]. Returns [`wire::LoanDocuments`].
-    Slow Report(line: wire::Command);
+    /// Returns the report's results as [`wire::LoanDocuments`].
+    Slow Report(request: ShardReportRequest);
     /// The cross-shard payments that receivables are waiting for. Returns [`wire::Transfers`].
     Quick ReceivablePayments;
     /// Previews the shard's replies to messages about loan security. Request and response are encoded agreement
@@ -209,6 +242,12 @@ queries! {
     Slow BackupPiece(request: wire::BackupPieceRequest) = 114;
 }
 
+impl From<Report> for ShardQuery {
+    fn from(report: Report) -> Self {
+        Self::Report(ShardReportRequest(Box::new(report)))
+    }
+}
+
 impl ShardQuery {
     /// Encodes the query for a node that uses `protocol`. A query that has no number in that protocol is sent
     /// by name, and the node rejects it.
@@ -282,5 +321,21 @@ mod tests {
             Err(PeerRequestError::UnknownQueryName("Alien".to_owned()))
         );
         assert!(ShardQuery::decode(NAMED_QUERY_TAG, Bytes::from_static(b"\x09Port")).is_err());
+    }
+
+    #[test]
+    fn report_is_sent_as_the_line_that_released_nodes_expect() {
+        let named_query = |line: &str| {
+            let message = wire::Command { json: line.to_owned() }.encode_to_vec();
+            Bytes::from([b"\x06Report", &message[..]].concat())
+        };
+        let (query, expected) =
+            (ShardQuery::from(Report::Models(())), named_query(r#"{"op":"lookup_models"}"#));
+        let mut bytes = BytesMut::new();
+        query.encode(NAMED_QUERIES_SINCE_PROTOCOL, &mut bytes);
+        assert_eq!((bytes[0], &bytes[1..]), (NAMED_QUERY_TAG, &expected[..]));
+        assert_eq!(ShardQuery::decode(NAMED_QUERY_TAG, expected), Ok(query));
+        let unknown = ShardQuery::decode(NAMED_QUERY_TAG, named_query(r#"{"op":"lookup_aliens"}"#));
+        assert!(matches!(unknown, Err(PeerRequestError::InvalidReport { field, .. }) if field == "op"));
     }
 }

@@ -133,7 +133,7 @@ impl ShardReader<'_> {
             ShardQuery::QueryAccounts(filter) => self.query_accounts(filter).boxed(),
             ShardQuery::QueryTransfers(filter) => self.query_transfers(filter).boxed(),
             ShardQuery::Loans(ids) => self.read_loans(ids).boxed(),
-            ShardQuery::Report(line) => self.run_report_line(line).boxed(),
+            ShardQuery::Report(request) => self.run_report(*request.0).boxed(),
             ShardQuery::ReceivablePayments => self.read_receivable_payments().boxed(),
             ShardQuery::SecurityReplies(command) => self.read_loan_security_replies(command).boxed(),
             ShardQuery::LoansHere(ids) => self.read_local_loan_and_event_ids(ids).boxed(),

@@ -172,15 +172,6 @@ impl ShardReader<'_> {
         Ok(encode_protobuf(&reports::portfolio_message(&portfolio)))
     }
 
-    /// Runs the report requested by a `fen exec` line on this shard's book.
-    pub(super) async fn run_report_line(&self, line: wire::Command) -> Result<Bytes, ServeError> {
-        let report = Report::from_line(&line.json);
-        let report = report.map_err(|invalid| {
-            ServeError::InvalidRequest(format!("{}: {}", invalid.field, invalid.reason))
-        })?;
-        self.run_report(report).await
-    }
-
     pub(super) async fn run_report(&self, report: Report) -> Result<Bytes, ServeError> {
         let found = match report.routing_account() {
             Some(account) => {

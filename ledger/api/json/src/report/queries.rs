@@ -4,7 +4,7 @@
 //! `fen exec` commands, the REST API and its description, forwarding between nodes, authorisation, the audit
 //! stream and `connection.run_report(...)` in every tool are derived from that entry.
 //!
-//! An in-process ledger and a cluster return the same results: a gateway forwards the request line to the
+//! An in-process ledger and a cluster return the same results: a gateway forwards the request to the
 //! shards and merges their results.
 
 use super::models::{self, ModelReport};
