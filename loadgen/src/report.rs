@@ -374,7 +374,7 @@ fn payment_file_summary_rows(file: &FileRun, report: &RunReport) -> Vec<(&'stati
         (
             "file",
             format!(
-                "{}, {}; {check_seconds:.2} s of the total spent on copying and validation",
+                "{}, {}; {check_seconds:.2} s of the total spent copying and validating the file",
                 file.kind,
                 format_size(file.bytes)
             ),

@@ -33,7 +33,7 @@ pub use report::{CappedTrial, CpuCappedRate, FixedRateWindow, NodeCost, ScaleGoa
 use crate::ProgressWatch;
 use crate::error::LoadResult;
 use crate::machine::Machine;
-use generator::ShardLoad;
+use generator::ClusterLoad;
 use nodes::ScaleCluster;
 use std::path::Path;
 
@@ -70,7 +70,7 @@ fn measure_cluster(
     let mut run = ScaleRun { nodes: cluster.size(), shards: cluster.size(), ..ScaleRun::default() };
     let terms = cluster.raft_terms()?;
     progress.step("accounts", 1);
-    let mut load = ShardLoad::open(plan, cluster)?;
+    let mut load = ClusterLoad::open(plan, cluster)?;
     // The figures of a debug build mean nothing, and this would take it minutes.
     if !cfg!(debug_assertions) {
         load.fill_first_segment()?;
@@ -80,7 +80,7 @@ fn measure_cluster(
     }
     let mut send = |workload, schedule: pace::SendSchedule| match workload {
         ScaleWorkload::CrossShard if plan.uses_bulk_priority => {
-            load.send_transfers(workload, schedule.with_bulk_wait())
+            load.send_transfers(workload, schedule.allowing_bulk_priority_delay())
         }
         ScaleWorkload::Loans => loans::send(&mut load, schedule),
         ScaleWorkload::Transfers | ScaleWorkload::CrossShard | ScaleWorkload::HotMerchant => {

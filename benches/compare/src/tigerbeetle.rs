@@ -122,7 +122,7 @@ struct TigerBeetleComparison {
 pub(crate) struct CompareOptions<'a> {
     /// The path of the TigerBeetle binary.
     pub(crate) tigerbeetle_binary: &'a Path,
-    /// The path of the `fen_binary` binary.
+    /// The path of the `fen` binary.
     pub(crate) fen_binary: &'a Path,
     /// The workloads to run, by their one-based row in the table. Empty means all.
     pub(crate) workload_numbers: &'a [u8],

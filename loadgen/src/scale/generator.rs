@@ -29,13 +29,13 @@ pub(super) struct TalliedAccount {
 type ShardAndAccount = (usize, usize);
 
 /// The load on one cluster. See the module documentation.
-pub(super) struct ShardLoad<'a> {
+pub(super) struct ClusterLoad<'a> {
     pub(super) cluster: &'a ScaleCluster,
     /// The accounts, by shard index.
     pub(super) accounts: Vec<Vec<TalliedAccount>>,
     pub(super) batch_size: u32,
     pub(super) rng: WorkloadRng,
-    /// The number of ids issued.
+    /// The number of transfer and loan ids issued for all shards.
     pub(super) issued_id_count: u64,
     /// The business date, in days since the first.
     pub(super) today: u64,
@@ -59,7 +59,7 @@ fn accounts_by_shard(shards: u16, count: usize) -> Vec<Vec<TalliedAccount>> {
     accounts
 }
 
-impl<'a> ShardLoad<'a> {
+impl<'a> ClusterLoad<'a> {
     /// Opens the accounts of every shard.
     pub(super) fn open(plan: &ScalePlan, cluster: &'a ScaleCluster) -> LoadResult<Self> {
         let count = usize::try_from(plan.accounts_per_shard).unwrap_or(0);

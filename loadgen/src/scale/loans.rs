@@ -12,7 +12,7 @@
 //! **Invariants.** Loan and event ids share the borrower's slot. The expected interest is calculated here,
 //! without the ledger's schedules; principals are chosen so that nothing is rounded.
 
-use super::generator::ShardLoad;
+use super::generator::ClusterLoad;
 use super::pace::{PacedResult, SendSchedule, ShardCommand};
 use crate::error::{LoadError, LoadResult};
 use crate::loans::{BorrowerLoanTerms, Borrowers, PRODUCT_ID, day_from_march_offset, interest_rate};
@@ -83,7 +83,7 @@ impl ShortLoan {
 }
 
 /// Creates a loan for a random borrower of a shard, and adds its whole life to the expected balances.
-fn new_loan(load: &mut ShardLoad<'_>, shard: usize) -> ShortLoan {
+fn new_loan(load: &mut ClusterLoad<'_>, shard: usize) -> ShortLoan {
     let borrower = 1 + load.index_below(load.accounts[shard].len() - 1);
     let principal = PRINCIPAL_STEP * (5 + load.rng.next_below(146));
     let terms = BorrowerLoanTerms { principal, periods: 2, daily_rate_bps: 2 + load.rng.next_below(4) };
@@ -97,7 +97,7 @@ fn new_loan(load: &mut ShardLoad<'_>, shard: usize) -> ShortLoan {
 }
 
 /// Creates the product, funds the borrowers and sets the business date.
-pub(super) fn prepare_loan_workload(load: &mut ShardLoad<'_>) -> LoadResult<()> {
+pub(super) fn prepare_loan_workload(load: &mut ClusterLoad<'_>) -> LoadResult<()> {
     let mut product = Borrowers { seed: 1, number_offset: 0, count: 0, auto_debit: true }.loan_product();
     product.terms.period = Some(Period { unit: PeriodUnit::Day, every: 1 });
     load.cluster.admin_client.loan(&LoanCommand::PutProduct(Box::new(product)))?;
@@ -113,7 +113,7 @@ pub(super) fn prepare_loan_workload(load: &mut ShardLoad<'_>) -> LoadResult<()> 
     close_day(load)
 }
 
-fn close_day(load: &mut ShardLoad<'_>) -> LoadResult<()> {
+fn close_day(load: &mut ClusterLoad<'_>) -> LoadResult<()> {
     close_days(&load.cluster.admin_client, business_date(load.today))?;
     load.today += 1;
     Ok(())
@@ -121,7 +121,7 @@ fn close_day(load: &mut ShardLoad<'_>) -> LoadResult<()> {
 
 /// Sends one window. A third of the scheduled commands each are disbursements, repayments and look-ups, and
 /// the latencies are theirs.
-pub(super) fn send(load: &mut ShardLoad<'_>, schedule: SendSchedule) -> LoadResult<PacedResult> {
+pub(super) fn send(load: &mut ClusterLoad<'_>, schedule: SendSchedule) -> LoadResult<PacedResult> {
     let mut batches: Vec<Vec<Vec<ShortLoan>>> = vec![Vec::new(); load.accounts.len()];
     let first_day = schedule.with_commands(schedule.commands_per_shard.div_ceil(3));
     let items = (u64::from(first_day.commands_per_shard) * u64::from(load.batch_size)).div_ceil(2);
@@ -198,7 +198,7 @@ impl ShardFile {
 }
 
 /// Writes a file of `items` disbursements to the borrowers of a shard.
-fn write_file(load: &mut ShardLoad<'_>, shard: usize, items: u64) -> LoadResult<ShardFile> {
+fn write_file(load: &mut ClusterLoad<'_>, shard: usize, items: u64) -> LoadResult<ShardFile> {
     let mut text = "id,credit_account,loan_id,amount,periods,daily_rate\n".to_owned();
     for _ in 0..items {
         let ShortLoan { id, account, terms: BorrowerLoanTerms { principal, periods, daily_rate_bps } } =

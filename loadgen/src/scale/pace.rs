@@ -70,8 +70,8 @@ impl SendSchedule {
         Self { commands_per_shard, ..self }
     }
 
-    /// Returns the same schedule for transfers with bulk priority.
-    pub(super) const fn with_bulk_wait(self) -> Self {
+    /// Returns the same schedule, but the time that bulk-priority transfers queue does not count as falling behind.
+    pub(super) const fn allowing_bulk_priority_delay(self) -> Self {
         Self { queue_wait_max: BULK_WAIT_MAX, ..self }
     }
 }

@@ -74,7 +74,7 @@ impl<'a> EventPosition<'a> {
 /// Builds the events for one target.
 #[derive(Clone)]
 pub(crate) struct RelayEventBuilder {
-    /// The `event_source` attribute of the cluster.
+    /// The CloudEvents `source` attribute of the cluster.
     event_source: String,
     /// Whether each shard is a source of its own, so that `sequence` orders all events of a source.
     has_source_per_shard: bool,

@@ -22,13 +22,13 @@ pub(crate) enum LastEventLinkFlag {
     LeavesChainOpen,
 }
 
-/// The events collected since `batch` or `chain_end_flag`.
+/// The events collected since `batch` or `chain`.
 #[derive(Default)]
 pub(crate) struct ScriptBatch {
     pub(crate) accounts: Vec<(AccountOpening, OutputFormat)>,
     pub(crate) transfers: Vec<(Transfer, OutputFormat)>,
-    /// Set while inside `chain_end_flag`.
+    /// Set while inside `chain`.
     pub(crate) chain_end_flag: Option<LastEventLinkFlag>,
-    /// Whether `chain_end_flag` is nested in `batch`, so that its end does not end the batch.
+    /// Whether `chain` is nested in `batch`, so that its end does not end the batch.
     pub(crate) is_chain_inside_batch: bool,
 }

@@ -30,7 +30,7 @@ pub enum LoanQuery {
 pub enum LoanQueryResult {
     /// The quote.
     PayoffQuote(PayoffQuote),
-    /// The loan after the rescheduling.
+    /// The loan as it would be after the rescheduling.
     ReschedulePreview(Box<LoanView>),
     /// The reason why there is no result.
     Rejected(LoanStatus),

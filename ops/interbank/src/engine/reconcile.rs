@@ -20,7 +20,7 @@ const LISTED_DIFFERENCES_MAX: usize = 1_000;
 /// The maximum number of reads of the settlement balance. A cross-shard posting reaches the settlement account only
 /// after it is acknowledged, so a balance that differs is read again.
 const BALANCE_READ_ATTEMPTS: u32 = 4;
-const BALANCE_RETRY_DELAY: Duration = Duration::from_millis(250);
+const BALANCE_MISMATCH_REREAD_DELAY: Duration = Duration::from_millis(250);
 
 /// The result of checking one entry.
 enum StatementEntryMatch {
@@ -151,7 +151,7 @@ impl PaymentEngine {
             let (mut position, mut missing) = self.settlement_balance_at_statement(source, statement).await?;
             for _ in 1..BALANCE_READ_ATTEMPTS {
                 if closing.is_some_and(|closing| closing != position) {
-                    tokio::time::sleep(BALANCE_RETRY_DELAY).await;
+                    tokio::time::sleep(BALANCE_MISMATCH_REREAD_DELAY).await;
                     (position, missing) = self.settlement_balance_at_statement(source, statement).await?;
                 }
             }
