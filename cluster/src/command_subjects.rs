@@ -22,7 +22,7 @@ mod held_funds;
 mod moved;
 mod moved_sums;
 
-pub(crate) use agreements::{agreement_operation, owning_customer_id};
+pub(crate) use agreements::{agreement_operation, existing_loan_of_agreement, owning_customer_id};
 pub(crate) use authoriser::CommandAuthoriser;
 pub(crate) use facts::{AuthorisationFacts, LedgerAndProduct, LoanEventDetails, ReservationDetails};
 pub(crate) use moved::{

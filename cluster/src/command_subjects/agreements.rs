@@ -63,10 +63,12 @@ pub(super) fn loan_if_receivable_unpaid(action: &AgreementAction, ledger: u32) -
     (late.product_id != 0).then_some(touched)
 }
 
-/// Returns the product of the loan whose collection case a command changes, or zero.
-pub(super) fn product_of_collection_case(order: &AgreementOrder, facts: &dyn AuthorisationFacts) -> u128 {
-    let AgreementAction::Collections(case) = &order.act else { return 0 };
-    facts.product_of_loan(case.loan_id)
+/// Returns the existing loan that an operation concerns: its collection case, its security, or a takings loan.
+pub(crate) fn existing_loan_of_agreement(action: &AgreementAction) -> Option<u128> {
+    if let AgreementAction::Collections(case) = action {
+        return Some(case.loan_id);
+    }
+    action.as_microfinance().filter(|action| action.new_loan_id().is_none())?.loan_id()
 }
 
 /// Returns the customer that owns an account: the upper half of its id, or the id itself if it is short.

@@ -1,8 +1,9 @@
 //! Checks each event of a command against a principal's permissions, scopes and limits.
 
 use super::agreements::{
-    agreement_operation, future_transfer_operation_and_payee, ledger_of_agreement, loan_if_receivable_unpaid,
-    moves_money_to_other_customer, product_of_agreement, product_of_collection_case, receivable_amount,
+    agreement_operation, existing_loan_of_agreement, future_transfer_operation_and_payee,
+    ledger_of_agreement, loan_if_receivable_unpaid, moves_money_to_other_customer, product_of_agreement,
+    receivable_amount,
 };
 use super::facts::AuthorisationFacts;
 use super::moved::{
@@ -267,6 +268,19 @@ impl<'a> CommandAuthoriser<'a> {
         }))
     }
 
+    /// Checks the currency that each credit decision states, whose applicant need not have an account. It depends on no
+    /// state of a shard, so only gateways check it.
+    pub(crate) fn authorise_decision_currencies(
+        &self,
+        events: &[AgreementOrder],
+    ) -> Result<(), AccessDenial> {
+        events.iter().try_for_each(|order| {
+            let AgreementAction::Decide(decision) = &order.act else { return Ok(()) };
+            let touched = EventAttributes { ledger: decision.ledger.get(), ..EventAttributes::default() };
+            self.authorise(Operation::RecordDecision, std::iter::once(touched))
+        })
+    }
+
     /// Checks that the principal may submit all these account agreements.
     pub(crate) fn authorise_agreements(&self, events: &[AgreementOrder]) -> Result<(), AccessDenial> {
         let mut sums = (
@@ -301,7 +315,10 @@ impl<'a> CommandAuthoriser<'a> {
             };
             let touched = sums.add_event_amount(ledger, order.act.amount_towards_limits(), false);
             let product = product_of_agreement(&order.act)
-                .unwrap_or_else(|| product_of_collection_case(order, self.authorisation_facts));
+                .or_else(|| {
+                    Some(self.authorisation_facts.product_of_loan(existing_loan_of_agreement(&order.act)?))
+                })
+                .unwrap_or(0);
             let touched = EventAttributes { product, ..touched };
             self.authorise(operation, std::iter::once(touched))?;
             if let AgreementAction::SetCustomer(record) = &order.act {

@@ -84,6 +84,8 @@ pub(crate) struct GatewayAuthorisationFacts<'a> {
     pub(crate) loan_event_details: BTreeMap<u128, LoanEventDetails>,
     /// The currencies of accounts.
     pub(crate) ledgers_by_account: BTreeMap<u128, u32>,
+    /// The products of the loans that agreement operations concern.
+    pub(crate) products_by_loan: BTreeMap<u128, ProductId>,
     /// Open reservations that the command posts.
     pub(crate) reservations: BTreeMap<TransferId, ReservationDetails>,
 }
@@ -91,8 +93,16 @@ pub(crate) struct GatewayAuthorisationFacts<'a> {
 impl<'a> GatewayAuthorisationFacts<'a> {
     /// Creates facts from the cluster directory alone.
     pub(crate) fn from_directory(cluster_directory: &'a Directory) -> Self {
-        let (daily_totals, loan_event_details, ledgers_by_account, reservations) = Default::default();
-        Self { cluster_directory, daily_totals, loan_event_details, ledgers_by_account, reservations }
+        let (daily_totals, loan_event_details, ledgers_by_account, products_by_loan, reservations) =
+            Default::default();
+        Self {
+            cluster_directory,
+            daily_totals,
+            loan_event_details,
+            ledgers_by_account,
+            products_by_loan,
+            reservations,
+        }
     }
 
     /// Returns an authoriser for one principal. Gateways apply the newest rules.
@@ -123,6 +133,10 @@ impl AuthorisationFacts for GatewayAuthorisationFacts<'_> {
     fn ledger_of_product(&self, product_id: ProductId) -> u32 {
         let product = (product_id != 0).then(|| self.cluster_directory.latest_product(product_id)).flatten();
         product.map_or(0, |product| product.ledger)
+    }
+
+    fn product_of_loan(&self, loan_id: u128) -> ProductId {
+        self.products_by_loan.get(&loan_id).copied().unwrap_or(0)
     }
 
     fn amount_moved_by(&self, order: &LoanOrder) -> Amount {
@@ -279,7 +293,10 @@ impl CommandContent<'_> {
                 let touched = EventAttributes { ledger: product.ledger.get(), ..EventAttributes::default() };
                 admit(Operation::PutProduct, Some(touched))
             }
-            Self::AgreementOperations(orders) => authoriser.authorise_agreements(orders),
+            Self::AgreementOperations(orders) => {
+                authoriser.authorise_decision_currencies(orders)?;
+                authoriser.authorise_agreements(orders)
+            }
             Self::DirectoryChange(_) => admit(self.access_operation(), None),
         }
     }

@@ -4,6 +4,7 @@
 use super::locate::{should_locate_by_home_shard, split_at_id_conflicts};
 use super::microfinance::may_involve_other_shards;
 use super::receivables::is_sale;
+use super::split_authorisation::authorises_on_shards;
 use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
 use crate::directory::command_content::CommandContent;
 use crate::directory::{Directory, ProductEntry};
@@ -145,6 +146,10 @@ impl Gateway {
         for run in runs {
             parts.extend(run.chunk_by(|one, next| !is_separate(one) && !is_separate(next)));
         }
+        let may_set_first_date = is_sharded && directory.last_closed_day.is_none();
+        if parts.len() > 1 || operations.iter().any(is_separate) || may_set_first_date {
+            self.authorise_agreements_on_shards(directory, operations, call).await?;
+        }
         for part in parts {
             if let [operation] = part
                 && is_separate(operation)
@@ -156,6 +161,25 @@ impl Gateway {
             }
         }
         Ok(results)
+    }
+
+    /// Returns an error if the shard of any operation would deny it. Only that shard knows the currency of an account and
+    /// the product of a loan, so this precedes every step that reveals or changes something on the caller's behalf.
+    async fn authorise_agreements_on_shards(
+        &self,
+        directory: &Directory,
+        operations: &[AgreementOrder],
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
+        if !authorises_on_shards(directory) {
+            return Ok(());
+        }
+        let mut routed = Vec::with_capacity(operations.len());
+        for operation in operations.iter().filter(|operation| !operation.act.is_bank_wide()) {
+            routed.push((shard_for_agreement(directory, operation.account_id)?, operation.clone()));
+        }
+        let encode = |operations| AgreementCommand::Orders(operations).encode();
+        self.authorise_routed_commands(routed, kind::AGREEMENTS, encode, call).await
     }
 
     /// Applies an operation on loan security, such as a guarantee, whose parties may be on other shards.
@@ -191,6 +215,8 @@ impl Gateway {
         rejections.extend(self.duplicate_decision_rejections(directory, &operations, call).await?);
         rejections.extend(self.duplicate_loan_id_rejections(directory, &operations, call).await?);
         if !rejections.is_empty() {
+            Box::pin(self.require_accounts_in_scope(&operations, call)).await?;
+            self.authorise_agreements_on_shards(directory, &operations, call).await?;
             let results = Box::pin(self.apply_authorized_agreements(
                 directory,
                 without_rejected(&rejections, operations),

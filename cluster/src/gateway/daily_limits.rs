@@ -275,6 +275,7 @@ impl Gateway {
                 let accounts = orders.iter().flat_map(super::receivables::referenced_accounts);
                 let accounts: BTreeSet<u128> = accounts.map(AccountId::get).collect();
                 facts.ledgers_by_account = self.fetch_account_currencies(accounts, call).await?;
+                facts.products_by_loan = self.look_up_products_of_loans(orders, call).await?;
                 Ok(())
             }
             CommandContent::PackedRecords(book::SET_LIMITS, bytes) => {

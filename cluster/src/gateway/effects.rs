@@ -6,6 +6,7 @@
 
 mod agreements;
 mod payments;
+mod scope;
 mod terms;
 
 pub(super) use terms::effects_of_grant;
@@ -13,11 +14,8 @@ pub(super) use terms::effects_of_grant;
 use super::{CallContext, Gateway};
 use crate::command_subjects::{AuthorisationFacts as _, classify_loan_event, iter_packed_records};
 use crate::directory::command_content::{CommandContent, DESCRIBED_EVENTS_MAX, GatewayAuthorisationFacts};
-use crate::error::ServeError;
-use crate::gateway::reading_scope::loan_ledger_and_product;
 use crate::gateway::receivables::{as_receivable_command, referenced_accounts};
 use crate::shard::kind;
-use fen_access::check::{EffectivePermissions, EventAttributes, ScopeCheckResult};
 use fen_access::request::ProposalEffect;
 use fen_api::{records as packed, wire};
 use fen_book::agreement::command::AgreementAction;
@@ -442,64 +440,6 @@ impl Gateway {
             | CommandContent::AgreementOperations(_)
             | CommandContent::DirectoryChange(_) => state.command_effects(content),
         }
-    }
-
-    /// Returns an object that a command references outside the scope of the caller's roles, in cases where
-    /// only a lookup can determine that. The command can then be rejected immediately rather than after its
-    /// approval.
-    pub(super) async fn find_out_of_scope_object(
-        &self,
-        content: &CommandContent<'_>,
-        permissions: &EffectivePermissions,
-        call: &CallContext,
-    ) -> Result<Option<String>, ServeError> {
-        let permission = content.access_operation().permission();
-        let mut subjects = AffectedObjects::from_command(content);
-        match content {
-            CommandContent::PackedRecords(kind::SET_LIMITS, _) | CommandContent::AgreementOperations(_) => {}
-            CommandContent::LoanEvents(orders) => {
-                // A loan that is being opened does not exist yet.
-                for order in orders.iter().filter(|order| classify_loan_event(&order.act).1 != 0) {
-                    subjects.loans.remove(&order.loan_id);
-                }
-            }
-            CommandContent::PackedRecords(..)
-            | CommandContent::LoanProduct(_)
-            | CommandContent::DepositProduct(_)
-            | CommandContent::DirectoryChange(_) => return Ok(None),
-        }
-        if permissions.is_unrestricted(permission) {
-            return Ok(None);
-        }
-        if !subjects.loans.is_empty() {
-            let found =
-                self.lookup_loans(super::execute::to_wire_ids(subjects.loans.iter().copied()), call).await?;
-            // A different role may make the loan visible, so check the scope explicitly.
-            let directory = self.node_context.shard_router.directory();
-            let is_out_of_scope = |document: &String| {
-                let (ledger, product) = loan_ledger_and_product(&directory, document);
-                let coverage = permissions
-                    .covers(permission, &EventAttributes { ledger, product, ..EventAttributes::default() });
-                matches!(coverage, ScopeCheckResult::LedgerOutOfScope | ScopeCheckResult::ProductOutOfScope)
-            };
-            let mut loans = subjects.loans.iter().zip(&found.found);
-            if let Some((loan, _)) = loans.find(|(_, found)| found.json.as_ref().is_none_or(is_out_of_scope))
-            {
-                return Ok(Some(format!("loan {loan}")));
-            }
-        }
-        if subjects.accounts.is_empty() {
-            return Ok(None);
-        }
-        let request = super::execute::to_wire_ids(subjects.accounts.iter().copied());
-        let found = self.lookup_positions(&request, call).await?;
-        let is_out_of_scope = |account: &wire::Account| {
-            let touched = EventAttributes { ledger: account.ledger, ..EventAttributes::default() };
-            permissions.covers(permission, &touched) == ScopeCheckResult::LedgerOutOfScope
-        };
-        let mut accounts = subjects.accounts.iter().zip(&found.found);
-        let out_of_scope = accounts.find(|(_, found)| found.account.as_ref().is_none_or(is_out_of_scope));
-        Ok(out_of_scope.map(|(account, _)| account_label(*account)))
     }
 
     /// Describes a command for the approver and for the audit stream, in major units and with before and

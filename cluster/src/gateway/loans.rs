@@ -2,6 +2,7 @@
 //! the cluster directory, so that shards added later receive them too.
 
 use super::locate::{IdWithShardHint, should_locate_by_home_shard, split_at_id_conflicts};
+use super::split_authorisation::authorises_on_shards;
 use super::submit::BATCH_JOB_OPERATIONS_MIN;
 use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
 use crate::clock::ProposalClock as _;
@@ -163,9 +164,17 @@ impl Gateway {
         orders: &[LoanOrder],
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
-        let is_sharded = self.node_context.shard_router.directory().shards.len() > 1;
+        let directory = self.node_context.shard_router.directory();
+        let is_sharded = directory.shards.len() > 1;
         let runs =
             if is_sharded { split_at_id_conflicts(orders, id_created_by_loan_event) } else { vec![orders] };
+        let encode = |orders| LoanCommand::Orders(orders).encode();
+        let may_set_first_date = is_sharded && directory.last_closed_day.is_none();
+        if (runs.len() > 1 || may_set_first_date) && authorises_on_shards(&directory) {
+            let shards = Box::pin(self.route_loan_events(&directory, orders, call)).await?;
+            let routed = shards.into_iter().zip(orders.iter().cloned()).collect();
+            self.authorise_routed_commands(routed, kind::LOANS, encode, call).await?;
+        }
         let mut results = Vec::with_capacity(orders.len());
         for run in runs {
             let routed = self
@@ -174,7 +183,6 @@ impl Gateway {
                 .into_iter()
                 .zip(run.iter().cloned())
                 .collect();
-            let encode = |orders| LoanCommand::Orders(orders).encode();
             results.extend(self.submit_routed_commands(routed, kind::LOANS, encode, call).await?);
         }
         if is_sharded {

@@ -216,15 +216,20 @@ impl Gateway {
         {
             return Ok(());
         }
-        let (decoded, facts) = (
-            DecodedProposal::decode(&proposal.encoded_request).ok(),
-            GatewayAuthorisationFacts::from_directory(&directory),
-        );
-        let content = decoded.as_ref().and_then(DecodedProposal::command_content);
+        let decoded = DecodedProposal::decode(&proposal.encoded_request).ok();
+        let Some(content) = decoded.as_ref().and_then(DecodedProposal::command_content) else {
+            return Ok(());
+        };
+        let mut facts = GatewayAuthorisationFacts::from_directory(&directory);
+        let permissions = directory.access_control.permission_table().get(principal);
+        let permission = content.access_operation().permission();
+        if permissions
+            .is_some_and(|held| held.has_permission(permission) && !held.is_unrestricted(permission))
+        {
+            Box::pin(self.look_up_authorisation_facts(&content, &mut facts, call)).await?;
+        }
         content
-            .map_or(Ok(()), |content| {
-                content.authorise(&facts.authoriser_for(Some(principal), ApprovalRole::Checker))
-            })
+            .authorise(&facts.authoriser_for(Some(principal), ApprovalRole::Checker))
             .map_err(forbidden_error)
     }
 

@@ -2,7 +2,8 @@
 //!
 //! Some facts are known only to a shard, such as the amount of a reservation or the product of a loan. If a
 //! decision can depend on them, every shard of the request first reports whether it would accept its part.
-//! Other requests, including all plain payments, need no such round.
+//! Other requests, including all plain payments, need no such round. It also precedes a request that the gateway executes
+//! in several steps, or that sets the first business date.
 //!
 //! **Limit.** Each shard authorises its part again in log order. If the grants or the facts change in between,
 //! one shard can reject its part after another has executed its own.
@@ -10,6 +11,7 @@
 use super::{CallContext, Gateway};
 use crate::command_subjects;
 use crate::compat_0_2_0_3::decode_denial;
+use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::node::access::record_rejection;
 use crate::peer_request::ShardQuery;
@@ -26,6 +28,7 @@ use fen_book::reversal::reversed_payment_id;
 use fen_book::{Behaviour, Transfer, TransferFlags};
 use fen_raft::GroupId;
 use futures_util::future::join_all;
+use std::collections::BTreeMap;
 
 /// Returns whether a loan command contains a reversal, which may take held funds.
 fn reverses_loan_event(body: &[u8]) -> bool {
@@ -56,19 +59,57 @@ fn needs_shard_authorization(permissions: &EffectivePermissions, kind_number: u1
     }
 }
 
+/// Returns whether shards are queried for their authorisation in advance.
+pub(super) fn authorises_on_shards(directory: &Directory) -> bool {
+    directory.access_control.enforcement_mode() == EnforcementMode::Enforced
+        && Behaviour::new(directory.behaviour_version).authorises_requests_as_a_whole()
+}
+
 impl Gateway {
-    /// Returns an error if any shard would deny the caller permission for its part of a request.
+    /// Authorises operations, each on the shard given with it, before the gateway executes them in several steps or
+    /// prepares them.
+    pub(super) async fn authorise_routed_commands<T>(
+        &self,
+        orders: Vec<(GroupId, T)>,
+        kind_number: u16,
+        encode: impl Fn(Vec<T>) -> Vec<u8>,
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
+        let mut by_shard: BTreeMap<GroupId, Vec<T>> = BTreeMap::new();
+        for (group, order) in orders {
+            by_shard.entry(group).or_default().push(order);
+        }
+        let bodies: Vec<(GroupId, Vec<u8>)> =
+            by_shard.into_iter().map(|(group, orders)| (group, encode(orders))).collect();
+        let parts = bodies.iter().map(|(group, body)| (*group, &body[..])).collect();
+        Box::pin(self.authorise_on_shards(kind_number, parts, call)).await
+    }
+
+    /// Authorises a request that is about to be submitted in these parts. A single part is left to its shard.
     pub(super) async fn authorise_sub_batches(
         &self,
         kind_number: u16,
         parts: Vec<(GroupId, &[u8])>,
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        let Some(caller) = Caller::current().filter(|_| parts.len() > 1) else { return Ok(()) };
+        if parts.len() < 2 {
+            return Ok(());
+        }
+        self.authorise_on_shards(kind_number, parts, call).await
+    }
+
+    /// Returns an error if any shard would deny the caller permission for its part of a request.
+    pub(super) async fn authorise_on_shards(
+        &self,
+        kind_number: u16,
+        parts: Vec<(GroupId, &[u8])>,
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
         let directory = self.node_context.shard_router.directory();
-        let is_active = directory.access_control.enforcement_mode() == EnforcementMode::Enforced
-            && Behaviour::new(directory.behaviour_version).authorises_requests_as_a_whole();
-        let Some(identity) = caller.logged_identity().filter(|_| is_active) else { return Ok(()) };
+        let Some(caller) = Caller::current().filter(|_| authorises_on_shards(&directory)) else {
+            return Ok(());
+        };
+        let Some(identity) = caller.logged_identity() else { return Ok(()) };
         let permissions = caller
             .principal
             .as_ref()

@@ -3,7 +3,8 @@
 //! from the code: `cluster/access/tests/rights.txt`.
 //!
 //! A new operation does not compile until it has a request ([`requests`]), and fails until it has a line in
-//! the table. [`random`] sends random requests under random grants. `wording` sends every request with
+//! the table. [`scopes`] tries each kind of scope on two shards, and [`random`] sends random requests under random grants.
+//! `wording` sends every request with
 //! and without messages.
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
@@ -11,6 +12,7 @@
 mod calls;
 mod random;
 mod requests;
+mod scopes;
 #[cfg(debug_assertions)]
 mod wording;
 
@@ -266,7 +268,7 @@ impl ScopedRoleGrant {
 }
 
 /// Operations scoped by product: loan operations, and those that reveal all activity in a currency.
-const PRODUCT_SCOPED_OPERATIONS: [Operation; 20] = [
+const PRODUCT_SCOPED_OPERATIONS: [Operation; 34] = [
     Operation::PutProduct,
     Operation::ReadLoans,
     Operation::Export,
@@ -287,10 +289,24 @@ const PRODUCT_SCOPED_OPERATIONS: [Operation; 20] = [
     Operation::SellLoan,
     Operation::WaiveDebt,
     Operation::SettleLoan,
+    Operation::AssignLoan,
+    Operation::PromiseToPay,
+    Operation::Remind,
+    Operation::DisburseTakingsLoan,
+    Operation::RepayTakingsLoan,
+    Operation::WriteOffTakingsLoan,
+    Operation::AddGuarantee,
+    Operation::CallGuarantee,
+    Operation::ReleaseGuarantee,
+    Operation::PledgeCollateral,
+    Operation::ReleaseCollateral,
+    Operation::SecureByGroup,
+    Operation::CallGroup,
+    Operation::SetCoverPolicy,
 ];
 
 /// Operations that move an amount or approve one.
-const AMOUNT_LIMITED_OPERATIONS: [Operation; 16] = [
+const AMOUNT_LIMITED_OPERATIONS: [Operation; 18] = [
     Operation::CreateTransfers,
     Operation::OpenLine,
     Operation::Disburse,
@@ -307,6 +323,8 @@ const AMOUNT_LIMITED_OPERATIONS: [Operation; 16] = [
     Operation::PassReceivable,
     Operation::SellReceivable,
     Operation::ReleaseFile,
+    Operation::DisburseTakingsLoan,
+    Operation::RepayTakingsLoan,
 ];
 
 /// Returns the documented outcome of a request: some role must grant the operation, cover its scope and allow

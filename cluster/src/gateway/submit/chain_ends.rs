@@ -69,6 +69,15 @@ impl Gateway {
             &BTreeSet::new(),
         )
         .map_err(ServeError::rejected)?;
+        if !chains.is_empty() && !transfers.is_empty() {
+            // The two kinds are submitted one after the other, and neither may be executed if the other is denied.
+            for (kind, parts) in
+                [(kind::END_CHAINS, &parts), (kind::CREATE_TRANSFERS, &posts.sub_batches_by_shard)]
+            {
+                let bodies = parts.iter().map(|(group, part)| (*group, &part.records[..])).collect();
+                Box::pin(self.authorise_on_shards(kind, bodies, call)).await?;
+            }
+        }
         let responses = self.submit_sub_batches(kind::END_CHAINS, parts, call).await?;
         let mut results = merge_responses(events, &responses, |part: wire::ChainResults| part.results)?;
         if !transfers.is_empty() {

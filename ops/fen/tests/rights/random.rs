@@ -1,4 +1,4 @@
-//! Sends random requests under random grants for [`DEFAULT_RUN_SECONDS`], or for `FEN_RIGHTS_SECONDS` if it is set.
+//! Sends [`DEFAULT_REQUESTS`] random requests under random grants, or runs for `FEN_RIGHTS_SECONDS` if it is set.
 //! `FEN_SEED` reproduces a run.
 //!
 //! Requests are sent in rounds. Each round covers every operation through every interface that supports it,
@@ -21,8 +21,8 @@ use fen_api::compat_0_2_0_3::rejection_code;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-/// The default duration of a run.
-const DEFAULT_RUN_SECONDS: u64 = 5;
+/// The length of a default run. It is a count, so that fast and slow machines send the same requests.
+const DEFAULT_REQUESTS: u64 = 400;
 /// The duration from which a run must achieve full coverage.
 const FULL_COVERAGE_SECONDS_MIN: u64 = 1_800;
 /// The number of users.
@@ -141,7 +141,7 @@ async fn random_requests_under_random_grants_match_the_docs() {
     // Only a run with an explicit duration draws a new seed.
     let default_seed = number("FEN_RIGHTS_SECONDS").map_or(1, |_| u64::from(std::process::id()));
     let seed = number("FEN_SEED").unwrap_or(default_seed);
-    let (mut rng, seconds) = (Rng(seed), number("FEN_RIGHTS_SECONDS").unwrap_or(DEFAULT_RUN_SECONDS));
+    let (mut rng, seconds) = (Rng(seed), number("FEN_RIGHTS_SECONDS"));
     eprintln!("FEN_SEED={seed}");
     let mut bank = Bank::with_nodes(1, 2);
     bank.add_pending_files_and_helpers().await;
@@ -159,9 +159,10 @@ async fn random_requests_under_random_grants_match_the_docs() {
     for (name, _) in &users {
         bank.log_in(name).await;
     }
-    let (deadline, mut requests) = (Instant::now() + Duration::from_secs(seconds), 0_u64);
+    let (deadline, mut requests) =
+        (seconds.map(|seconds| Instant::now() + Duration::from_secs(seconds)), 0_u64);
     let (mut coverage, mut mismatches, mut round) = (Coverage::default(), 0_u32, Vec::new());
-    while Instant::now() < deadline {
+    while deadline.map_or(requests < DEFAULT_REQUESTS, |deadline| Instant::now() < deadline) {
         let Some(case) = round.pop() else {
             round = rng.shuffled_combinations();
             continue;
@@ -213,12 +214,15 @@ async fn random_requests_under_random_grants_match_the_docs() {
         missing.len()
     );
     assert_eq!(mismatches, 0, "FEN_SEED={seed}: see the mismatches above");
-    assert!(seconds < FULL_COVERAGE_SECONDS_MIN || missing.is_empty(), "not covered: {missing:?}");
+    assert!(
+        seconds.is_none_or(|seconds| seconds < FULL_COVERAGE_SECONDS_MIN) || missing.is_empty(),
+        "not covered: {missing:?}"
+    );
 }
 
 impl Bank {
     /// Withdraws all pending proposals, each as its proposer.
-    async fn withdraw_all_proposals(&self, reader: &str) {
+    pub(super) async fn withdraw_all_proposals(&self, reader: &str) {
         let Ok(AccessReply::Proposals(all)) =
             self.access_request(reader, &AccessControlRequest::ListProposals).await
         else {

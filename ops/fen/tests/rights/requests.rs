@@ -26,6 +26,11 @@ impl RequestTargets {
         if self.ledger == CNY { 17 } else { 18 }
     }
 
+    /// Returns the account of the loan's borrower.
+    fn borrower(self) -> u64 {
+        self.account(2)
+    }
+
     pub(super) fn product(self) -> u128 {
         if self.ledger == CNY { 102 } else { 103 }
     }
@@ -104,14 +109,15 @@ impl OperationRequest {
 }
 
 /// Returns the request for an operation on a takings loan or on security: the table's example with the
-/// subject's account, product and amount. No loan has its id, so the request changes no balance.
+/// subject's borrower, product, loan and amount. The request changes no balance.
 fn microfinance_request(operation: Operation, subject: RequestTargets) -> OperationRequest {
     let example = fen_book::operations::WriteOperation::from_name(operation.name()).unwrap().spec().example;
     let mut request: serde_json::Value = serde_json::from_str(example).unwrap();
     for (field, value) in request.as_object_mut().unwrap() {
         *value = match field.as_str() {
-            "account_id" => subject.account(1).to_string().into(),
+            "account_id" => subject.borrower().to_string().into(),
             "product_id" => subject.product().to_string().into(),
+            "loan_id" if operation != Operation::DisburseTakingsLoan => subject.loan().to_string().into(),
             "id" | "loan_id" => subject.first_unused_id.to_string().into(),
             "amount" => subject.amount.to_string().into(),
             "fee" => "0".into(),
@@ -132,6 +138,10 @@ fn account_request(operation: Operation, subject: RequestTargets) -> Option<Oper
     let major = subject.amount_in_major_units();
     let on_account = |op: &str, extra_fields: &str| {
         line(format!("{{\"op\":\"{op}\",\"account_id\":\"{first}\"{extra_fields}}}"))
+    };
+    let on_loan = |op: &str, extra_fields: &str| {
+        let (borrower, loan) = (subject.borrower(), subject.loan());
+        line(format!("{{\"op\":\"{op}\",\"account_id\":\"{borrower}\",\"loan_id\":{loan}{extra_fields}}}"))
     };
     let form = |action: &str| format!("/console/accounts/{first}/{action}");
     Some(match operation {
@@ -204,12 +214,12 @@ fn account_request(operation: Operation, subject: RequestTargets) -> Option<Oper
             "{{\"op\":\"create_transfers\",\"events\":[{{\"id\":\"{id}\",\"debit_account_id\":\"{first}\",\"credit_account_id\":\"{second}\",\
              \"amount\":\"1\",\"ledger\":{ledger},\"code\":9904,\"user_data_32\":1717923446}}]}}"
         )),
-        Op::AssignLoan => on_account("assign_loan", &format!(",\"loan_id\":{},\"officer\":\"o{id}\"", subject.loan())),
+        Op::AssignLoan => on_loan("assign_loan", &format!(",\"officer\":\"o{id}\"")),
         Op::PromiseToPay => {
-            let promise = format!(",\"loan_id\":{},\"id\":{id},\"amount\":1,\"due_on\":\"2026-12-31\"", subject.loan());
-            on_account("promise_to_pay", &promise)
+            let promise = format!(",\"id\":{id},\"amount\":1,\"due_on\":\"2026-12-31\"");
+            on_loan("promise_to_pay", &promise)
         }
-        Op::Remind => on_account("remind", &format!(",\"loan_id\":{}", subject.loan())),
+        Op::Remind => on_loan("remind", ""),
         Op::ReactivateDeposit => {
             on_account("reactivate_deposit", "").command(&format!("deposit reactivate {first}"))
         }
