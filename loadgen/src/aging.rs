@@ -7,8 +7,9 @@
 //! 1. Without a restart, which would hide growth, to measure memory, throughput, CPU and disk.
 //! 2. With restarts at the end of each year, which are timed, and after which the portfolio is counted.
 //!
-//! A machine's speed can change between two years by more than the ledger's. After its last year, the first ledger therefore
-//! runs one more, taking turns with a new ledger that is in its second year. Then the two are restarted in turns.
+//! The machine's speed can drift during a run by more than aging changes the ledger's speed. The first ledger
+//! therefore runs one extra year, alternating with a new ledger that is in its second year. Then the two are
+//! restarted alternately.
 //!
 //! **Invariant.** A report is verified only if every operation was accepted, all ledgers pass their audit, the first two have
 //! the same portfolio, and the first loan is still known.
@@ -18,7 +19,7 @@ mod report;
 
 pub use report::{AgingReport, AgingYear};
 
-use crate::ProgressWatch;
+use crate::ProgressObserver;
 use crate::error::{LoadError, LoadResult};
 use crate::machine::Machine;
 use crate::measure::{disk_bytes, process_cpu, ratio_or_zero, read_resident_memory, to_f64};
@@ -31,24 +32,26 @@ use std::time::{Duration, Instant};
 /// Memory is the mean of samples over this many days at the end of a year, which span several checkpoints.
 const MEMORY_SAMPLE_DAYS: u64 = 60;
 
-/// A single restart varies by a third, so the restart time is the median of this many.
+/// The number of restarts timed at the end of each year. Their median is reported, because a single restart
+/// time varies by a third.
 const RESTART_SAMPLES_PER_YEAR: usize = 5;
 
-/// The number of times that the old and the new ledger are restarted in turns.
+/// The number of times that the aged ledger and the new one are each restarted, alternately, to compare their
+/// restart times.
 const RESTART_COMPARISON_ROUNDS: usize = 15;
 
-/// The days that one ledger runs before it is the other's turn. They span two checkpoints, so that little background work
-/// falls into the other's time.
+/// The business days that the aged or the new ledger runs before the throughput comparison switches to the
+/// other. They span two checkpoints, so that little of one ledger's background work is timed with the other.
 const DAYS_PER_COMPARISON_ROUND: u64 = 30;
 
-/// The parameters of a run.
+/// The parameters of `fen bench aging`, which simulates years of a microloan bank.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct AgingPlan {
-    /// The number of years.
+    /// The number of years to simulate.
     pub years: u32,
     /// The number of borrowers, which is also about the number of open loans.
     pub loans: u64,
-    /// Whether ids are random instead of ascending.
+    /// Whether the ids of loans and loan operations are random instead of ascending.
     pub has_random_ids: bool,
     /// The directory in which to keep the ledgers, instead of a temporary one.
     pub data_dir: Option<PathBuf>,
@@ -62,8 +65,9 @@ impl Default for AgingPlan {
 }
 
 impl AgingPlan {
-    /// Opens a ledger that checkpoints about every two weeks of business, or at the default threshold if that is
-    /// sooner. Otherwise a small bank would go years without a checkpoint, and retire nothing.
+    /// Opens a ledger that checkpoints about every two weeks of business, or at the default threshold if that
+    /// is sooner. Otherwise a small bank would go years without a checkpoint, and never evict a closed loan
+    /// from memory.
     fn open(&self, directory: &Path) -> LoadResult<Ledger> {
         let defaults = Options::default();
         let checkpoint_bytes = (self.loans * 200).clamp(256 << 10, defaults.checkpoint_bytes);
@@ -71,11 +75,12 @@ impl AgingPlan {
     }
 }
 
-/// Runs the benchmark.
+/// Simulates the plan's years, with and without restarts, and returns each year's measurements.
 ///
 /// # Errors
-/// Returns an error if a parameter is out of range or a ledger fails. Wrong contents are reported in the result.
-pub fn run(plan: &AgingPlan, progress: &dyn ProgressWatch) -> LoadResult<AgingReport> {
+/// Returns an error if a parameter is out of range or a ledger fails. Verification failures are listed in the
+/// report instead.
+pub fn run(plan: &AgingPlan, progress: &dyn ProgressObserver) -> LoadResult<AgingReport> {
     if !(1..=50).contains(&plan.years) || !(200..=100_000_000).contains(&plan.loans) {
         return Err(LoadError::InvalidParameter(
             "--years must be 1 to 50, and --loans 200 to 100000000".to_owned(),
@@ -146,12 +151,13 @@ pub fn run(plan: &AgingPlan, progress: &dyn ProgressWatch) -> LoadResult<AgingRe
     Ok(report)
 }
 
-/// Runs the old bank's next year and a new bank's second year in turns. Returns the ratio of their throughputs.
+/// Alternates between the aged bank's next year and a new bank's second year. Returns the aged bank's
+/// throughput divided by the new one's.
 fn compare_old_and_new_throughput(
     plan: &AgingPlan,
     (old_bank, old_ledger): (&mut AgingBank, &Ledger),
     path: &Path,
-    progress: &dyn ProgressWatch,
+    progress: &dyn ProgressObserver,
 ) -> LoadResult<f64> {
     let turns = DAYS_PER_YEAR / DAYS_PER_COMPARISON_ROUND;
     progress.step("days in turns with a new ledger", DAYS_PER_YEAR + 2 * turns * DAYS_PER_COMPARISON_ROUND);
@@ -180,7 +186,8 @@ fn compare_old_and_new_throughput(
     Ok(ratio_or_zero(old, new))
 }
 
-/// Opens two closed ledgers in turns, and returns the median ratio of their times to the first response.
+/// Reopens the aged and the new ledger alternately. Returns the median ratio, aged to new, of the time to the
+/// first response.
 fn compare_restart_times(plan: &AgingPlan, old_path: &Path, new_path: &Path) -> LoadResult<f64> {
     let restart_seconds = |path: &Path| -> LoadResult<f64> {
         let started = Instant::now();
@@ -198,7 +205,7 @@ fn measure_year(
     bank: &mut AgingBank,
     ledger: &Ledger,
     path: &Path,
-    progress: &dyn ProgressWatch,
+    progress: &dyn ProgressObserver,
 ) -> LoadResult<AgingYear> {
     let (started, cpu, disbursed) = (Instant::now(), process_cpu(), bank.disbursed_loans);
     let (mut operations, mut resident_sum) = (0, 0);

@@ -17,22 +17,23 @@ use crate::measure::{ratio_or_zero, to_f64};
 use crate::report::RunReport;
 use serde::Serialize;
 
-/// A linear cost: a fixed part plus a part per shard.
+/// A replica's usage of one resource (CPU time, memory or disk), modelled as a fixed part plus a part per
+/// shard on the node.
 #[derive(Clone, Copy, PartialEq, Default, Debug, Serialize)]
 pub struct LinearShardCost {
-    /// The fixed cost, at zero shards.
+    /// The resource usage that does not depend on the shard count: the fitted line's intercept.
     #[serde(rename = "base")]
     pub fixed_cost: f64,
-    /// The additional cost per shard.
+    /// The additional resource usage per shard on the node: the fitted line's slope.
     #[serde(rename = "each_shard")]
     pub cost_per_shard: f64,
-    /// The largest deviation of a run from the line, as a fraction of the mean.
+    /// The largest deviation of a measured run from the fitted line, as a fraction of the mean measurement.
     #[serde(rename = "farthest")]
     pub fit_error_max: f64,
 }
 
 impl LinearShardCost {
-    /// Returns the cost at the given number of shards.
+    /// Returns the modelled resource usage for a node with the given number of shards.
     pub fn cost_at_shards(&self, shards: f64) -> f64 {
         self.cost_per_shard.mul_add(shards, self.fixed_cost)
     }
@@ -62,20 +63,21 @@ impl LinearShardCost {
     }
 }
 
-/// A metric that does not depend on the shard count.
+/// The mean, minimum and maximum over benchmark runs of a metric that does not depend on the shard count.
 #[derive(Clone, Copy, PartialEq, Default, Debug, Serialize)]
-pub struct MeanMetric {
+pub struct MeanAndRange {
     /// The mean over all runs.
     pub mean: f64,
-    /// The minimum.
+    /// The lowest value of any run.
     #[serde(rename = "least")]
     pub min: f64,
-    /// The maximum.
+    /// The highest value of any run.
     #[serde(rename = "most")]
     pub max: f64,
 }
 
-impl MeanMetric {
+impl MeanAndRange {
+    /// Summarises the positive values. Zero means that a run did not measure the metric.
     fn from_values(values: impl Iterator<Item = f64>) -> Self {
         let values: Vec<f64> = values.filter(|value| *value > 0.0).collect();
         let mean = ratio_or_zero(values.iter().sum(), to_f64(values.len() as u64));
@@ -91,9 +93,9 @@ impl MeanMetric {
     }
 }
 
-/// The resource requirements of one replica. Sizes are in bytes and times in seconds.
+/// The resource requirements of one replica, fitted to benchmark runs. Sizes are in bytes and times in seconds.
 #[derive(Clone, PartialEq, Debug, Serialize)]
-pub struct Capacity {
+pub struct CapacityModel {
     /// The number of runs used for the fit.
     pub runs: usize,
     /// Whether the runs had several replicas, and so include consensus, encryption between nodes and the
@@ -105,7 +107,8 @@ pub struct Capacity {
     /// The minimum and maximum account count of the runs.
     #[serde(rename = "accounts")]
     pub account_count_range: (u64, u64),
-    /// The mean fraction of cross-shard transfers in the runs, whose cost the figures below include.
+    /// The mean fraction of cross-shard transfers in the runs. The per-transfer figures of this model include
+    /// their cost.
     pub cross_shard_share: f64,
     /// CPU time per transfer.
     pub cpu_per_transfer: LinearShardCost,
@@ -118,15 +121,15 @@ pub struct Capacity {
     #[serde(rename = "disk_of_node")]
     pub base_disk_per_node: LinearShardCost,
     /// Memory per account.
-    pub memory_per_account: MeanMetric,
+    pub memory_per_account: MeanAndRange,
     /// Disk usage per retained transfer: the journal, the id index and lookups.
-    pub disk_per_transfer: MeanMetric,
-    /// The fraction of that which is in the journal, and can move to object storage. The id index stays on the node but
-    /// is included, because it is negligible for ascending ids.
+    pub disk_per_transfer: MeanAndRange,
+    /// The fraction of `disk_per_transfer` that is in the journal and can therefore move to object storage.
+    /// The id index stays on the node but is included, because it is negligible for ascending ids.
     #[serde(rename = "journal_share")]
     pub journal_disk_fraction: f64,
     /// Network traffic per transfer, from the client and between all replicas. Zero if it was not measured.
-    pub network_per_transfer: MeanMetric,
+    pub network_per_transfer: MeanAndRange,
 }
 
 /// Subdirectories of a data directory whose space is reused, so that they do not grow with history.
@@ -157,10 +160,10 @@ impl ReplicaSample {
         let has_servers = report.replicas > 1 || report.connections.is_some();
         let client_cpu = if has_servers { report.cpu_client_seconds } else { 0.0 };
         let accounts = report.rss_bytes_per_account * to_f64(report.accounts);
-        let disk = |is_recycled: bool| {
+        let disk = |is_bounded_size: bool| {
             let parts = report.disk_bytes_by_directory.iter();
             let parts =
-                parts.filter(|(name, _)| BOUNDED_SIZE_SUBDIRS.contains(&name.as_str()) == is_recycled);
+                parts.filter(|(name, _)| BOUNDED_SIZE_SUBDIRS.contains(&name.as_str()) == is_bounded_size);
             to_f64(parts.map(|(_, bytes)| bytes).sum()) / replicas
         };
         let journal_bytes = report.disk_bytes_by_directory.get("journal").copied().unwrap_or(0);
@@ -186,7 +189,7 @@ fn cross_shard_share(report: &RunReport) -> f64 {
     report.cross_shard_percent.map_or(random, |percent| f64::from(percent) / 100.0)
 }
 
-impl Capacity {
+impl CapacityModel {
     /// Fits a model to reports of the same scenario and replica count.
     ///
     /// # Errors
@@ -223,15 +226,17 @@ impl Capacity {
             cpu_per_transfer: line(|sample| sample.cpu_per_transfer),
             base_memory_per_node: line(|sample| sample.base_memory_bytes),
             base_disk_per_node: line(|sample| sample.base_disk_bytes),
-            memory_per_account: MeanMetric::from_values(
+            memory_per_account: MeanAndRange::from_values(
                 reports.iter().map(|report| report.rss_bytes_per_account),
             ),
-            disk_per_transfer: MeanMetric::from_values(samples.iter().map(|sample| sample.disk_per_transfer)),
-            journal_disk_fraction: MeanMetric::from_values(
+            disk_per_transfer: MeanAndRange::from_values(
+                samples.iter().map(|sample| sample.disk_per_transfer),
+            ),
+            journal_disk_fraction: MeanAndRange::from_values(
                 samples.iter().map(|sample| sample.journal_disk_fraction),
             )
             .mean,
-            network_per_transfer: MeanMetric::from_values(
+            network_per_transfer: MeanAndRange::from_values(
                 reports.iter().filter_map(|report| report.network_bytes_per_record),
             ),
         })
@@ -287,7 +292,7 @@ pub(crate) mod tests {
     #[test]
     fn fit_recovers_known_costs() {
         let runs = [run(1, 10_000), run(2, 20_000), run(4, 1_000_000), run(8, 10_000)];
-        let model = Capacity::fit_to_reports(&runs).unwrap();
+        let model = CapacityModel::fit_to_reports(&runs).unwrap();
         let near = |actual: f64, true_value: f64| (actual / true_value - 1.0).abs() < 1e-6;
         assert!(
             near(model.cpu_per_transfer.fixed_cost, 1e-6)
@@ -310,7 +315,7 @@ pub(crate) mod tests {
 
     #[test]
     fn single_run_yields_zero_slope() {
-        let model = Capacity::fit_to_reports(&[run(4, 10_000)]).unwrap();
+        let model = CapacityModel::fit_to_reports(&[run(4, 10_000)]).unwrap();
         assert!(
             model.cpu_per_transfer.cost_per_shard.abs() < 1e-12 && model.cpu_per_transfer.fixed_cost > 1.3e-6
         );
@@ -319,10 +324,12 @@ pub(crate) mod tests {
     #[test]
     fn mixed_or_invalid_runs_are_rejected() {
         let other = RunReport { replicas: 1, ..run(1, 10) };
-        assert!(Capacity::fit_to_reports(&[run(1, 10), other]).unwrap_err().to_string().contains("replicas"));
         assert!(
-            Capacity::fit_to_reports(&[RunReport::default()]).is_err()
-                && Capacity::fit_to_reports(&[]).is_err()
+            CapacityModel::fit_to_reports(&[run(1, 10), other]).unwrap_err().to_string().contains("replicas")
+        );
+        assert!(
+            CapacityModel::fit_to_reports(&[RunReport::default()]).is_err()
+                && CapacityModel::fit_to_reports(&[]).is_err()
         );
     }
 }

@@ -22,7 +22,7 @@ pub mod sandbox;
 
 pub use faults::ChaosFault;
 
-use crate::ProgressWatch;
+use crate::ProgressObserver;
 use crate::check::ExpectedLedger;
 use crate::drive::{LoadConfig, drive_load, open_accounts};
 use crate::error::{LoadError, LoadResult};
@@ -39,7 +39,7 @@ use std::time::{Duration, Instant};
 
 /// The number of nodes, which is also the number of replicas per shard.
 const NODE_COUNT: u16 = 3;
-/// Time limit for the cluster to respond again or for its replicas to converge on one log position.
+/// Time limit after a fault for the cluster to respond again or for its replicas to converge on one log position.
 const RECOVERY_TIMEOUT: Duration = Duration::from_mins(1);
 /// Number of responses to wait for before injecting a fault and again after healing it.
 const RESPONSES_AROUND_EACH_FAULT: u64 = 300;
@@ -66,16 +66,16 @@ pub struct ChaosConfig {
 /// Statistics for one kind of fault over all rounds.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct FaultStats {
-    /// The number of injections.
+    /// The number of rounds in which this fault was injected.
     pub count: u64,
-    /// The longest time without any response in those rounds.
+    /// The longest time for which no client received a response, in any round with this fault.
     pub longest_outage: Duration,
 }
 
 /// The result of a chaos run.
 #[derive(Clone, Default, Debug)]
 pub struct ChaosOutcome {
-    /// The number of rounds checked.
+    /// The number of rounds completed. Each injects one fault and then verifies the ledger.
     pub rounds: u64,
     /// The number of acknowledged transfers, all of which were verified.
     pub acknowledged_transfers: u64,
@@ -111,7 +111,7 @@ impl OutageMonitor {
     }
 }
 
-impl ProgressWatch for OutageMonitor {
+impl ProgressObserver for OutageMonitor {
     fn step(&self, _name: &'static str, _total: u64) {}
     fn done(&self, _count: u64) {}
     fn batch_completed(&self, _batch: u64) {
@@ -122,8 +122,8 @@ impl ProgressWatch for OutageMonitor {
     }
 }
 
-/// Runs rounds until the time is up or a check fails, passing one line per round to `tell`. After a failure
-/// all files are retained, except those on the small disk.
+/// Runs rounds until the time is up or a check fails, passing one line per round to `report`. After a failure
+/// all files are retained, except those on the sandbox's in-memory disk.
 ///
 /// # Errors
 /// Returns an error if the data directory or a process fails, or if the cluster stops responding permanently.
@@ -212,7 +212,7 @@ fn run_rounds(
     Ok(outcome)
 }
 
-/// The state of a run between rounds.
+/// Runs the rounds of a chaos test, and holds the cluster and the expected balances between them.
 struct ChaosRunner {
     shards: u32,
     // Declared before `sandbox`, so that the processes are dropped before their networks.
@@ -226,7 +226,7 @@ struct ChaosRunner {
 }
 
 impl ChaosRunner {
-    /// Runs one round and returns the longest gap between responses.
+    /// Injects and heals one fault under load, and returns the longest gap between responses.
     fn run_round(&mut self, fault_kind: ChaosFault) -> LoadResult<Duration> {
         let cluster = ClusterTarget::connect_local(&self.processes)?;
         let (workload, stop) = (self.expected.workload(), AtomicBool::new(false));

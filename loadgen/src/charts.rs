@@ -8,16 +8,16 @@ const MARGIN_LEFT: f64 = 80.0;
 const MARGIN_BOTTOM: f64 = 28.0;
 const MARGIN_TOP: f64 = 12.0;
 
-/// A time series with a fixed step.
+/// The data and labels of a line chart whose values are equally spaced in time.
 #[derive(Clone, Debug)]
 pub struct TimeSeriesChart<'a> {
     /// The title, used as the label for screen readers.
     pub title: &'a str,
     /// The unit of the values.
     pub unit: &'a str,
-    /// One value per step.
+    /// The values to plot, `step_seconds` apart.
     pub values: &'a [f64],
-    /// The length of a step, in seconds.
+    /// The time between consecutive values, in seconds.
     pub step_seconds: f64,
 }
 
@@ -31,8 +31,8 @@ fn round_axis_max(largest: f64) -> f64 {
     steps.iter().map(|step| step * power).find(|step| *step >= largest).unwrap_or(largest)
 }
 
-/// Formats an axis label: `1.5 M`, `200 k`, `0.25`.
-pub fn format_axis_label(value: f64) -> String {
+/// Formats a number with at most two decimals and a suffix for thousands or millions: `1.5 M`, `200 k`, `0.25`.
+pub fn format_compact_number(value: f64) -> String {
     let trimmed = |value: f64| {
         let text = format!("{value:.2}");
         text.trim_end_matches('0').trim_end_matches('.').to_owned()
@@ -54,7 +54,7 @@ fn svg_header(title: &str) -> String {
 fn draw_grid_lines(svg: &mut String, top: f64, unit: &str) {
     for quarter in [0.0, 0.25, 0.5, 0.75, 1.0] {
         let y = CHART_HEIGHT - MARGIN_BOTTOM - quarter * (CHART_HEIGHT - MARGIN_BOTTOM - MARGIN_TOP);
-        let value = format_axis_label(top * quarter);
+        let value = format_compact_number(top * quarter);
         let line = format!(
             "<line class=\"grid\" x1=\"{MARGIN_LEFT}\" y1=\"{y:.1}\" x2=\"{CHART_WIDTH}\" y2=\"{y:.1}\"/>"
         );
@@ -91,7 +91,7 @@ pub fn render_line_chart(chart: &TimeSeriesChart<'_>) -> String {
     for quarter in [0.0, 0.25, 0.5, 0.75, 1.0] {
         let x = MARGIN_LEFT + quarter * (CHART_WIDTH - MARGIN_LEFT);
         let anchor = if quarter < 1.0 { "start" } else { "end" };
-        let seconds = format_axis_label(count * chart.step_seconds * quarter);
+        let seconds = format_compact_number(count * chart.step_seconds * quarter);
         let y = CHART_HEIGHT - 8.0;
         let _infallible = writeln!(svg, "<text x=\"{x:.1}\" y=\"{y}\" class=\"{anchor}\">{seconds} s</text>");
     }
@@ -141,7 +141,7 @@ pub fn bar_chart(title: &str, unit: &str, values: &[(&str, f64)]) -> String {
         let (y, width) = (CHART_HEIGHT - MARGIN_BOTTOM - height, slot_width * 0.5);
         let (bar, middle) = (x + slot_width * 0.25, x + slot_width * 0.5);
         let (above, below) = (y.max(MARGIN_TOP + 10.0) - 3.0, CHART_HEIGHT - 8.0);
-        let label = format_axis_label(*value);
+        let label = format_compact_number(*value);
         let _infallible = writeln!(
             svg,
             "<rect class=\"bar\" x=\"{bar:.1}\" y=\"{y:.1}\" width=\"{width:.1}\" height=\"{height:.1}\"/>\
@@ -160,7 +160,7 @@ mod tests {
     #[test]
     fn axes_end_at_round_numbers() {
         let maxima = [0.0, 0.3, 1.0, 18.0, 2_100_000.0].map(round_axis_max);
-        assert_eq!(maxima.map(format_axis_label), ["1", "0.5", "1", "20", "5 M"].map(str::to_owned));
+        assert_eq!(maxima.map(format_compact_number), ["1", "0.5", "1", "20", "5 M"].map(str::to_owned));
     }
 
     #[test]

@@ -7,7 +7,7 @@
 //! responses. Together this shows that no acknowledged transfer is lost or duplicated.
 
 use crate::error::LoadResult;
-use crate::rejections::RejectionCounts;
+use crate::rejections::RejectionsByBatch;
 use crate::target::Target;
 use crate::workload::{GeneratedTransfer, TransferKind, Workload};
 use fen_ledger::{Account, AccountId, Amount};
@@ -44,7 +44,7 @@ impl ExpectedBalances {
     }
 }
 
-/// The sums of all acknowledged effects.
+/// The account balances and transfer count that the ledger must hold, calculated from the acknowledged transfers.
 #[derive(Clone, Debug)]
 pub struct ExpectedLedger {
     workload: Workload,
@@ -58,7 +58,7 @@ fn account_index(number: u64) -> usize {
 }
 
 impl ExpectedLedger {
-    /// Creates the state before any acknowledgement.
+    /// Creates the expected state before any transfer: all balances are zero.
     pub fn new(workload: Workload) -> Self {
         Self {
             workload,
@@ -84,8 +84,8 @@ impl ExpectedLedger {
         self.created_transfer_count
     }
 
-    /// Adds the acknowledged effects of a batch.
-    pub fn add_batch(&mut self, batch: u64, rejections: &RejectionCounts) {
+    /// Regenerates a batch from its number, and adds its accepted transfers to the expected balances.
+    pub fn add_batch(&mut self, batch: u64, rejections: &RejectionsByBatch) {
         let mut rejected = rejections.rejected_indices(batch).peekable();
         for (position, (_, transfer)) in (0u32..).zip(self.workload.generate_batch(batch)) {
             if rejected.next_if_eq(&position).is_none() {
@@ -192,7 +192,7 @@ mod tests {
             record_fields: RecordFields::Filled,
         };
         let ledger = test_ledger_for(&workload);
-        let (mut rejections, mut expected) = (RejectionCounts::default(), ExpectedLedger::new(workload));
+        let (mut rejections, mut expected) = (RejectionsByBatch::default(), ExpectedLedger::new(workload));
         for batch in 0..5 {
             let reply = ledger.submit(workload.body(batch)).unwrap().wait().unwrap();
             let mut rejected = Vec::new();
@@ -242,11 +242,11 @@ mod tests {
             workload.check_reply(&reply, &mut rejected).unwrap();
             assert!(rejected.is_empty(), "{rejected:?}");
         }
-        expected.add_batch(0, &RejectionCounts::default());
+        expected.add_batch(0, &RejectionsByBatch::default());
         assert!(!expected.find_mismatches(&ledger).unwrap().is_empty());
         let mut expected = expected.allow_other_clients_transfers();
         assert_eq!(expected.find_mismatches(&ledger).unwrap(), Vec::<String>::new());
-        expected.add_batch(1, &RejectionCounts::default());
+        expected.add_batch(1, &RejectionsByBatch::default());
         assert!(
             !expected.find_mismatches(&ledger).unwrap().is_empty(),
             "a lost acknowledged batch is detected"

@@ -10,11 +10,11 @@ use crate::deployment::Deployment;
 use crate::drive::{self, DriveResult, LoadConfig, SentBatches};
 use crate::error::{LoadError, LoadResult};
 use crate::plan::BenchmarkPlan;
-use crate::rejections::RejectionCounts;
+use crate::rejections::RejectionsByBatch;
 use crate::target::ClusterTarget;
 use crate::timing::{ResponseTimings, TimingSnapshot};
 use crate::workload::Workload;
-use crate::{NoProgress, ProgressWatch};
+use crate::{NoProgress, ProgressObserver};
 use fen_api::Client;
 use fen_ledger::CreateTransferStatus;
 use serde::{Deserialize, Serialize};
@@ -27,7 +27,7 @@ use std::time::{Duration, Instant};
 /// The interval at which a process reports progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
 
-/// The task of a client process.
+/// The cluster to connect to and the share of the load to send, which a client process reads from standard input.
 #[derive(Serialize, Deserialize, Debug)]
 pub struct ClientTask {
     /// The addresses of some of the cluster's nodes.
@@ -48,7 +48,7 @@ pub struct ClientTask {
     issues_reads: bool,
 }
 
-/// The results of a client process.
+/// The batches, rejections and timings that a client process reports to its supervisor when it finishes.
 #[derive(Serialize, Deserialize)]
 struct ClientReport {
     #[serde(rename = "sent")]
@@ -68,10 +68,10 @@ struct ClientReport {
 /// One line of a client process's output.
 #[derive(Serialize, Deserialize)]
 enum ClientMessage {
-    /// This many more events have completed.
+    /// The number of transfers created since the previous progress message.
     #[serde(rename = "Done")]
     Progress(u64),
-    /// The final report.
+    /// The process's complete results, sent as its last line.
     #[serde(rename = "All")]
     FinalReport(Box<ClientReport>),
 }
@@ -95,8 +95,8 @@ impl ClientReport {
         }
     }
 
-    fn into_load_result(self) -> LoadResult<DriveResult> {
-        let mut rejections = RejectionCounts::default();
+    fn into_drive_result(self) -> LoadResult<DriveResult> {
+        let mut rejections = RejectionsByBatch::default();
         for (batch, rejected) in self.rejections_by_batch {
             let parse_status = |(index, name): (u32, String)| {
                 let status = CreateTransferStatus::from_name(&name);
@@ -121,16 +121,17 @@ fn client_error(message: &str) -> LoadError {
     LoadError::ChildProcess(format!("client process failed: {message}"))
 }
 
-/// Drives a load with the plan's number of processes of `program`, each running the load's number of threads.
+/// Splits a load across `plan.client_processes` child processes of `program`, each with `load.clients`
+/// clients, and merges their results.
 ///
 /// # Errors
 /// Returns an error if the ledger is in-process, or if a client process fails to start or to finish.
-pub fn drive_with_processes(
+pub fn drive_with_client_processes(
     program: &Path,
     site: &Deployment,
     plan: &BenchmarkPlan,
     load: &LoadConfig<'_>,
-    watch: &dyn ProgressWatch,
+    watch: &dyn ProgressObserver,
 ) -> LoadResult<DriveResult> {
     let Some((addresses, certificates)) = site.connection_details() else {
         return Err(LoadError::InvalidParameter(
@@ -157,7 +158,7 @@ pub fn drive_with_processes(
             .map(|index| {
                 let task = task(index);
                 scope.spawn(move || {
-                    ClientProcess::start(program, &task)?.read_report(watch)?.into_load_result()
+                    ClientProcess::start(program, &task)?.read_report(watch)?.into_drive_result()
                 })
             })
             .collect();
@@ -191,7 +192,7 @@ impl ClientProcess {
         Ok(process)
     }
 
-    fn read_report(mut self, watch: &dyn ProgressWatch) -> LoadResult<ClientReport> {
+    fn read_report(mut self, watch: &dyn ProgressObserver) -> LoadResult<ClientReport> {
         let output = self.child.stdout.take().ok_or_else(|| client_error("no standard output"))?;
         for line in BufReader::new(output).lines() {
             let line = line.map_err(|error| client_error(&error.to_string()))?;
@@ -215,7 +216,7 @@ impl Drop for ClientProcess {
 /// Periodically reports progress on standard output.
 struct ProgressReporter(Mutex<(u64, Instant)>);
 
-impl ProgressWatch for ProgressReporter {
+impl ProgressObserver for ProgressReporter {
     fn step(&self, _name: &'static str, _total: u64) {}
 
     fn done(&self, count: u64) {
@@ -238,12 +239,13 @@ fn write_message(message: &ClientMessage) -> LoadResult<()> {
 ///
 /// # Errors
 /// Returns an error if the task cannot be read or the cluster does not respond.
-pub fn run_client(client: &dyn Fn(&ClientTask) -> LoadResult<Client>) -> LoadResult<()> {
+pub fn run_client_process(client: &dyn Fn(&ClientTask) -> LoadResult<Client>) -> LoadResult<()> {
     let mut line = String::new();
     std::io::stdin().read_line(&mut line).map_err(|error| client_error(&error.to_string()))?;
     let task: ClientTask =
         serde_json::from_str(&line).map_err(|error| client_error(&format!("invalid task: {error}")))?;
-    let cluster = ClusterTarget::connect_clients(task.reserved_connections, &|| client(&task))?;
+    let cluster =
+        ClusterTarget::connect_with_reserved_connections(task.reserved_connections, &|| client(&task))?;
     let load = LoadConfig {
         command_stream: &task.workload,
         clients: task.clients,

@@ -19,7 +19,7 @@ pub fn read(path: &Path) -> LoadResult<RunReport> {
     serde_json::from_str(last).map_err(|error| fault(std::io::Error::other(format!("no report: {error}"))))
 }
 
-/// One metric of both runs.
+/// A metric's values in the two benchmark runs that are being compared.
 #[derive(Clone, PartialEq, Debug)]
 pub struct ComparedMetric {
     /// The metric's name and unit.
@@ -125,7 +125,7 @@ pub fn differing_parameters(first: &RunReport, second: &RunReport) -> Vec<(&'sta
     parameters.into_iter().filter(|(_, first, second)| first != second).collect()
 }
 
-/// Checks that two reports are comparable.
+/// Checks that both reports are verified and that their rates have the same unit.
 ///
 /// # Errors
 /// Returns [`LoadError::InvalidParameter`] with the reason if they are not.
@@ -144,13 +144,13 @@ pub fn check_comparable(first: &RunReport, second: &RunReport) -> LoadResult<()>
 }
 
 /// Formats the comparison for a terminal.
-pub fn format_comparison(first_run_value: &RunReport, second_run_value: &RunReport) -> String {
-    let mut out = format!("{} against {}\n", first_run_value.scenario, second_run_value.scenario);
-    for (name, first_run_value, second_run_value) in differing_parameters(first_run_value, second_run_value) {
+pub fn format_comparison(first_report: &RunReport, second_report: &RunReport) -> String {
+    let mut out = format!("{} against {}\n", first_report.scenario, second_report.scenario);
+    for (name, first_run_value, second_run_value) in differing_parameters(first_report, second_report) {
         let _infallible = writeln!(out, "  {name:<24}{first_run_value}  |  {second_run_value}");
     }
     let _infallible = writeln!(out, "\n  {:<24}{:>14}{:>14}{:>9}", "", "first", "second", "ratio");
-    for row in compared_metrics(first_run_value, second_run_value) {
+    for row in compared_metrics(first_report, second_report) {
         let ratio = row.ratio().map_or(String::new(), |ratio| format!("{ratio:.2}"));
         let ComparedMetric { name, first_run_value, second_run_value } = row;
         let _infallible = writeln!(

@@ -9,7 +9,7 @@
 //! All other layers of a bank's IT are deliberately excluded. They are listed with the result, so that it is
 //! not mistaken for the total cost.
 
-use crate::capacity::{Capacity, LinearShardCost};
+use crate::capacity::{CapacityModel, LinearShardCost};
 use crate::error::{LoadError, LoadResult};
 use crate::measure::ratio_or_zero;
 use crate::report::RunReport;
@@ -32,21 +32,21 @@ pub const EXCLUDED_COSTS: [&str; 8] = [
 #[derive(Clone, PartialEq, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Prices {
-    /// The source of the prices.
+    /// A description of where the prices come from, printed with the result.
     pub source: String,
-    /// The date of the prices.
+    /// The date on which the prices were valid.
     pub date: String,
     /// The price and size of a node.
     pub node: NodePriceAndSize,
-    /// The price of disk beyond that of the nodes, in yuan per gigabyte (10^9 bytes) per month.
+    /// The price of disk space in addition to the nodes' own disks, in yuan per gigabyte (10^9 bytes) per month.
     pub disk_yuan_per_gigabyte_month: f64,
-    /// The price of object storage in the same unit, if it differs.
+    /// The price of object storage, in yuan per gigabyte per month. Defaults to the disk price.
     #[serde(default)]
     pub object_yuan_per_gigabyte_month: Option<f64>,
     /// The price of traffic between replicas, in yuan per gigabyte. Zero within one site.
     #[serde(default)]
     pub network_yuan_per_gigabyte: f64,
-    /// The usage assumptions.
+    /// The assumed size, workload and deployment of the bank.
     #[serde(default)]
     pub usage: Usage,
 }
@@ -57,7 +57,7 @@ pub struct Prices {
 pub struct NodePriceAndSize {
     /// The name of the node type.
     pub name: String,
-    /// The all-inclusive price per year.
+    /// The all-inclusive price of one node per year.
     pub yuan_per_year: f64,
     /// The number of CPUs.
     #[serde(alias = "cpus")]
@@ -69,7 +69,7 @@ pub struct NodePriceAndSize {
     pub disk_gigabytes: f64,
 }
 
-/// Assumptions about the workload and the deployment.
+/// The cost model's assumptions about a bank's size, workload and deployment.
 #[derive(Clone, PartialEq, Debug, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Usage {
@@ -102,9 +102,9 @@ pub struct Usage {
     /// The fraction of transfers between customers on different shards. Postings to and from the bank's own
     /// accounts never cross shards.
     pub cross_shard_share: f64,
-    /// The CPU time of a cross-shard transfer, relative to a local one.
+    /// The CPU time of a cross-shard transfer, as a multiple of that of a transfer within one shard.
     pub cross_shard_cpu_factor: f64,
-    /// The CPU time of a local transfer in a large cluster, relative to a small one.
+    /// The CPU time of a single-shard transfer in a large cluster, as a multiple of that in a small cluster.
     pub scale_out_cpu_factor: f64,
 }
 
@@ -112,15 +112,16 @@ pub struct Usage {
 const RECORDS_PER_CROSS_SHARD_TRANSFER: f64 = 2.0;
 
 impl Usage {
-    /// Returns the multiplier from the runs' cross-shard share to the assumed one, for a resource of which a
-    /// cross-shard transfer needs `factor` times as much as a local one.
-    fn cross_shard_multiplier(&self, capacity: &Capacity, factor: f64) -> f64 {
+    /// Returns the multiplier that adjusts a per-transfer measurement from the benchmark runs' share of
+    /// cross-shard transfers to the assumed share. A cross-shard transfer needs `factor` times as much of the
+    /// resource as a single-shard one.
+    fn cross_shard_multiplier(&self, capacity: &CapacityModel, factor: f64) -> f64 {
         let cost_at = |share: f64| 1.0 + share * (factor - 1.0);
         cost_at(self.cross_shard_share) / cost_at(capacity.cross_shard_share)
     }
 
     /// Returns the CPU seconds of an average transfer, per replica.
-    pub(crate) fn cpu_per_transfer(&self, capacity: &Capacity) -> f64 {
+    pub(crate) fn cpu_per_transfer(&self, capacity: &CapacityModel) -> f64 {
         let overhead = if capacity.is_replicated { 1.0 } else { self.cpu_overhead_factor };
         let cross_shard = self.cross_shard_multiplier(capacity, self.cross_shard_cpu_factor);
         capacity.cpu_per_transfer.cost_at_shards(self.shards_per_node)
@@ -130,7 +131,7 @@ impl Usage {
     }
 
     /// Returns the disk bytes of an average transfer, per replica.
-    pub(crate) fn disk_per_transfer(&self, capacity: &Capacity) -> f64 {
+    pub(crate) fn disk_per_transfer(&self, capacity: &CapacityModel) -> f64 {
         capacity.disk_per_transfer.mean
             * self.cross_shard_multiplier(capacity, RECORDS_PER_CROSS_SHARD_TRANSFER)
     }
@@ -156,30 +157,31 @@ impl Default for Usage {
     }
 }
 
-/// The calculated cost and its breakdown.
+/// The cost model's estimate for one bank: the hardware that it needs, and the cost per account and year.
 #[derive(Clone, PartialEq, Debug, Serialize)]
-pub struct Cost {
+pub struct CostEstimate {
     /// The total hardware cost of the core ledger per account and year.
     pub yuan_per_account_year: f64,
-    /// The part spent on nodes.
+    /// The cost of the nodes, in yuan per account and year.
     pub nodes_yuan: f64,
-    /// The part spent on disk beyond that of the nodes, and on object storage.
+    /// The cost of object storage and of disk space in addition to the nodes' own, in yuan per account and year.
     pub disk_yuan: f64,
-    /// The part spent on network traffic.
+    /// The cost of network traffic, in yuan per account and year.
     pub network_yuan: f64,
-    /// The number of nodes, including all replicas.
+    /// The cost model's estimate of the number of machines that the bank needs to run all its replicas.
     pub nodes: f64,
-    /// The number of nodes required for memory.
+    /// The estimated number of machines needed to hold all accounts in memory, before rounding up.
     pub nodes_for_memory: f64,
-    /// The number of nodes required for CPU at the peak hour.
+    /// The estimated number of machines needed for the CPU load of the peak hour, before rounding up.
     pub nodes_for_processor: f64,
-    /// The number of nodes whose own disks would hold all history. Any shortfall is bought per gigabyte.
+    /// The estimated number of machines whose own disks would hold `disk_gigabytes` of history. Any shortfall
+    /// is bought per gigabyte.
     pub nodes_for_disk: f64,
-    /// Accounts per node, with replica nodes included in the node count.
+    /// The bank's accounts divided by the estimated number of machines for all replicas.
     pub accounts_per_node: f64,
-    /// Mean transfers per second.
+    /// The bank's assumed mean load, in transfers per second.
     pub mean_per_second: f64,
-    /// Transfers per second at the peak hour.
+    /// The bank's assumed load at the peak hour, in transfers per second.
     pub peak_per_second: f64,
     /// Disk usage of all replicas at full retention, in gigabytes.
     pub disk_gigabytes: f64,
@@ -198,21 +200,26 @@ const DEFAULT_NETWORK_BYTES_PER_TRANSFER: f64 = 130.0;
 /// The resources that an account needs on each replica besides its record and its transfers, such as for loans.
 #[derive(Clone, Copy, PartialEq, Default, Debug, Serialize)]
 pub struct ExtraAccountResources {
-    /// Memory, which does not grow with time.
+    /// Extra memory per account and replica, which does not grow with time.
     pub memory_bytes: f64,
-    /// CPU time per year.
+    /// Extra CPU time per account, replica and year.
     pub cpu_seconds_per_year: f64,
-    /// Disk space per year of retention.
+    /// Extra disk space per account and replica for each year of retained history.
     pub disk_bytes_per_year: f64,
 }
 
-/// Calculates the cost.
-pub fn calculate_cost(capacity: &Capacity, prices: &Prices) -> Cost {
-    calculate_cost_with_load(capacity, prices, &ExtraAccountResources::default())
+/// Estimates the hardware and its cost per account and year for a bank whose accounts have only transfers.
+pub fn calculate_cost(capacity: &CapacityModel, prices: &Prices) -> CostEstimate {
+    calculate_cost_with_extra_resources(capacity, prices, &ExtraAccountResources::default())
 }
 
-/// Calculates the cost of accounts that each have an additional load.
-pub fn calculate_cost_with_load(capacity: &Capacity, prices: &Prices, load: &ExtraAccountResources) -> Cost {
+/// Estimates the hardware and its cost per account and year when each account needs extra memory, CPU and
+/// disk, as for loans.
+pub fn calculate_cost_with_extra_resources(
+    capacity: &CapacityModel,
+    prices: &Prices,
+    load: &ExtraAccountResources,
+) -> CostEstimate {
     let (usage, node) = (&prices.usage, &prices.node);
     let mean_per_second = usage.accounts * usage.transfers_per_account_day / SECONDS_PER_DAY;
     let peak_per_second = mean_per_second * usage.peak_over_mean;
@@ -222,14 +229,14 @@ pub fn calculate_cost_with_load(capacity: &Capacity, prices: &Prices, load: &Ext
     let usable_memory =
         (node.memory_gibibytes * GIBIBYTE_BYTES - reserved_memory).max(0.0) * usage.target_utilisation;
     let nodes_for_memory = ratio_or_zero(memory, usable_memory);
-    let load_cpus = usage.accounts * load.cpu_seconds_per_year / (DAYS_PER_YEAR * SECONDS_PER_DAY);
-    let cpus = peak_per_second * usage.cpu_per_transfer(capacity) + load_cpus * usage.peak_over_mean;
+    let extra_cpus = usage.accounts * load.cpu_seconds_per_year / (DAYS_PER_YEAR * SECONDS_PER_DAY);
+    let cpus = peak_per_second * usage.cpu_per_transfer(capacity) + extra_cpus * usage.peak_over_mean;
     let nodes_for_processor = ratio_or_zero(cpus * usage.replicas, node.cpu_count * usage.target_utilisation);
     // Each replica needs its own machine, and machines are indivisible.
     let nodes = nodes_for_memory.max(nodes_for_processor).ceil().max(usage.replicas);
     let transfers_per_year = usage.accounts * usage.transfers_per_account_day * DAYS_PER_YEAR;
     let retained_transfers = transfers_per_year * usage.retention_years;
-    let load_bytes = usage.accounts * load.disk_bytes_per_year * usage.retention_years;
+    let extra_history_bytes = usage.accounts * load.disk_bytes_per_year * usage.retention_years;
     let archived_years =
         usage.local_history_years.map_or(0.0, |local| (usage.retention_years - local).max(0.0));
     let object_gigabytes = transfers_per_year
@@ -237,7 +244,8 @@ pub fn calculate_cost_with_load(capacity: &Capacity, prices: &Prices, load: &Ext
         * usage.disk_per_transfer(capacity)
         * capacity.journal_disk_fraction
         / 1e9;
-    let history_gigabytes = (retained_transfers * usage.disk_per_transfer(capacity) + load_bytes) / 1e9;
+    let history_gigabytes =
+        (retained_transfers * usage.disk_per_transfer(capacity) + extra_history_bytes) / 1e9;
     let disk_gigabytes = (history_gigabytes - object_gigabytes) * usage.replicas;
     let usable_disk = (node.disk_gigabytes
         - capacity.base_disk_per_node.cost_at_shards(usage.shards_per_node) / 1e9)
@@ -257,7 +265,7 @@ pub fn calculate_cost_with_load(capacity: &Capacity, prices: &Prices, load: &Ext
         extra_disk_gigabytes * prices.disk_yuan_per_gigabyte_month + object_gigabytes * object_price;
     let disk_yuan = per_account(monthly_storage * 12.0);
     let network_yuan = per_account(network_gigabytes * prices.network_yuan_per_gigabyte);
-    Cost {
+    CostEstimate {
         yuan_per_account_year: nodes_yuan + disk_yuan + network_yuan,
         nodes_yuan,
         disk_yuan,
@@ -274,30 +282,30 @@ pub fn calculate_cost_with_load(capacity: &Capacity, prices: &Prices, load: &Ext
     }
 }
 
-/// The node count and limiting resource for a bank of a given size.
+/// The estimated machine count, limiting resource and cost for a bank with a given number of accounts.
 #[derive(Clone, Copy, PartialEq, Debug, Serialize)]
 pub struct CostAtBankSize {
-    /// The number of accounts.
+    /// The number of accounts assumed for this estimate.
     pub accounts: f64,
-    /// The number of nodes, including all replicas.
+    /// The cost model's estimate of the number of machines that the bank needs to run all its replicas.
     pub nodes: f64,
-    /// Nodes per million accounts.
+    /// The estimated number of machines per million accounts.
     pub nodes_per_million: f64,
-    /// The number of shards if each node holds its maximum.
+    /// The number of shards if each machine holds `shards_per_node` shard replicas.
     pub shards: f64,
-    /// The resource that is exhausted first.
+    /// The resource that requires the most machines: `memory`, `processor` or `disk`.
     #[serde(rename = "first")]
     pub bottleneck_resource: &'static str,
-    /// The number of nodes required for that resource.
+    /// The estimated number of machines that the bottleneck resource requires, before rounding up.
     #[serde(rename = "nodes_for_first")]
     pub nodes_for_bottleneck: f64,
-    /// Yuan per account and year.
+    /// The estimated hardware cost, in yuan per account and year.
     pub yuan_per_account_year: f64,
 }
 
-/// Calculates the same bank at 10 million, 100 million and one billion accounts.
-pub fn costs_by_bank_size(capacity: &Capacity, prices: &Prices) -> Vec<CostAtBankSize> {
-    let scale_for = |accounts: f64| {
+/// Estimates the cost at 10 million, 100 million and one billion accounts, with all other assumptions unchanged.
+pub fn costs_by_bank_size(capacity: &CapacityModel, prices: &Prices) -> Vec<CostAtBankSize> {
+    let estimate_for_accounts = |accounts: f64| {
         let usage = Usage { accounts, ..prices.usage.clone() };
         let cost = calculate_cost(capacity, &Prices { usage, ..prices.clone() });
         let requirements = [
@@ -319,15 +327,15 @@ pub fn costs_by_bank_size(capacity: &Capacity, prices: &Prices) -> Vec<CostAtBan
             yuan_per_account_year: cost.yuan_per_account_year,
         }
     };
-    [1e7, 1e8, 1e9].map(scale_for).to_vec()
+    [1e7, 1e8, 1e9].map(estimate_for_accounts).to_vec()
 }
 
-/// A model input and the result of doubling it.
+/// An input of the cost model, and the cost per account and year if that input were doubled.
 #[derive(Clone, PartialEq, Debug, Serialize)]
 pub struct InputSensitivity {
     /// The name of the input.
     pub name: &'static str,
-    /// Its value.
+    /// The input's value before doubling, in the unit that its name gives.
     pub value: f64,
     /// Yuan per account and year if the input were doubled.
     #[serde(rename = "doubled")]
@@ -335,14 +343,14 @@ pub struct InputSensitivity {
 }
 
 /// A function that doubles one input.
-type DoubleInputFn = fn(&mut Capacity, &mut Prices);
+type DoubleInputFn = fn(&mut CapacityModel, &mut Prices);
 
 fn double_linear_cost(line: LinearShardCost) -> LinearShardCost {
     LinearShardCost { fixed_cost: line.fixed_cost * 2.0, cost_per_shard: line.cost_per_shard * 2.0, ..line }
 }
 
-/// Returns every input with its effect on the result.
-pub fn input_sensitivities(capacity: &Capacity, prices: &Prices) -> Vec<InputSensitivity> {
+/// Returns each input of the cost model with the cost per account and year that doubling it would give.
+pub fn input_sensitivities(capacity: &CapacityModel, prices: &Prices) -> Vec<InputSensitivity> {
     let usage = &prices.usage;
     let cpu = capacity.cpu_per_transfer.cost_at_shards(usage.shards_per_node) * 1e6;
     let mut all: Vec<(&'static str, f64, DoubleInputFn)> = vec![
@@ -458,11 +466,14 @@ pub fn read_prices(path: &Path) -> LoadResult<Prices> {
 /// # Errors
 /// Returns an error if the file cannot be read or its last line is not a report.
 pub fn read_report(path: &Path) -> LoadResult<RunReport> {
-    read_last_line(path, "fen bench --json")
+    read_report_from_last_line(path, "fen bench --json")
 }
 
-/// Parses the last line of a file as the JSON report of a command.
-pub(crate) fn read_last_line<T: serde::de::DeserializeOwned>(path: &Path, command: &str) -> LoadResult<T> {
+/// Parses the last non-empty line of a file as a JSON report. `command` names its producer in the error message.
+pub(crate) fn read_report_from_last_line<T: serde::de::DeserializeOwned>(
+    path: &Path,
+    command: &str,
+) -> LoadResult<T> {
     let text = read(path)?;
     let last = text.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default();
     serde_json::from_str(last).map_err(|error| {
@@ -476,7 +487,7 @@ pub(crate) fn read_last_line<T: serde::de::DeserializeOwned>(path: &Path, comman
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::capacity::MeanMetric;
+    use crate::capacity::MeanAndRange;
 
     fn sample_prices() -> Prices {
         let node = NodePriceAndSize {
@@ -503,8 +514,8 @@ mod tests {
     }
 
     /// Builds a model with 128 bytes per account, and 100 bytes and one microsecond per transfer.
-    fn sample_capacity() -> Capacity {
-        Capacity {
+    fn sample_capacity() -> CapacityModel {
+        CapacityModel {
             runs: 1,
             is_replicated: false,
             shard_count_range: (1, 1),
@@ -513,15 +524,15 @@ mod tests {
             cpu_per_transfer: LinearShardCost { fixed_cost: 1e-6, ..LinearShardCost::default() },
             base_memory_per_node: LinearShardCost::default(),
             base_disk_per_node: LinearShardCost::default(),
-            memory_per_account: MeanMetric { mean: 128.0, ..MeanMetric::default() },
-            disk_per_transfer: MeanMetric { mean: 100.0, ..MeanMetric::default() },
+            memory_per_account: MeanAndRange { mean: 128.0, ..MeanAndRange::default() },
+            disk_per_transfer: MeanAndRange { mean: 100.0, ..MeanAndRange::default() },
             journal_disk_fraction: 0.8,
-            network_per_transfer: MeanMetric::default(),
+            network_per_transfer: MeanAndRange::default(),
         }
     }
 
     #[test]
-    fn one_full_node_with_three_replicas_needs_three_nodes() {
+    fn accounts_that_fill_one_node_need_three_nodes_for_three_replicas() {
         let cost = calculate_cost(&sample_capacity(), &sample_prices());
         assert!((cost.nodes - 3.0).abs() < 1e-9, "{cost:?}");
         let retained_transfers = 3.0 * 365.0 * 5.0;
@@ -531,17 +542,21 @@ mod tests {
     }
 
     #[test]
-    fn cross_shard_transfers_are_charged_once() {
+    fn cross_shard_cost_is_added_only_if_the_runs_did_not_include_it() {
         let (local, mut mixed) = (calculate_cost(&sample_capacity(), &sample_prices()), sample_prices());
         mixed.usage.cross_shard_share = 0.5;
         // Half of the transfers cost four times the CPU and twice the disk.
         let charged = calculate_cost(&sample_capacity(), &mixed);
         assert!((charged.nodes_for_processor / local.nodes_for_processor - 2.5).abs() < 1e-9);
         assert!((charged.disk_gigabytes / local.disk_gigabytes - 1.5).abs() < 1e-9);
-        assert_eq!(calculate_cost(&Capacity { cross_shard_share: 0.5, ..sample_capacity() }, &mixed), local);
+        assert_eq!(
+            calculate_cost(&CapacityModel { cross_shard_share: 0.5, ..sample_capacity() }, &mixed),
+            local
+        );
     }
 
-    /// Five years are 5,475 transfers an account. Of 100 bytes each, 80 move to the bucket after 1,095 transfers.
+    /// An account makes 5,475 transfers in five years. After one year (1,095 transfers), 80 of each
+    /// transfer's 100 bytes move to object storage.
     #[test]
     fn archived_history_is_charged_once_at_the_object_storage_price() {
         let mut prices = Prices { object_yuan_per_gigabyte_month: Some(0.25), ..sample_prices() };

@@ -1,9 +1,9 @@
 //! Credit decision workload: a single call submits a loan application, has it approved by a model, and
 //! disburses the loan.
 //!
-//! The model has 1,200 features and 300 trees, and is generated from the seed. A case is what a lender's
-//! system sends: one JSON line containing every feature. The policy approves every case, so each call ends in
-//! a disbursement.
+//! The model has 1,200 features and 300 trees, and is generated from the seed. A case is a loan application
+//! as a lender's system sends it: one JSON line containing every feature. The policy approves every case, so
+//! each call ends in a disbursement.
 //!
 //! **Invariants.** A case is a pure function of its number, so the expected loans can be calculated from the
 //! responses alone.
@@ -21,7 +21,7 @@ use fen_terms::{Amortisation, Money, Period, PeriodUnit, Rounding, RoundingMode}
 use fen_workflows::credit::case::CreditApplication;
 use std::fmt::Write as _;
 
-/// Number of model features, as used by a lender in the city.
+/// The number of input features of the generated credit-scoring model, as used by a lender in Shenzhen.
 const MODEL_FEATURE_COUNT: u64 = 1_200;
 const MODEL_TREE_COUNT: u64 = 300;
 
@@ -78,7 +78,7 @@ impl ApplicationGenerator {
         }
     }
 
-    /// Builds the decider from the policy and its model.
+    /// Builds the credit decision engine from the benchmark's policy and a scoring model generated from the seed.
     ///
     /// # Errors
     /// Returns an error if the policy or the model is rejected, which happens only if `fen-credit` has
@@ -103,6 +103,7 @@ impl ApplicationGenerator {
         Product { id: PRODUCT_ID, ledger: CNY_LEDGER, terms, ..Product::default() }
     }
 
+    /// Returns the id of loan application number `case`.
     fn id(&self, case: u64) -> String {
         format!("{}-{case}", self.account_offset >> 40)
     }
@@ -116,7 +117,7 @@ impl ApplicationGenerator {
         100_000 + WorkloadRng::for_batch(self.seed, case).next_below(2_900_001)
     }
 
-    /// Returns a case as the JSON line that a lender's system would send.
+    /// Returns loan application number `case` as the JSON line that a lender's system would send.
     pub fn application_json_line(&self, case: u64) -> String {
         let profile = usize::try_from(case % APPLICANT_PROFILE_COUNT).unwrap_or_default();
         format!(
@@ -128,8 +129,8 @@ impl ApplicationGenerator {
         )
     }
 
-    /// Returns the discrepancies for the given cases: loans that are missing or differ, and accounts with
-    /// unexpected balances.
+    /// Returns the discrepancies for the loan applications with these numbers: loans that are missing or
+    /// differ, and accounts with unexpected balances.
     ///
     /// # Errors
     /// Returns an error if the ledger or the cluster fails.

@@ -18,29 +18,29 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// A factory for clients of an existing cluster.
-pub type ClusterClients<'a> = &'a (dyn Fn() -> LoadResult<Client> + Sync);
+pub type ClusterClientFactory<'a> = &'a (dyn Fn() -> LoadResult<Client> + Sync);
 
-/// The environment of a run, in addition to its plan.
+/// The external resources of a benchmark run: the `fen` binary and, optionally, an existing cluster.
 #[derive(Clone, Copy)]
-pub struct RunHost<'a> {
+pub struct RunEnvironment<'a> {
     /// The `fen` binary, used to start nodes and client processes.
     pub fen_binary: &'a Path,
     /// The cluster to drive, if the run does not start its own.
     pub external_cluster: Option<ExternalCluster<'a>>,
 }
 
-/// An existing cluster.
+/// The connection details of a running cluster that the benchmark uses instead of starting its own.
 #[derive(Clone, Copy)]
 pub struct ExternalCluster<'a> {
-    /// Addresses of some of its nodes.
+    /// The addresses of one or more of the cluster's nodes.
     pub addresses: &'a [String],
     /// The directory with the client's certificates.
     pub certificates: Option<&'a Path>,
     /// Creates clients for the cluster.
-    pub client_factory: ClusterClients<'a>,
+    pub client_factory: ClusterClientFactory<'a>,
 }
 
-/// The deployment that a run targets. See the module documentation.
+/// The ledger under test: in this process, in node processes on this machine, or in an existing cluster.
 pub enum Deployment {
     /// A ledger in this process.
     InProcess(Ledger, RunDir),
@@ -48,18 +48,18 @@ pub enum Deployment {
     LocalNodes {
         /// The node processes, which end with the run.
         processes: Mutex<LocalCluster>,
-        /// The client that drives them.
+        /// The client connections to the local nodes.
         cluster: ClusterTarget,
-        /// Their data directory.
+        /// The directory that holds the data of all nodes.
         data_dir: RunDir,
-        /// Whether they use TLS, with the certificates in the data directory.
+        /// Whether the nodes use TLS, with the certificates in the data directory.
         has_tls: bool,
     },
-    /// An existing cluster.
+    /// A running cluster that the benchmark did not start.
     External {
-        /// The client that drives it.
+        /// The client connections to the external cluster.
         cluster: ClusterTarget,
-        /// Addresses of some of its nodes.
+        /// The addresses of one or more of the cluster's nodes.
         addresses: Vec<String>,
         /// The directory with the client's certificates.
         certificates: Option<PathBuf>,
@@ -75,10 +75,12 @@ impl Deployment {
     ///
     /// # Errors
     /// Returns an error if the data directory, the ledger, a process or the cluster fails.
-    pub fn open(plan: &BenchmarkPlan, host: RunHost<'_>) -> LoadResult<Self> {
+    pub fn open(plan: &BenchmarkPlan, host: RunEnvironment<'_>) -> LoadResult<Self> {
         if let Some(external) = host.external_cluster {
-            let cluster =
-                ClusterTarget::connect_clients(plan.reserved_connections(), external.client_factory)?;
+            let cluster = ClusterTarget::connect_with_reserved_connections(
+                plan.reserved_connections(),
+                external.client_factory,
+            )?;
             let (addresses, certificates) = (external.addresses.to_vec(), external.certificates);
             return Ok(Self::External {
                 cluster,
@@ -100,13 +102,14 @@ impl Deployment {
             ip_assignment: NodeIpAssignment::Loopback,
         };
         let processes = LocalCluster::start(host.fen_binary, &layout.ensure_config_files(data_dir.path())?)?;
-        let cluster =
-            ClusterTarget::connect_clients(plan.reserved_connections(), &|| Ok(processes.client()?))?;
+        let cluster = ClusterTarget::connect_with_reserved_connections(plan.reserved_connections(), &|| {
+            Ok(processes.client()?)
+        })?;
         cluster.block_on(processes.bootstrap(plan.shards))?;
         Ok(Self::LocalNodes { processes: Mutex::new(processes), cluster, data_dir, has_tls })
     }
 
-    /// Returns the target of the load.
+    /// Returns the ledger or cluster to which commands are sent.
     pub fn target(&self) -> &dyn Target {
         match self {
             Self::InProcess(ledger, _) => ledger,
@@ -128,7 +131,7 @@ impl Deployment {
         }
     }
 
-    /// Returns a report with the parameters and the setting, but no measurements yet.
+    /// Returns a report with the plan's parameters and a description of the deployment, but no measurements yet.
     ///
     /// # Errors
     /// Returns an error if the cluster does not respond.
@@ -170,7 +173,7 @@ impl Deployment {
     }
 
     /// Returns the resource usage of the ledger's processes. For an in-process ledger this includes the
-    /// client.
+    /// client; for an external cluster it is only the client's.
     pub fn resource_usage(&self) -> ProcessUsage {
         match self {
             Self::InProcess(..) | Self::External { .. } => {

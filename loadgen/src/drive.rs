@@ -13,12 +13,12 @@
 
 use crate::error::{LoadError, LoadResult};
 use crate::measure::thread_cpu;
-use crate::rejections::RejectionCounts;
+use crate::rejections::RejectionsByBatch;
 use crate::stream::CommandStream;
 use crate::target::{PendingTargetReply, Target};
 use crate::timing::ResponseTimings;
 use crate::workload::Workload;
-use crate::{NoProgress, ProgressWatch};
+use crate::{NoProgress, ProgressObserver};
 use fen_ledger::{Account, AccountFilter, Body, CreateAccountStatus, Reply};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
@@ -29,7 +29,7 @@ use std::time::{Duration, Instant};
 /// one thread for several responses rather than one thread for each.
 const CLIENT_THREADS_MAX: u32 = 4;
 
-/// The configuration of a load: what to send and how.
+/// The commands that [`drive_load`] sends, with their concurrency, rate and stop conditions.
 #[derive(Clone, Copy)]
 pub struct LoadConfig<'a> {
     /// The source of commands.
@@ -65,20 +65,20 @@ pub struct SentBatches {
     pub stride: u64,
 }
 
-/// The result of driving a load.
+/// The batches that [`drive_load`] sent, with their rejections, latencies and the clients' CPU time.
 #[derive(Clone, Default, Debug)]
 pub struct DriveResult {
-    /// The outcomes of all batches.
-    pub rejections: RejectionCounts,
-    /// Timing of the batches.
+    /// The rejected events of each batch. All other events succeeded.
+    pub rejections: RejectionsByBatch,
+    /// The latency and throughput of the batches.
     pub timing: ResponseTimings,
-    /// Timing of the reads.
+    /// The latency of the account lookups and statement queries.
     pub read_timing: ResponseTimings,
     /// The time from the first batch to the last response.
     pub elapsed: Duration,
     /// The batches that were sent.
     pub sent_batches: Vec<SentBatches>,
-    /// The number of transfers created.
+    /// The number of accepted events: transfers, or the operations of a loan or agreement workload.
     pub created_transfer_count: u64,
     /// CPU time used by the client threads.
     pub client_cpu: Duration,
@@ -110,7 +110,7 @@ impl DriveResult {
 pub fn open_accounts(
     target: &dyn Target,
     workload: &Workload,
-    progress: &dyn ProgressWatch,
+    progress: &dyn ProgressObserver,
 ) -> LoadResult<()> {
     progress.step("accounts", workload.accounts);
     let batches = workload.account_batches();
@@ -125,7 +125,7 @@ pub fn open_accounts(
 pub(crate) fn open_account_batches(
     target: &dyn Target,
     batches: impl Iterator<Item = Vec<Account>>,
-    progress: &dyn ProgressWatch,
+    progress: &dyn ProgressObserver,
 ) -> LoadResult<()> {
     let mut in_flight: VecDeque<PendingTargetReply> = VecDeque::new();
     for accounts in batches {
@@ -142,7 +142,7 @@ pub(crate) fn open_account_batches(
 
 fn await_account_creation(
     pending: Option<PendingTargetReply>,
-    progress: &dyn ProgressWatch,
+    progress: &dyn ProgressObserver,
 ) -> LoadResult<()> {
     let Some(pending) = pending else { return Ok(()) };
     let Reply::Accounts(outcomes) = pending.wait()? else {
@@ -166,7 +166,7 @@ fn await_account_creation(
 pub fn drive_load(
     target: &dyn Target,
     config: &LoadConfig<'_>,
-    progress: &dyn ProgressWatch,
+    progress: &dyn ProgressObserver,
 ) -> LoadResult<DriveResult> {
     assert!(
         config.clients > 0 && config.in_flight > 0 && config.stride > 0,
@@ -212,7 +212,7 @@ pub fn drive_without_progress(target: &dyn Target, load: &LoadConfig<'_>) -> Loa
 struct LoadDriver<'a> {
     target: &'a dyn Target,
     config: &'a LoadConfig<'a>,
-    progress: &'a dyn ProgressWatch,
+    progress: &'a dyn ProgressObserver,
     next_command: AtomicU64,
     start: Instant,
 }

@@ -23,13 +23,13 @@ pub enum LoadError {
     DataDir {
         /// The directory.
         path: PathBuf,
-        /// The problem and its remedy.
+        /// The reason why the directory is unusable, and how to fix it.
         message: String,
     },
-    /// A parameter is out of range.
+    /// A parameter is out of range, or a price file or report given as input is invalid.
     #[error("{0}")]
     InvalidParameter(String),
-    /// A child process of the run failed.
+    /// A child process or thread of the run failed, or the ledger returned an unexpected response.
     #[error("benchmark process failed: {0}")]
     ChildProcess(String),
     /// The accounts of the workload could not be opened.

@@ -80,11 +80,11 @@ pub fn commit() -> &'static str {
 }
 
 /// Receives the progress of a run: a progress bar, or a pipe to the supervising process.
-pub trait ProgressWatch: Sync {
-    /// Reports the start of a step with `total` items.
+pub trait ProgressObserver: Sync {
+    /// Reports the start of a named stage of the run, such as warm-up, that has `total` items to process.
     fn step(&self, name: &'static str, total: u64);
 
-    /// Reports that `count` more items are complete.
+    /// Reports that `count` more items of the current stage are complete.
     fn done(&self, count: u64);
 
     /// Reports that a batch of transfers has received its response.
@@ -97,7 +97,7 @@ pub trait ProgressWatch: Sync {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoProgress;
 
-impl ProgressWatch for NoProgress {
+impl ProgressObserver for NoProgress {
     fn step(&self, _name: &'static str, _total: u64) {}
     fn done(&self, _count: u64) {}
 }

@@ -28,13 +28,13 @@ const FIRST_PERIOD_DAYS: u64 = 31;
 /// many days.
 pub const DISBURSEMENT_SPREAD_DAYS: u64 = 30;
 
-/// The deposit account's code in the chart of accounts.
+/// The chart-of-accounts code of a borrower's deposit account. Borrowers' transfers use the same code.
 const DEPOSIT_ACCOUNT_CODE: Code = Code::new(2);
 
 /// One borrower in this many has no funds when the instalment falls due.
 const UNFUNDED_ONE_IN: u64 = 100;
 
-/// The borrowers of a run.
+/// The generated borrowers of a loan benchmark. Each one's account and loans are derived from the borrower's number.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Borrowers {
     /// The workload seed. Must not be zero.
@@ -48,7 +48,7 @@ pub struct Borrowers {
     pub auto_debit: bool,
 }
 
-/// The terms of a loan.
+/// The principal, instalment count and interest rate of a generated loan.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct BorrowerLoanTerms {
     /// The principal, in fen.
@@ -59,10 +59,10 @@ pub struct BorrowerLoanTerms {
     pub daily_rate_bps: u64,
 }
 
-/// The first instalment, in fen.
+/// The principal and interest due in a loan's first instalment, in fen (0.01 yuan).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct FirstInstalment {
-    /// The principal component.
+    /// The principal repaid by the first instalment.
     pub principal: u64,
     /// The interest for the first period.
     pub interest: u64,
@@ -113,7 +113,7 @@ impl Borrowers {
         number % DISBURSEMENT_SPREAD_DAYS
     }
 
-    /// Returns the number of loans disbursed on a day.
+    /// Returns the number of first loans disbursed on a zero-based day of March.
     pub const fn loans_disbursed_on_day(&self, day: u64) -> u64 {
         (self.count + DISBURSEMENT_SPREAD_DAYS - 1 - day) / DISBURSEMENT_SPREAD_DAYS
     }

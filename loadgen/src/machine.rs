@@ -63,6 +63,6 @@ pub fn file_system(path: &Path) -> &'static str {
 const TMPFS_MAGIC: u64 = 0x0102_1994;
 
 /// Returns whether the path is on an in-memory file system.
-pub fn is_in_memory(path: &Path) -> bool {
+pub fn is_on_in_memory_file_system(path: &Path) -> bool {
     matches!(file_system(path), "tmpfs" | "ramfs")
 }

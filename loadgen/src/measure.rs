@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 const IDLE_CPU_MAX: Duration = Duration::from_millis(20);
 const IDLE_WRITTEN_BYTES_MAX: u64 = 1 << 20;
 const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// The time within which a node starts to add a sealed segment to its secondary indexes.
+/// The maximum delay before a node starts to add a sealed journal segment to its secondary indexes.
 pub(crate) const INDEXING_INTERVAL: Duration = Duration::from_millis(2_200);
 const BACKGROUND_WORK_TIMEOUT: Duration = Duration::from_mins(2);
 
@@ -34,9 +34,9 @@ pub fn thread_cpu() -> Duration {
 /// Resident memory of this process, in bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct ResidentMemory {
-    /// The current value.
+    /// The current resident set size (`VmRSS`).
     pub current: u64,
-    /// The peak value.
+    /// The peak resident set size (`VmHWM`).
     pub peak: u64,
 }
 
@@ -92,7 +92,7 @@ pub struct ProcessUsage {
     pub cpu: Duration,
     /// Bytes written to storage since each process started.
     pub bytes_written: u64,
-    /// The part of the CPU time that sealed journal segments.
+    /// The part of `cpu` used by the background threads that seal journal segments.
     pub sealing_cpu: Duration,
 }
 
@@ -146,7 +146,7 @@ pub(crate) fn sealing_cpu(threads: &BTreeMap<PathBuf, Duration>) -> Duration {
 }
 
 /// Returns the CPU time of a process, in steps of 10 ms, or zero if it has exited.
-pub(crate) fn process_ticks(process: u32) -> Duration {
+pub(crate) fn coarse_process_cpu_time(process: u32) -> Duration {
     parse_cpu_time(&std::fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default())
 }
 

@@ -1,6 +1,6 @@
 //! Accounts with overdraft limits, for measuring what the check of a limit costs.
 
-use crate::ProgressWatch;
+use crate::ProgressObserver;
 use crate::error::{LoadError, LoadResult};
 use crate::target::Target;
 use crate::workload::Workload;
@@ -8,7 +8,7 @@ use fen_ledger::{
     Account, AccountFlags, AccountOpening, Amount, Body, CreateAccountStatus as Status, EVENTS_MAX, Reply,
 };
 
-/// More than any run can transfer, so that the limit changes no result.
+/// An overdraft limit larger than any run can transfer, so that the limit changes no result.
 const OVERDRAFT_LIMIT: Amount = Amount::new(1 << 70);
 
 /// Opens the accounts of a workload, each with an overdraft limit unless the workload constrains its balance.
@@ -18,7 +18,7 @@ const OVERDRAFT_LIMIT: Amount = Amount::new(1 << 70);
 pub(crate) fn open_accounts_with_limits(
     target: &dyn Target,
     workload: &Workload,
-    progress: &dyn ProgressWatch,
+    progress: &dyn ProgressObserver,
 ) -> LoadResult<()> {
     progress.step("accounts", workload.accounts);
     for numbers in workload.account_batches() {

@@ -9,7 +9,7 @@
 
 mod affinity;
 
-use crate::ProgressWatch;
+use crate::ProgressObserver;
 use crate::error::{LoadError, LoadResult};
 use crate::measure::{ProcessUsage, to_f64};
 use crate::run_dir::RunDir;
@@ -37,51 +37,54 @@ const GOODPUT_SHARE_MIN: f64 = 0.8;
 const GOODPUT_DEADLINE: Duration = Duration::from_secs(2);
 /// A command without a response after this long is abandoned.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
-/// The number of times that each loop runs.
+/// The number of times that the capacity measurement (closed loop) and the overload (open loop) each run.
 const ROUNDS_PER_LOAD_MODE: u32 = 3;
 const ACCOUNT_COUNT: u64 = 1_000;
 const CONNECTION_COUNT: usize = 8;
-/// The number of transfers that the closed loop keeps in flight, and the most commands that it uses for them.
+/// The number of transfers kept in flight while capacity is measured.
 const CLOSED_LOOP_TRANSFERS_IN_FLIGHT: u32 = 65_536;
+/// The maximum number of commands in flight while capacity is measured.
 const CLOSED_LOOP_COMMANDS_MAX: u32 = 256;
-/// The generator's own bounds on transfers and commands in flight. It skips a command that would exceed them.
+/// The maximum number of transfers in flight under overload. The generator skips a command that would exceed it.
 const BACKLOG_TRANSFERS_MAX: u32 = 4_000_000;
+/// The maximum number of commands in flight under overload. The generator skips a command that would exceed it.
 const BACKLOG_COMMANDS_MAX: u32 = 65_536;
 
-/// The parameters of a run.
+/// The parameters of `fen bench overload`.
 #[derive(Clone, Copy, Debug)]
 pub struct OverloadPlan<'a> {
     /// Transfers per command.
     pub batch_size: u32,
-    /// The length of each loop in each round.
+    /// The duration of each capacity measurement and of each overload phase.
     pub duration: Duration,
     /// The data directory, or `None` for a temporary one.
     pub data_dir: Option<&'a Path>,
 }
 
-/// The results of a run. Rates are transfers per second.
+/// The results of `fen bench overload`. Rates are transfers per second.
 #[derive(Clone, Default, Serialize, Debug)]
 pub struct OverloadReport {
     /// Whether the ledger matches the responses. If not, all figures are zero.
     pub verified: bool,
-    /// The differences found.
+    /// The errors that verification found.
     #[serde(rename = "faults")]
     pub verification_errors: Vec<String>,
-    /// Whether the generator had its own CPUs. If not, its load lowers the goodput.
+    /// Whether the load generator and the nodes ran on separate CPUs. If not, the generator's CPU usage
+    /// lowers the goodput.
     pub has_separate_cpus: bool,
-    /// The throughput of the closed loop.
+    /// The leader's capacity: transfers acknowledged per second in a closed loop, without overload.
     pub capacity_per_second: f64,
-    /// The rate that the open loop sent.
+    /// Transfers sent per second under overload, whatever their outcome.
     pub offered_per_second: f64,
-    /// The goodput of the open loop.
+    /// Transfers per second that were acknowledged within two seconds of their scheduled time under overload.
     pub goodput_per_second: f64,
-    /// The rate that the node rejected as overloaded.
+    /// Transfers per second that the leader rejected because it was overloaded.
     pub shed_per_second: f64,
-    /// The leader's peak resident memory after the first closed loop.
+    /// The leader's peak resident memory after the first capacity measurement, before any overload.
     pub resident_peak_bytes_at_capacity: u64,
-    /// The leader's peak resident memory after the last open loop.
+    /// The leader's peak resident memory after the last overload phase.
     pub resident_peak_bytes: u64,
-    /// The increase of the groups' Raft terms since the first closed loop.
+    /// The number of Raft elections since the first capacity measurement, counted as the increase of all groups' terms.
     pub elections: u64,
     /// Whether the full load was offered, goodput exceeded 80 % of the capacity, and no election was held.
     pub goal_met: bool,
@@ -112,11 +115,14 @@ impl fmt::Display for OverloadReport {
     }
 }
 
-/// The outcome of one command.
+/// The outcome of one batch of transfers in the overload benchmark.
 #[derive(Clone, Copy)]
 enum CommandOutcome {
+    /// Acknowledged within `GOODPUT_DEADLINE` of its scheduled time.
     WithinDeadline,
+    /// Acknowledged, but too late to count as goodput.
     Late,
+    /// Rejected because the node was overloaded.
     Shed,
     /// The command may or may not have been executed.
     Unknown,
@@ -151,7 +157,7 @@ impl OutcomeCounts {
     }
 }
 
-/// Sends one command, which was due at the given time, once.
+/// A function that sends one batch of transfers without retrying. Its argument is the batch's scheduled time.
 type SendCommand = Box<dyn FnMut(Instant) -> Pin<Box<dyn Future<Output = CommandOutcome> + Send>>>;
 
 /// Connects to the leader without the Rust client, which would merge calls and retry them.
@@ -241,7 +247,7 @@ async fn offer_load(
     counts
 }
 
-/// Compares the ledger with the outcomes of both measurements, and audits all replicas.
+/// Compares the ledger with the command outcomes of the capacity and overload phases, and audits all replicas.
 fn verify(
     admin: &ClusterTarget,
     ids: &[AccountId],
@@ -270,7 +276,7 @@ fn verify(
 pub fn run(
     plan: &OverloadPlan<'_>,
     program: &Path,
-    progress: &dyn ProgressWatch,
+    progress: &dyn ProgressObserver,
 ) -> LoadResult<OverloadReport> {
     if !(1..=EVENTS_MAX).contains(&(plan.batch_size as usize)) {
         return Err(LoadError::InvalidParameter(format!("--batch must be 1 to {EVENTS_MAX}")));

@@ -9,20 +9,20 @@ use fen_terms::Day;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-/// A generated file and the parameters of its submission.
+/// A generated payment file and the parameters of its submission.
 pub(crate) struct FileSubmission<'a> {
     pub(crate) path: &'a Path,
     /// The message id, which must be unique.
     pub(crate) message_id: &'a str,
-    /// The rules, as TOML.
+    /// The rules for validating and executing the payment file, as TOML.
     pub(crate) rules_toml: &'a str,
     pub(crate) today: Day,
     /// The directory for the file's copy and its outcomes.
     pub(crate) store_dir: &'a Path,
 }
 
-/// The timings and outcome of processing a file.
-pub(crate) struct FileResult {
+/// The timings and item counts of a payment file that has been validated and executed.
+pub(crate) struct ProcessedPaymentFile {
     /// The time spent on copying and validation.
     pub(crate) validation_time: Duration,
     pub(crate) total_time: Duration,
@@ -39,15 +39,15 @@ impl FileSubmission<'_> {
         &self,
         books: &(dyn PaymentLedger + Sync),
         on_progress: &dyn Fn(u64),
-    ) -> LoadResult<FileResult> {
+    ) -> LoadResult<ProcessedPaymentFile> {
         let started = Instant::now();
         let file = self.validate(books)?;
         let validation_time = started.elapsed();
         let progress = self.execute(books, file, on_progress)?;
-        Ok(FileResult { validation_time, total_time: started.elapsed(), progress })
+        Ok(ProcessedPaymentFile { validation_time, total_time: started.elapsed(), progress })
     }
 
-    /// Copies and validates the file, and returns its description for the registry.
+    /// Copies and validates the file, and returns its record for the ledger's registry of payment files.
     pub(crate) fn validate(&self, books: &(dyn PaymentLedger + Sync)) -> LoadResult<BatchFile> {
         let Self { path, message_id: name, today, .. } = *self;
         let rules =

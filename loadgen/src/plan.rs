@@ -10,7 +10,7 @@ use fen_ledger::EVENTS_MAX;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// The city's population without local household registration in 2024.
+/// The number of people who lived in Shenzhen without local household registration in 2024.
 pub(crate) const SHENZHEN_MIGRANT_POPULATION: u64 = 11_679_400;
 
 /// The maximum number of transfers in a run.
@@ -18,7 +18,7 @@ const TRANSFERS_MAX: u64 = 100_000_000_000;
 
 /// The type of payment file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum FileKind {
+pub enum GeneratedPaymentFileKind {
     /// Loan disbursements, as CSV.
     DisbursementCsv,
     /// Loan disbursements, as pain.001.001.09.
@@ -29,7 +29,7 @@ pub enum FileKind {
     CollectionPain008,
 }
 
-impl FileKind {
+impl GeneratedPaymentFileKind {
     /// Returns the name of the file type.
     pub const fn name(self) -> &'static str {
         match self {
@@ -44,7 +44,7 @@ impl FileKind {
 /// A benchmark scenario.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Scenario {
-    /// Large batches at maximum throughput.
+    /// Large batches of transfers at maximum throughput.
     Transfers,
     /// Many clients, each sending one transfer at a time.
     SingleTransfers,
@@ -64,11 +64,11 @@ pub enum Scenario {
     InterestPosting,
     /// Kills a cluster's leader under load.
     Failover,
-    /// Simulates one month of a city's activity.
+    /// Simulates one month of salaries, loans, purchases and day-ends for Shenzhen's migrant population.
     CityMonth,
     /// Assigns parts of receivables between holders.
     Receivables,
-    /// Decides and disburses loans, one per call.
+    /// Makes a credit decision on a loan application and disburses the loan, one per call.
     LoanDecisions,
 }
 
@@ -103,14 +103,14 @@ impl Scenario {
     }
 }
 
-/// The processes that hold the ledger.
+/// Whether the ledger under test runs in the client's process or in server processes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum LedgerHosting {
-    /// One replica is a library in the client's process. Several are servers.
+    /// The ledger runs in the client's process if it has one replica, and in server processes otherwise.
     Embedded,
-    /// Servers, even for one replica.
+    /// The ledger runs in server processes without TLS, even if it has one replica.
     Servers,
-    /// Servers with mutual TLS, for clients and between nodes.
+    /// The ledger runs in server processes with mutual TLS, for clients and between nodes.
     TlsServers,
 }
 
@@ -123,20 +123,21 @@ pub enum BalanceRule {
     OverdraftLimit,
 }
 
-/// The parameters of a run.
+/// The scenario, deployment and load parameters of one `fen bench` run.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BenchmarkPlan {
     /// The scenario to run.
     pub scenario: Scenario,
-    /// The number of replicas.
+    /// The number of replicas per shard, which is also the number of nodes.
     pub replicas: u16,
-    /// The processes that hold the ledger.
+    /// Whether the ledger under test runs in the client's process or in server processes.
     pub hosting: LedgerHosting,
-    /// Whether each client has its own connection. Otherwise they share four, and small requests are merged.
+    /// Whether each client has its own connection. Otherwise the clients share four connections, and small
+    /// requests are merged.
     pub has_connection_per_client: bool,
-    /// The contents of the user-data fields and the code.
+    /// Whether the user data and transfer codes of generated records are random or constant.
     pub record_fields: RecordFields,
-    /// In the day-end scenario, whether all loans fall due on one day instead of a thirtieth on each.
+    /// In the day-end scenario, whether all loans fall due on one day instead of being spread over 30 days.
     pub all_loans_due_same_day: bool,
     /// The constraint on the accounts' balances.
     pub balance_rule: BalanceRule,
@@ -156,7 +157,7 @@ pub struct BenchmarkPlan {
     pub client_processes: u32,
     /// The number of commands that each client keeps in flight.
     pub in_flight: u32,
-    /// The id generation scheme.
+    /// Whether transfer ids are time-ordered or random.
     pub id_scheme: IdScheme,
     /// The distribution from which accounts are selected.
     pub account_distribution: AccountDistribution,
@@ -170,7 +171,7 @@ pub struct BenchmarkPlan {
     /// The time limit after which sending stops, even if commands remain.
     pub duration_max: Option<Duration>,
     /// The type of payment file, in the file scenario.
-    pub payment_file_kind: FileKind,
+    pub payment_file_kind: GeneratedPaymentFileKind,
     /// The workload seed.
     pub seed: u64,
     /// The data directory, which is retained after the run. `None` uses a temporary directory.
@@ -222,7 +223,7 @@ impl BenchmarkPlan {
             rejected_percent: 0,
             commands_per_second: None,
             duration_max: None,
-            payment_file_kind: FileKind::DisbursementCsv,
+            payment_file_kind: GeneratedPaymentFileKind::DisbursementCsv,
             seed: 42,
             data_dir: None,
         }

@@ -7,7 +7,7 @@
 //! from the responses alone.
 
 use crate::error::{LoadError, LoadResult};
-use crate::rejections::RejectionCounts;
+use crate::rejections::RejectionsByBatch;
 use crate::stream::{CommandStream, RejectedEvent, collect_rejections};
 use crate::target::Target;
 use crate::workload::{WorkloadRng, account_id};
@@ -28,17 +28,18 @@ const DEBTOR_ONE_IN: u64 = 10;
 /// The amount that each debtor owes, in fen. It exceeds the total that can be assigned.
 const RECEIVABLE_AMOUNT: u64 = 1 << 50;
 
-/// Maximum amount of one assignment, in units of two fen.
+/// Half the maximum amount that an original supplier assigns at once, in fen. The recipient reassigns half of
+/// each amount.
 const ASSIGNMENT_HALF_AMOUNT_MAX: u64 = 50_000;
 
-/// A stream of receivable assignments. See the module documentation.
+/// Generates commands that assign parts of receivables from one supplier to another.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct AssignmentStream {
     /// The workload seed. Must not be zero.
     pub seed: u64,
-    /// The offset of the account and operation numbers.
+    /// The offset of the account and operation numbers, so that runs with different seeds do not collide.
     pub number_offset: u64,
-    /// The number of debtors and suppliers.
+    /// The total number of accounts. A tenth belong to debtors and the rest to suppliers.
     pub accounts: u64,
     /// The number of operations per command. Must be even.
     pub batch_size: u32,
@@ -164,7 +165,7 @@ impl CommandStream for AssignmentStream {
     }
 }
 
-/// The expected holdings.
+/// The amount of each receivable that each supplier must hold, calculated from the acknowledged assignments.
 pub struct ExpectedHoldings {
     assignments: AssignmentStream,
     /// The holdings of each receivable, by holder id.
@@ -183,8 +184,8 @@ impl ExpectedHoldings {
         Self { assignments, holdings_by_receivable: (0..assignments.receivable_count()).map(first).collect() }
     }
 
-    /// Applies a command, skipping the operations that were rejected.
-    pub fn add_batch(&mut self, batch: u64, outcomes: &RejectionCounts) {
+    /// Applies a batch's assignments to the expected holdings, skipping those that were rejected.
+    pub fn add_batch(&mut self, batch: u64, outcomes: &RejectionsByBatch) {
         let rejected: Vec<u32> = outcomes.rejected_indices(batch).collect();
         for (index, number) in (0_u32..).zip(self.assignments.assignment_numbers(batch)) {
             if rejected.binary_search(&index).is_ok() {
@@ -248,7 +249,7 @@ mod tests {
     fn holdings_sum_to_the_confirmed_amount() {
         let assignments = AssignmentStream { seed: 7, number_offset: 0, accounts: 100, batch_size: 64 };
         let mut expected = ExpectedHoldings::new(assignments);
-        (0..50).for_each(|batch| expected.add_batch(batch, &RejectionCounts::default()));
+        (0..50).for_each(|batch| expected.add_batch(batch, &RejectionsByBatch::default()));
         assert_eq!(expected.holdings_by_receivable.len(), 10);
         for held in &expected.holdings_by_receivable {
             assert_eq!(held.values().sum::<u64>(), RECEIVABLE_AMOUNT);

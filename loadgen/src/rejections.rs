@@ -3,17 +3,17 @@
 use crate::stream::RejectedEvent;
 use std::collections::BTreeMap;
 
-/// The rejected events of a run, by batch. See the module documentation.
+/// The index and status of each rejected event of a run, by batch number. All other events succeeded.
 #[derive(Clone, Default, Debug)]
-pub struct RejectionCounts {
+pub struct RejectionsByBatch {
     rejections: BTreeMap<u64, Vec<RejectedEvent>>,
 }
 
-impl RejectionCounts {
+impl RejectionsByBatch {
     /// Records the rejected events of a batch.
-    pub fn record_batch(&mut self, batch: u64, counts_by_status: Vec<RejectedEvent>) {
-        if !counts_by_status.is_empty() {
-            self.rejections.insert(batch, counts_by_status);
+    pub fn record_batch(&mut self, batch: u64, rejected_events: Vec<RejectedEvent>) {
+        if !rejected_events.is_empty() {
+            self.rejections.insert(batch, rejected_events);
         }
     }
 
@@ -33,7 +33,7 @@ impl RejectionCounts {
 
     /// Iterates over the batches with rejections, and their rejected events.
     pub fn rejections_by_batch(&self) -> impl Iterator<Item = (u64, &[RejectedEvent])> {
-        self.rejections.iter().map(|(batch, counts_by_status)| (*batch, counts_by_status.as_slice()))
+        self.rejections.iter().map(|(batch, rejected_events)| (*batch, rejected_events.as_slice()))
     }
 
     /// Returns the indices of a batch's rejected events, in ascending order.

@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// The metrics of one run. Metrics that do not apply to the scenario are absent, as are all rates if
-/// verification failed or the build is a debug build.
+/// The parameters and metrics of one `fen bench` run. Metrics that do not apply to the scenario are absent,
+/// as are all rates if verification failed or the build is a debug build.
 #[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize)]
 pub struct RunReport {
     /// The scenario name.
@@ -17,7 +17,7 @@ pub struct RunReport {
     pub setup_description: String,
     /// The commit that the program was built from.
     pub commit: String,
-    /// `release` or `debug`.
+    /// The Cargo profile of the measured binary, such as `release` or `debug`.
     #[serde(rename = "build")]
     pub build_profile: String,
     /// The start time of the run, in seconds since 1970-01-01T00:00Z.
@@ -25,7 +25,7 @@ pub struct RunReport {
     pub started_at_unix_seconds: u64,
     /// The workload's seed.
     pub seed: u64,
-    /// The number of replicas.
+    /// The number of replicas per shard.
     pub replicas: u32,
     /// The number of shards.
     pub shards: u32,
@@ -41,7 +41,7 @@ pub struct RunReport {
     /// The percentage of cross-shard transfers, if configured.
     #[serde(rename = "crossing_percent")]
     pub cross_shard_percent: Option<u8>,
-    /// The percentage of transfers that are meant to be rejected.
+    /// The percentage of transfers generated so that the ledger rejects them for insufficient funds.
     #[serde(rename = "refused_percent")]
     pub rejected_percent: u8,
     /// The number of transfers per command.
@@ -59,7 +59,7 @@ pub struct RunReport {
     /// The distribution from which accounts were selected.
     #[serde(rename = "hot")]
     pub account_distribution: String,
-    /// Whether the user-data fields and the code were filled with random values.
+    /// Whether the user-data fields and transfer codes were filled with random values.
     #[serde(default)]
     #[serde(rename = "filled_fields")]
     pub has_random_user_data: bool,
@@ -70,29 +70,32 @@ pub struct RunReport {
     /// The number of connections from all clients, or `None` if the ledger was embedded.
     #[serde(default)]
     pub connections: Option<u32>,
-    /// Transfers created during the warm-up.
+    /// Transfers created during the warm-up or, in loan scenarios, loans disbursed before the measured phase.
     #[serde(rename = "warm_up")]
     pub warm_up_transfers: u64,
-    /// Transfers created during the measured phase.
+    /// Operations completed during the measured phase: transfers or, depending on the scenario, loans,
+    /// repayments, payment file items or other events.
     #[serde(rename = "done")]
     pub measured_transfers: u64,
-    /// Transfers created per second during the measured phase.
+    /// The throughput of the measured phase: `measured_transfers` per second.
     #[serde(rename = "per_second")]
     pub transfers_per_second: Option<u64>,
     /// The time from the first command to the last response.
     #[serde(rename = "seconds")]
     pub elapsed_seconds: f64,
-    /// The latency from command submission to response.
+    /// The latency from command submission to response. In scenarios with concurrent single transfers, it is
+    /// their latency.
     pub latency_ms: Option<Latency>,
     /// The number of reads issued alongside the commands.
     pub reads: u64,
-    /// The latency of those reads.
+    /// The latency of the account lookups and statement queries issued alongside the commands.
     pub read_latency_ms: Option<Latency>,
     /// The size of the data directory after the run, in bytes of allocated blocks.
     pub disk_bytes: u64,
-    /// That size divided by the number of transfers in the ledger.
+    /// The size of the data directory per transfer in the ledger or, in loan and interest scenarios, per
+    /// borrower or saver.
     pub disk_bytes_per_record: f64,
-    /// That size broken down by subdirectory.
+    /// The size of the data directory by subdirectory name, summed over all nodes and shards.
     #[serde(rename = "disk_parts")]
     pub disk_bytes_by_directory: BTreeMap<String, u64>,
     /// Bytes written to storage per transfer over the entire run, including warm-up and account creation.
@@ -103,7 +106,7 @@ pub struct RunReport {
     /// Resident memory after the measured phase, before the checker allocates: the ledger, the clients'
     /// in-flight batches and the program.
     pub rss_bytes: u64,
-    /// Peak resident memory up to that point.
+    /// Peak resident memory up to the end of the measured phase.
     pub rss_peak_bytes: u64,
     /// Resident memory before the first account was created.
     pub rss_empty_bytes: u64,
@@ -113,13 +116,13 @@ pub struct RunReport {
     /// CPU time of the ledger and the clients during the measured phase. In the transfer, disbursement and
     /// repayment scenarios, it is counted until background work has ended.
     pub cpu_seconds: f64,
-    /// The part of that CPU time that was used after the last response.
+    /// The part of `cpu_seconds` that background work used after the last response.
     #[serde(default)]
     pub cpu_background_seconds: f64,
     /// The time from the last response until background work ended.
     #[serde(default)]
     pub background_seconds: f64,
-    /// The clients' share of that CPU time.
+    /// The part of `cpu_seconds` that the clients used.
     pub cpu_client_seconds: f64,
     /// The time without any response after a leader was lost.
     #[serde(rename = "gap_ms")]
@@ -129,9 +132,9 @@ pub struct RunReport {
     pub startup_ms: Option<f64>,
     /// The number of log entries replayed on restart.
     pub replayed_entries: Option<u64>,
-    /// End-of-day results.
+    /// The number and duration of the day-ends, in the `day-end` and `shenzhen` scenarios.
     pub day_end: Option<DayEnd>,
-    /// Payment file results.
+    /// The measurements of the payment file scenario.
     #[serde(rename = "file")]
     pub payment_file: Option<FileRun>,
     /// The phases of a multi-phase scenario.
@@ -156,12 +159,12 @@ pub struct RunReport {
 /// One phase of a multi-phase scenario.
 #[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize)]
 pub struct Phase {
-    /// The phase name.
+    /// The name shown for the phase in reports, such as `salaries`.
     pub name: String,
     /// The number of operations completed.
     #[serde(rename = "done")]
     pub completed_operations: u64,
-    /// The total duration.
+    /// The total time spent in the phase.
     pub seconds: f64,
     /// Operations per second.
     pub per_second: Option<u64>,
@@ -172,27 +175,26 @@ pub struct Phase {
 /// The results of end-of-day processing.
 #[derive(Clone, Copy, PartialEq, Default, Debug, Serialize, Deserialize)]
 pub struct DayEnd {
-    /// The number of days closed.
+    /// The number of business days closed.
     pub days: u64,
-    /// The number of loans that changed.
+    /// The number of loans that day-end processing changed, summed over all days.
     #[serde(rename = "loans")]
     pub loans_changed: u64,
-    /// The number of commands needed.
+    /// The number of day-end commands sent for all days. Each processes one chunk of loans.
     #[serde(rename = "chunks")]
     pub command_count: u64,
-    /// The median duration of a day's close.
+    /// The median time to close one business day.
     pub median_ms: f64,
-    /// The maximum duration of a day's close.
+    /// The longest time to close one business day.
     pub max_ms: f64,
 }
 
-/// The results of processing a payment file. The latency of concurrent transfers is the report's main
-/// latency.
+/// The results of processing a payment file. The latency of concurrent transfers is in [`RunReport::latency_ms`].
 #[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize)]
 pub struct FileRun {
-    /// The file's format or purpose.
+    /// The type of payment file: `csv` or `pain.001` for disbursements, `collection` or `pain.008` for instalments.
     pub kind: String,
-    /// The file size.
+    /// The size of the timed payment file.
     pub bytes: u64,
     /// The time from reading the first byte until the file was copied, validated and durable in its
     /// directory.
@@ -207,7 +209,7 @@ pub struct FileRun {
     /// The latency of single transfers while no file was being processed.
     #[serde(rename = "alone_ms")]
     pub idle_transfer_latency_ms: Latency,
-    /// Items per second while single transfers ran concurrently.
+    /// Payment file items processed per second while single transfers ran concurrently.
     #[serde(rename = "beside_per_second")]
     pub contended_items_per_second: Option<u64>,
 }
@@ -259,7 +261,7 @@ pub fn format_size(bytes: u64) -> String {
     }
 }
 
-/// Describes what verification of the run established.
+/// Returns the sentence that states which checks a verified run has passed.
 pub(crate) fn verification_summary(report: &RunReport) -> &'static str {
     if report.replicas > 1 {
         "every account matches the acknowledged operations exactly, and all replicas are identical \

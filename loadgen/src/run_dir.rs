@@ -5,7 +5,7 @@
 //! directory is also removed if the run is interrupted.
 
 use crate::error::{LoadError, LoadResult};
-use crate::machine::is_in_memory;
+use crate::machine::is_on_in_memory_file_system;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, Once, PoisonError};
 use tempfile::TempDir;
@@ -51,7 +51,7 @@ impl RunDir {
                 "is not empty; a run needs its own ledger, so specify a new directory".to_owned(),
             ));
         }
-        if is_in_memory(path) {
+        if is_on_in_memory_file_system(path) {
             return Err(dir_error(
                 "is on an in-memory file system; specify a directory on a disk".to_owned(),
             ));
@@ -61,7 +61,8 @@ impl RunDir {
 
     fn create_temporary() -> LoadResult<Self> {
         let candidates = [std::env::var_os("TMPDIR").map(PathBuf::from), Some(PathBuf::from("."))];
-        let chosen = candidates.into_iter().flatten().find(|path| path.is_dir() && !is_in_memory(path));
+        let chosen =
+            candidates.into_iter().flatten().find(|path| path.is_dir() && !is_on_in_memory_file_system(path));
         let Some(parent) = chosen else {
             let message = "is on an in-memory file system, and so is $TMPDIR; specify a directory on a disk with --data".to_owned();
             return Err(LoadError::DataDir { path: PathBuf::from("."), message });

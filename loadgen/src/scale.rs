@@ -27,13 +27,13 @@ mod quota;
 mod render;
 mod report;
 
-pub use plan::{CapMechanism, ScaleMethod, ScalePlan, ScaleWorkload};
+pub use plan::{CpuQuotaMechanism, ScaleMethod, ScalePlan, ScaleWorkload};
 pub use report::{CappedTrial, CpuCappedRate, FixedRateWindow, NodeCost, ScaleGoal, ScaleReport, ScaleRun};
 
-use crate::ProgressWatch;
+use crate::ProgressObserver;
 use crate::error::LoadResult;
 use crate::machine::Machine;
-use generator::ClusterLoad;
+use generator::ClusterLoadGenerator;
 use nodes::ScaleCluster;
 use std::path::Path;
 
@@ -42,7 +42,7 @@ use std::path::Path;
 ///
 /// # Errors
 /// Returns an error if a parameter is out of range, or if a data directory, a process or the cluster fails.
-pub fn run(plan: &ScalePlan, program: &Path, progress: &dyn ProgressWatch) -> LoadResult<ScaleReport> {
+pub fn run(plan: &ScalePlan, program: &Path, progress: &dyn ProgressObserver) -> LoadResult<ScaleReport> {
     plan.validate()?;
     let mut report = ScaleReport::from_plan(plan);
     for &nodes in &plan.cluster_sizes {
@@ -61,19 +61,19 @@ pub fn run(plan: &ScalePlan, program: &Path, progress: &dyn ProgressWatch) -> Lo
     Ok(report)
 }
 
-/// Measures one cluster and verifies it. Returns the figures and the faults.
+/// Measures one cluster and verifies it. Returns the measurements and the verification errors.
 fn measure_cluster(
     plan: &ScalePlan,
     cluster: &ScaleCluster,
-    progress: &dyn ProgressWatch,
+    progress: &dyn ProgressObserver,
 ) -> LoadResult<(ScaleRun, Vec<String>)> {
     let mut run = ScaleRun { nodes: cluster.size(), shards: cluster.size(), ..ScaleRun::default() };
     let terms = cluster.raft_terms()?;
     progress.step("accounts", 1);
-    let mut load = ClusterLoad::open(plan, cluster)?;
-    // The figures of a debug build mean nothing, and this would take it minutes.
+    let mut load = ClusterLoadGenerator::open(plan, cluster)?;
+    // Skipped in a debug build, where it would take minutes and the measurements are meaningless.
     if !cfg!(debug_assertions) {
-        load.fill_first_segment()?;
+        load.fill_first_journal_segment()?;
     }
     if plan.workload == ScaleWorkload::Loans {
         loans::prepare_loan_workload(&mut load)?;

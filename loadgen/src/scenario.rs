@@ -10,7 +10,7 @@ mod receivables;
 pub mod restart;
 mod saving;
 
-use crate::deployment::{Deployment, RunHost};
+use crate::deployment::{Deployment, RunEnvironment};
 use crate::error::{LoadError, LoadResult};
 use crate::measure::{disk_bytes, ratio_or_zero, to_f64};
 use crate::plan::events_per_batch_max;
@@ -26,8 +26,8 @@ use std::path::Path;
 /// ledger and the acknowledged results are listed in the report instead.
 pub fn run(
     plan: &BenchmarkPlan,
-    host: RunHost<'_>,
-    progress: &dyn crate::ProgressWatch,
+    host: RunEnvironment<'_>,
+    progress: &dyn crate::ProgressObserver,
 ) -> LoadResult<RunReport> {
     let is_external = host.external_cluster.is_some();
     let kills = matches!(plan.scenario, Scenario::Restart | Scenario::Failover);
@@ -67,7 +67,7 @@ fn finalize_report(report: &mut RunReport) {
 }
 
 /// Stops what the run started and measures its data directory, which holds `records` transfers or loans.
-fn measure_disk(report: &mut RunReport, site: Deployment, records: u64) {
+fn stop_and_measure_disk(report: &mut RunReport, site: Deployment, records: u64) {
     let written = site.resource_usage().bytes_written;
     if let Some(data_dir) = site.close() {
         report.written_bytes_per_record =
@@ -76,8 +76,8 @@ fn measure_disk(report: &mut RunReport, site: Deployment, records: u64) {
     }
 }
 
-/// Measures a data directory by the purpose of its subdirectories: the journals of all replicas and shards
-/// count as one part.
+/// Adds a data directory's size to the report: in total, per record and by subdirectory name. The journals of
+/// all replicas and shards, for example, are summed into one entry.
 fn measure_directory(report: &mut RunReport, data_dir: &Path, records: u64) {
     report.disk_bytes = disk_bytes(data_dir);
     report.disk_bytes_per_record = round_to_tenth(ratio_or_zero(to_f64(report.disk_bytes), to_f64(records)));

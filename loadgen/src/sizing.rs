@@ -3,15 +3,15 @@
 //!
 //! The number of accounts scales with payments, according to the usage profile in the prices file.
 
-use crate::capacity::Capacity;
+use crate::capacity::CapacityModel;
 use crate::cost::{GIBIBYTE_BYTES, Prices, SECONDS_PER_DAY, calculate_cost};
 use crate::measure::ratio_or_zero;
 use serde::Serialize;
 
 /// The resources needed for a daily payment volume, summed over all replicas.
 #[derive(Clone, Copy, PartialEq, Debug, Serialize)]
-pub struct Sizing {
-    /// Transfers on an average day.
+pub struct ResourcesForPaymentVolume {
+    /// The assumed number of transfers on an average day.
     pub payments_per_day: f64,
     /// CPUs used during the peak hour.
     #[serde(rename = "processors")]
@@ -20,7 +20,7 @@ pub struct Sizing {
     pub memory_gibibytes: f64,
     /// Daily growth of the history, in gigabytes.
     pub disk_gigabytes_per_day: f64,
-    /// The number of nodes required.
+    /// The cost model's estimate of the number of machines that this payment volume needs for all replicas.
     pub nodes: f64,
     /// Days until the nodes' local disks are full.
     #[serde(rename = "disk_days")]
@@ -28,7 +28,11 @@ pub struct Sizing {
 }
 
 /// Calculates the resources needed for a daily payment volume.
-pub fn calculate_sizing(capacity: &Capacity, prices: &Prices, payments_per_day: f64) -> Sizing {
+pub fn calculate_sizing(
+    capacity: &CapacityModel,
+    prices: &Prices,
+    payments_per_day: f64,
+) -> ResourcesForPaymentVolume {
     let mut prices = prices.clone();
     prices.usage.accounts = ratio_or_zero(payments_per_day, prices.usage.transfers_per_account_day);
     let (usage, node) = (&prices.usage, &prices.node);
@@ -37,7 +41,7 @@ pub fn calculate_sizing(capacity: &Capacity, prices: &Prices, payments_per_day: 
     let memory = usage.accounts * usage.replicas * capacity.memory_per_account.mean;
     let disk_gigabytes_per_day = payments_per_day * usage.replicas * usage.disk_per_transfer(capacity) / 1e9;
     let free = node.disk_gigabytes - capacity.base_disk_per_node.cost_at_shards(usage.shards_per_node) / 1e9;
-    Sizing {
+    ResourcesForPaymentVolume {
         payments_per_day,
         peak_cpus: payments_per_day / SECONDS_PER_DAY * usage.peak_over_mean * seconds,
         memory_gibibytes: memory / GIBIBYTE_BYTES,
@@ -50,14 +54,14 @@ pub fn calculate_sizing(capacity: &Capacity, prices: &Prices, payments_per_day: 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::capacity::{LinearShardCost, MeanMetric};
+    use crate::capacity::{LinearShardCost, MeanAndRange};
     use crate::cost::{NodePriceAndSize, Usage};
 
     /// Assumes 1 µs of CPU and 100 bytes per transfer, 1 GiB per million accounts, and three nodes with 300
     /// GB each.
     #[test]
     fn resource_sizing_matches_a_worked_example() {
-        let capacity = Capacity {
+        let capacity = CapacityModel {
             runs: 1,
             is_replicated: true,
             shard_count_range: (1, 1),
@@ -66,10 +70,10 @@ mod tests {
             cpu_per_transfer: LinearShardCost { fixed_cost: 1e-6, ..LinearShardCost::default() },
             base_memory_per_node: LinearShardCost::default(),
             base_disk_per_node: LinearShardCost::default(),
-            memory_per_account: MeanMetric { mean: GIBIBYTE_BYTES / 1e6, ..MeanMetric::default() },
-            disk_per_transfer: MeanMetric { mean: 100.0, ..MeanMetric::default() },
+            memory_per_account: MeanAndRange { mean: GIBIBYTE_BYTES / 1e6, ..MeanAndRange::default() },
+            disk_per_transfer: MeanAndRange { mean: 100.0, ..MeanAndRange::default() },
             journal_disk_fraction: 0.8,
-            network_per_transfer: MeanMetric::default(),
+            network_per_transfer: MeanAndRange::default(),
         };
         let node = NodePriceAndSize {
             name: "a node".to_owned(),

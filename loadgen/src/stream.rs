@@ -7,7 +7,7 @@ use fen_ledger::{AccountId, Body, CreateTransferStatus, Reply};
 /// An event's index in its command, and its rejection status.
 pub type RejectedEvent = (u32, &'static str);
 
-/// A stream of commands.
+/// A source of ledger commands for the load driver. Each command is a pure function of its number.
 pub trait CommandStream: Sync {
     /// Returns the command with the given number.
     fn body(&self, batch: u64) -> Body;

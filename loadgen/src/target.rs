@@ -199,7 +199,7 @@ impl ClusterTarget {
     /// # Errors
     /// Returns an error if no thread can be started or if `client` fails.
     pub fn connect(client: &dyn Fn() -> LoadResult<Client>) -> LoadResult<Self> {
-        Self::connect_clients(0, client)
+        Self::connect_with_reserved_connections(0, client)
     }
 
     /// Like [`ClusterTarget::connect`], and also gives each of `clients` clients its own connection, on which no other
@@ -207,7 +207,10 @@ impl ClusterTarget {
     ///
     /// # Errors
     /// Same as [`ClusterTarget::connect`].
-    pub fn connect_clients(clients: u32, client: &dyn Fn() -> LoadResult<Client>) -> LoadResult<Self> {
+    pub fn connect_with_reserved_connections(
+        clients: u32,
+        client: &dyn Fn() -> LoadResult<Client>,
+    ) -> LoadResult<Self> {
         let shared_connections = Network::reach(SHARED_CONNECTION_COUNT as usize, client)?;
         let per_client_connections = shared_connections.block_on(async {
             (0..clients).map(|_| Ok(Network::on(Handle::current(), client()?))).collect::<LoadResult<_>>()
@@ -215,7 +218,7 @@ impl ClusterTarget {
         Ok(Self { per_client_connections, shared_connections })
     }
 
-    /// Returns the runtime of the connections.
+    /// Returns the Tokio runtime on which the connections run.
     pub(crate) fn runtime_handle(&self) -> Handle {
         self.block_on(async { Handle::current() })
     }
@@ -233,12 +236,12 @@ impl ClusterTarget {
         self.shared_connections.block_on(future)
     }
 
-    /// Returns the next connection, round-robin.
+    /// Returns the client of the next shared connection, in round-robin order.
     pub(crate) fn next_client(&self) -> &Client {
         self.shared_connections.client()
     }
 
-    /// Returns the node that leads a group.
+    /// Waits until a Raft group has a leader, and returns the leader's node id.
     ///
     /// # Errors
     /// Returns an error if the group has no leader within the timeout.

@@ -17,13 +17,13 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 static TEARDOWN_REGISTRY: Mutex<TeardownRegistry> =
     Mutex::new(TeardownRegistry { processes: Vec::new(), cgroups: Vec::new() });
 
-/// The resources to remove.
+/// The node processes to kill and the cgroups to remove when a scale-out run ends or is interrupted.
 pub(crate) struct TeardownRegistry {
     pub(crate) processes: Vec<u32>,
     pub(crate) cgroups: Vec<PathBuf>,
 }
 
-/// Returns the registry.
+/// Locks the process-wide list of node processes and cgroups to clean up.
 pub(crate) fn lock_registry() -> MutexGuard<'static, TeardownRegistry> {
     TEARDOWN_REGISTRY.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -90,7 +90,7 @@ impl ResponseTimings {
         timing
     }
 
-    /// Appends later measurements that started `after` the start of these.
+    /// Merges later measurements, shifting their time series by `after`: the time between the two starts.
     pub fn append(&mut self, later: &Self, after: Duration) {
         let shift = usize::try_from(after.as_millis() / TIME_SERIES_INTERVAL.as_millis()).unwrap_or(0);
         let mut time_series = vec![TimeSeriesPoint::default(); shift];
@@ -115,7 +115,7 @@ impl ResponseTimings {
         }
     }
 
-    /// Returns the intervals in order.
+    /// Returns the throughput and maximum latency of each 100 ms interval, in order.
     pub fn slices(&self) -> &[TimeSeriesPoint] {
         &self.time_series
     }
@@ -134,7 +134,7 @@ pub fn micros_to_millis(microseconds: u64) -> f64 {
     Duration::from_micros(microseconds).as_secs_f64() * 1_000.0
 }
 
-/// Latencies in milliseconds.
+/// The percentiles and maximum of response latency, in milliseconds.
 #[derive(Clone, Copy, PartialEq, Default, Debug, Serialize, Deserialize)]
 pub struct Latency {
     /// The median.

@@ -31,8 +31,8 @@ impl WorkloadRng {
         Self(seed)
     }
 
-    /// Creates the generator for batch `number` under a seed. Generators of different batches are
-    /// independent.
+    /// Creates the generator for one numbered item under a seed: a batch, an account or a borrower.
+    /// Generators for different numbers are independent.
     pub fn for_batch(seed: u64, number: u64) -> Self {
         // The SplitMix64 finaliser maps adjacent numbers to distant states.
         let mut state = seed.wrapping_add(number.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15));
@@ -110,7 +110,7 @@ impl AccountDistribution {
     }
 }
 
-/// The contents of the user-data fields and the code.
+/// Whether the user data and transfer codes of generated records are random or constant.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum RecordFields {
     /// Random values, as in TigerBeetle's benchmark. They are indexed and do not compress.
@@ -136,14 +136,17 @@ fn user_data(random: &mut WorkloadRng) -> (u128, u64, u32) {
 }
 
 /// Returns the account with random user data.
-pub(crate) fn fill_account(account: Account, random: &mut WorkloadRng) -> Account {
+pub(crate) fn account_with_random_user_data(account: Account, random: &mut WorkloadRng) -> Account {
     let (user_data_128, user_data_64, user_data_32) = user_data(random);
     Account { user_data_128, user_data_64, user_data_32, ..account }
 }
 
 /// Returns the transfer with random user data and a random code. Codes 9,000 to 9,999 have a meaning to the
 /// ledger and are skipped.
-pub(crate) fn fill_transfer(transfer: Transfer, random: &mut WorkloadRng) -> Transfer {
+pub(crate) fn transfer_with_random_user_data_and_code(
+    transfer: Transfer,
+    random: &mut WorkloadRng,
+) -> Transfer {
     let (user_data_128, user_data_64, user_data_32) = user_data(random);
     let code = u16::try_from(1 + random.next_below(u64::from(u16::MAX) - 1_000)).unwrap_or(1);
     let code = Code::new(if code < 9_000 { code } else { code + 1_000 });
@@ -207,7 +210,7 @@ impl GeneratedTransfer {
         }
     }
 
-    /// Builds the record. `pending` is the pending transfer that a post or void refers to.
+    /// Builds the ledger's `Transfer` record. `pending` is the pending transfer that a post or void refers to.
     pub fn build_transfer(&self, id: TransferId, pending: TransferId) -> Transfer {
         let plain = Transfer {
             id,
@@ -248,7 +251,7 @@ pub(crate) fn initial_shard(account: AccountId, shards: u32) -> u32 {
     ((u32::from(slot.number()) + 1) * shards - 1) / u32::from(SLOTS)
 }
 
-/// The share of cross-shard transfers.
+/// The percentage of generated transfers that must cross shards, and the shard count needed to choose their accounts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct CrossShardMix {
     /// The number of shards, at least two.
@@ -262,7 +265,8 @@ impl CrossShardMix {
         initial_shard(account_id(account), self.shards)
     }
 
-    /// Returns the first account from `credit` on that is on a suitable shard for this transfer.
+    /// Decides at random whether the transfer crosses shards, and returns the first account number from
+    /// `credit` onwards whose shard fits that decision.
     fn pick_credit_account(
         self,
         random: &mut WorkloadRng,
@@ -282,7 +286,8 @@ impl CrossShardMix {
     }
 }
 
-/// An unbounded sequence of batches, addressed by number.
+/// The parameters of a generated transfer workload. They determine its accounts and an unbounded sequence of
+/// numbered batches.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Workload {
     /// The random seed. Must not be zero.
@@ -292,10 +297,10 @@ pub struct Workload {
     /// The number of transfers per batch.
     #[serde(rename = "batch")]
     pub batch_size: u32,
-    /// The id scheme.
+    /// Whether transfer ids are time-ordered or random.
     #[serde(rename = "ids")]
     pub id_scheme: IdScheme,
-    /// The account distribution.
+    /// The distribution from which each transfer's accounts are chosen.
     #[serde(rename = "hot")]
     pub account_distribution: AccountDistribution,
     /// The mix of transfer kinds.
@@ -304,13 +309,14 @@ pub struct Workload {
     /// The offset of account numbers, so that two runs on one cluster use separate accounts.
     #[serde(rename = "base")]
     pub account_offset: u64,
-    /// The share of cross-shard transfers. If unset, it follows from where the accounts are.
+    /// The share of cross-shard transfers. If unset, accounts are chosen without regard to their shards.
     #[serde(rename = "crossing")]
     pub cross_shard_mix: Option<CrossShardMix>,
     /// The percentage of plain transfers that are rejected for insufficient funds.
     #[serde(rename = "refused_percent")]
     pub rejected_percent: u8,
-    /// The contents of the user-data fields and the code. All other fields are the same for both choices.
+    /// Whether the records' user data and transfer codes are random or constant. All other fields are the
+    /// same for both choices.
     #[serde(rename = "fields")]
     pub record_fields: RecordFields,
 }
@@ -327,9 +333,10 @@ impl Workload {
         };
         let plain = Account { flags, ..build_account(self.account_offset + number) };
         match self.record_fields {
-            RecordFields::Filled => {
-                fill_account(plain, &mut WorkloadRng::for_batch(self.seed.rotate_left(32), number))
-            }
+            RecordFields::Filled => account_with_random_user_data(
+                plain,
+                &mut WorkloadRng::for_batch(self.seed.rotate_left(32), number),
+            ),
             RecordFields::Zero => plain,
         }
     }
@@ -377,7 +384,7 @@ impl Workload {
                 match (self.record_fields, generated.kind) {
                     (RecordFields::Zero, _) => transfer,
                     (RecordFields::Filled, TransferKind::Plain | TransferKind::Pending) => {
-                        fill_transfer(transfer, &mut random)
+                        transfer_with_random_user_data_and_code(transfer, &mut random)
                     }
                     // A post or void inherits the user data and the code from its pending transfer.
                     (RecordFields::Filled, TransferKind::Post { .. } | TransferKind::Void { .. }) => {
@@ -388,8 +395,9 @@ impl Workload {
             .collect()
     }
 
-    /// Returns the id of a batch's first transfer. A batch is applied atomically.
-    pub fn first_id(&self, number: u64) -> TransferId {
+    /// Returns the id of a batch's first transfer. A batch is applied atomically, so this id shows whether
+    /// the whole batch was committed.
+    pub fn first_transfer_id(&self, number: u64) -> TransferId {
         self.generate_batch(number).next().map_or(TransferId::ZERO, |(id, _)| id)
     }
 }
@@ -404,8 +412,8 @@ pub struct BatchTransfers {
     previous_transfer: Option<GeneratedTransfer>,
 }
 
-/// Builds a version 7 UUID for a clock that issues a thousand per millisecond: the millisecond, a counter
-/// within it, then bits that identify the machine.
+/// Builds a version 7 UUID from a sequence number, as if a thousand ids were issued per millisecond: the
+/// millisecond, a counter within it, then bits that identify the machine.
 pub(crate) fn uuid_v7(sequence: u64, machine: u64) -> u128 {
     let (millisecond, counter) = (u128::from(sequence / 1_000), u128::from(sequence % 1_000));
     (millisecond << 80) | (7 << 76) | (counter << 64) | (2 << 62) | u128::from(machine & (u64::MAX >> 2))
@@ -522,7 +530,7 @@ mod tests {
         };
         for workload in [sample_workload(), random] {
             assert_eq!(workload.batch_transfers(3), workload.batch_transfers(3));
-            assert_eq!(workload.batch_transfers(3)[0].id, workload.first_id(3));
+            assert_eq!(workload.batch_transfers(3)[0].id, workload.first_transfer_id(3));
             let ids: HashSet<u128> =
                 (0..20).flat_map(|number| workload.batch_transfers(number)).map(|t| t.id.get()).collect();
             assert_eq!(ids.len(), 10_000, "ids are unique");

@@ -18,7 +18,7 @@ use clap::{Parser, ValueEnum};
 use comfy_table::{CellAlignment, Table, presets};
 use error::{CompareResult, Error};
 use fen_loadgen::NoProgress;
-use fen_loadgen::deployment::RunHost;
+use fen_loadgen::deployment::RunEnvironment;
 use fen_loadgen::loans::Borrowers;
 use fen_loadgen::run_dir::RunDir;
 use fen_loadgen::scenario::{self, BenchmarkPlan, Scenario};
@@ -241,7 +241,7 @@ impl Benchmark {
 
     fn measure_fen(self, arguments: &Arguments) -> CompareResult<f64> {
         // A single replica runs in this process, so no other program is started.
-        let host = RunHost { fen_binary: Path::new("fen"), external_cluster: None };
+        let host = RunEnvironment { fen_binary: Path::new("fen"), external_cluster: None };
         let report = scenario::run(&self.benchmark_plan(arguments), host, &NoProgress)?;
         if !report.verified {
             return Err(Error::Verification(format!(

@@ -8,7 +8,7 @@
 //! There is deliberately no pass or fail: results on a shared machine vary by tens of per cent from one hour
 //! to the next.
 
-use fen_loadgen::charts::format_axis_label;
+use fen_loadgen::charts::format_compact_number;
 use fen_loadgen::machine::Machine;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -96,12 +96,12 @@ fn compare_with_baselines(file: &Path) -> Result<(), String> {
             Some(before) => {
                 println!(
                     "{name:<52}{:>12}{:>12}{:>8.2}",
-                    format_axis_label(*before),
-                    format_axis_label(*ns),
+                    format_compact_number(*before),
+                    format_compact_number(*ns),
                     ns / before
                 );
             }
-            None => println!("{name:<52}{:>12}{:>12}{:>8}", "-", format_axis_label(*ns), "new"),
+            None => println!("{name:<52}{:>12}{:>12}{:>8}", "-", format_compact_number(*ns), "new"),
         }
     }
     for name in baseline.median_ns.keys().filter(|name| !now.median_ns.contains_key(*name)) {

@@ -18,13 +18,14 @@ use fen_terms::{Amortisation, Percent, Period, PeriodUnit, Rate};
 pub(super) const DAYS_PER_YEAR: u64 = 365;
 
 const INSTALMENT_COUNTS: [u16; 3] = [3, 6, 12];
-/// The mean term of a loan. Disbursing this share of the portfolio each day keeps it constant.
+/// The mean term of a loan. Disbursing one loan per borrower over this many days keeps the number of open
+/// loans constant.
 const MEAN_TERM_DAYS: u64 = 213;
 /// Every loan has ended this many days after its disbursement.
 const TERM_DAYS_MAX: u64 = 367;
 const WRITTEN_OFF_ONE_IN: u64 = 100;
 const WRITTEN_OFF_AFTER_DAYS: u64 = 45;
-/// 5 January 2026.
+/// The first simulated business date, 5 January 2026, in days since 1970-01-01.
 const FIRST_DAY: i32 = 20_458;
 const BATCH_SIZE: usize = 1_024;
 const PRODUCT_ID: u128 = 101;
@@ -32,7 +33,8 @@ const CNY_LEDGER: LedgerCode = LedgerCode::new(156);
 const DEFAULT_CODE: Code = Code::new(1);
 const CASH_ACCOUNT_ID: AccountId = AccountId::new(1);
 
-/// The purpose of an id.
+/// The kind of record that a generated id identifies. It is encoded in the id, so that ids of different kinds
+/// never collide.
 #[derive(Clone, Copy)]
 enum GeneratedIdKind {
     Loan = 1,
@@ -40,14 +42,15 @@ enum GeneratedIdKind {
     WriteOff = 3,
 }
 
+/// Generates the loan operations of a simulated microloan bank day by day, and counts them for verification.
 pub(super) struct AgingBank {
     borrowers: u64,
     has_random_ids: bool,
-    /// The number of days that are closed.
+    /// The number of business days closed so far, which is also the zero-based index of the current day.
     closed_day_count: u64,
     pub(super) disbursed_loans: u64,
     written_off_loans: u64,
-    /// The first few unexpected results.
+    /// Messages for the first few unexpected statuses and failed checks.
     pub(super) problems: Vec<String>,
 }
 
@@ -77,7 +80,7 @@ impl AgingBank {
         day * self.borrowers / MEAN_TERM_DAYS
     }
 
-    /// Returns an id that ascends with the day on which it is used, unless ids are random.
+    /// Returns the id of loan `number`, or of an operation on it. Ids ascend with `day`, unless they are random.
     fn id(&self, role: GeneratedIdKind, day: u64, number: u64) -> u128 {
         let id = u128::from(day + 1) << 64 | (role as u128) << 56 | u128::from(number);
         if self.has_random_ids { u128::from(hash_of(id)) << 88 | id } else { id }
@@ -145,6 +148,7 @@ impl AgingBank {
         }
     }
 
+    /// Submits loan operations, and records a problem if any returns a status other than `expected`.
     fn send(&mut self, ledger: &Ledger, orders: &[LoanOrder], expected: LoanStatus) -> LoadResult<()> {
         for batch in orders.chunks(BATCH_SIZE) {
             let reply = ledger.loans(&LoanCommand::Orders(batch.to_vec()))?;
@@ -158,7 +162,7 @@ impl AgingBank {
         Ok(())
     }
 
-    /// Runs one business day. Returns the number of operations and of loans that day-end changed.
+    /// Runs one business day. Returns the total of disbursements, write-offs and loans changed by day-end.
     pub(super) fn run_day(&mut self, ledger: &Ledger) -> LoadResult<u64> {
         let day = self.closed_day_count;
         let numbers = self.first_loan_number_of_day(day)..self.first_loan_number_of_day(day + 1);

@@ -1,7 +1,7 @@
 //! The results of `fen bench aging`, and the cost of a bank's loans that follows from them.
 
-use crate::charts::format_axis_label;
-use crate::cost::{ExtraAccountResources, Usage, read_last_line};
+use crate::charts::format_compact_number;
+use crate::cost::{ExtraAccountResources, Usage, read_report_from_last_line};
 use crate::error::{LoadError, LoadResult};
 use crate::machine::Machine;
 use crate::measure::{ratio_or_zero, to_f64};
@@ -9,16 +9,16 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::path::Path;
 
-/// The measurements of one year.
+/// The measurements of one simulated year of `fen bench aging`.
 #[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize)]
 pub struct AgingYear {
     /// The number of the year, from 1.
     pub year: u32,
-    /// The loans that are open at its end.
+    /// The number of loans open at the end of the year.
     pub open_loans: u64,
-    /// The loans that have been repaid or written off by then.
+    /// The number of loans repaid or written off in this and all earlier years.
     pub closed_loans: u64,
-    /// Those of them that are no longer in memory.
+    /// The number of closed loans that the ledger has evicted from memory by the end of the year.
     #[serde(rename = "retired_loans")]
     pub loans_evicted_from_memory: u64,
     /// The loans disbursed during the year.
@@ -32,32 +32,33 @@ pub struct AgingYear {
     pub restart_ms: f64,
     /// The CPU time of the year, including that of the load generator.
     pub cpu_seconds: f64,
-    /// The size of the ledger without its log.
+    /// The ledger's disk usage at the end of the year, excluding its write-ahead log.
     pub disk_bytes: u64,
 }
 
-/// The results of a run.
+/// The results of `fen bench aging`: a microloan ledger's resource usage and speed, year by year.
 #[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize)]
 pub struct AgingReport {
     /// Whether the ledgers hold exactly what was acknowledged. Otherwise `years` is empty.
     pub verified: bool,
-    /// The discrepancies that were found.
+    /// The errors that verification found.
     pub problems: Vec<String>,
     /// The commit that was measured.
     pub commit: String,
-    /// The machine that it ran on.
+    /// The machine on which the benchmark ran.
     pub machine: Machine,
     /// The number of borrowers.
     pub borrowers: u64,
-    /// Resident memory after their accounts were opened.
+    /// Resident memory after the borrowers' accounts were opened, before any loan was disbursed.
     pub resident_bytes_without_loans: u64,
-    /// The years, in order.
+    /// The measurements of each simulated year, in order.
     pub years: Vec<AgingYear>,
-    /// The throughput of the year after the last, divided by that of a second year that ran in turns with it. `None` for a
-    /// run of less than three years.
+    /// The aged ledger's throughput in one extra year, divided by that of a new ledger in its second year.
+    /// The two ran alternately. `None` for a run of less than three years.
     #[serde(default)]
     pub paired_throughput_ratio: Option<f64>,
-    /// The same ratio for the restart times of those two ledgers.
+    /// The aged ledger's restart time divided by that of a two-year-old ledger, as the median over
+    /// alternating restarts. `None` for a run of less than three years.
     #[serde(default)]
     pub paired_restart_ratio: Option<f64>,
 }
@@ -68,13 +69,15 @@ impl AgingReport {
     /// # Errors
     /// Returns an error if the file cannot be read or holds no such report.
     pub fn read(path: &Path) -> LoadResult<Self> {
-        read_last_line(path, "fen bench aging --json")
+        read_report_from_last_line(path, "fen bench aging --json")
     }
 
-    /// Returns what `open_loans` open loans for each account add to its cost, according to the last year.
+    /// Returns the extra memory, CPU and disk that an account needs if it has `open_loans` open loans on
+    /// average, as measured in the last simulated year.
     ///
     /// # Errors
-    /// Returns an error if the report is not verified or ends before the portfolio is constant.
+    /// Returns an error if the report is not verified or covers less than three years, and so ends before the
+    /// number of open loans is constant.
     pub fn extra_resources_per_account(
         &self,
         open_loans: f64,
@@ -126,7 +129,7 @@ impl fmt::Display for AgingReport {
             writeln!(
                 f,
                 "  {disk:>8.1}  {:>12}  {restart_ms:>10.0}",
-                format_axis_label(year.loan_operations_per_second)
+                format_compact_number(year.loan_operations_per_second)
             )?;
         }
         if let [_, second, .., last] = &self.years[..] {

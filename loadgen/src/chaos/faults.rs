@@ -31,11 +31,11 @@ pub enum ChaosFault {
     /// All nodes are killed and restarted in random order.
     KillAll,
     /// The leader of a shard is paused with SIGSTOP and resumed.
-    StopLeader,
+    PauseLeader,
     /// A follower is paused and resumed.
-    StopFollower,
+    PauseFollower,
     /// All nodes are paused and resumed.
-    StopAll,
+    PauseAll,
     /// Each node in turn is stopped gracefully and restarted, as in an upgrade.
     RollingRestart,
     /// Another writer saturates the same disk.
@@ -43,7 +43,7 @@ pub enum ChaosFault {
     /// A follower is restarted with its clock one hour ahead.
     ClockAhead,
     /// A node is lost with its disk and replaced by an empty node with a new id.
-    Replace,
+    ReplaceNode,
     /// A bit is flipped in one of a node's files while it is down. If it then fails to start, it is replaced.
     BitRot,
     /// The leader of a shard is partitioned from the other nodes in both directions.
@@ -62,15 +62,15 @@ impl ChaosFault {
         Self::KillLeader,
         Self::KillFollower,
         Self::KillAll,
-        Self::StopLeader,
-        Self::StopFollower,
-        Self::StopAll,
+        Self::PauseLeader,
+        Self::PauseFollower,
+        Self::PauseAll,
         Self::RollingRestart,
         Self::BusyDisk,
-        Self::Replace,
+        Self::ReplaceNode,
         Self::BitRot,
     ];
-    /// The faults that need the sandbox's networks and disk.
+    /// The faults that need the sandbox's network namespaces or its size-limited disk.
     const FAULTS_NEEDING_SANDBOX: [Self; 4] =
         [Self::PartitionLeader, Self::DropLeaderInbound, Self::DropFollowerOutbound, Self::FullDisk];
 
@@ -89,13 +89,13 @@ impl ChaosFault {
             Self::KillLeader => "leader killed",
             Self::KillFollower => "follower killed",
             Self::KillAll => "all nodes killed",
-            Self::StopLeader => "leader paused",
-            Self::StopFollower => "follower paused",
-            Self::StopAll => "all nodes paused",
+            Self::PauseLeader => "leader paused",
+            Self::PauseFollower => "follower paused",
+            Self::PauseAll => "all nodes paused",
             Self::RollingRestart => "rolling restart",
             Self::BusyDisk => "disk saturated by another writer",
             Self::ClockAhead => "follower's clock one hour ahead",
-            Self::Replace => "node lost and replaced",
+            Self::ReplaceNode => "node lost and replaced",
             Self::BitRot => "bit flipped in a node's file",
             Self::PartitionLeader => "leader partitioned",
             Self::DropLeaderInbound => "leader's inbound traffic dropped",
@@ -159,9 +159,9 @@ impl FaultInjector<'_> {
             ChaosFault::KillLeader => self.kill_and_restart(vec![leader_index]),
             ChaosFault::KillFollower => self.kill_and_restart(vec![follower_index]),
             ChaosFault::KillAll => self.kill_and_restart((0..size).collect()),
-            ChaosFault::StopLeader => self.pause_nodes(&[leader_index]),
-            ChaosFault::StopFollower => self.pause_nodes(&[follower_index]),
-            ChaosFault::StopAll => self.pause_nodes(&(0..size).collect::<Vec<_>>()),
+            ChaosFault::PauseLeader => self.pause_nodes(&[leader_index]),
+            ChaosFault::PauseFollower => self.pause_nodes(&[follower_index]),
+            ChaosFault::PauseAll => self.pause_nodes(&(0..size).collect::<Vec<_>>()),
             ChaosFault::RollingRestart => (0..size).try_for_each(|index| self.restart_node(index, &[])),
             ChaosFault::BusyDisk => self.keep_disk_busy(),
             ChaosFault::ClockAhead => {
@@ -169,7 +169,7 @@ impl FaultInjector<'_> {
                 self.rng.sleep_random_ms(200, 1_000);
                 self.restart_node(follower_index, &[])
             }
-            ChaosFault::Replace => {
+            ChaosFault::ReplaceNode => {
                 let index = 1 + self.rng.random_index(size - 1);
                 self.discard_and_replace_node(index)
             }
@@ -203,7 +203,7 @@ impl FaultInjector<'_> {
         Ok(())
     }
 
-    /// Pauses nodes for a while.
+    /// Pauses nodes with SIGSTOP for a random time, then resumes them.
     fn pause_nodes(&mut self, nodes: &[usize]) -> LoadResult<()> {
         for index in nodes {
             self.node_processes.suspend_node(*index)?;
@@ -303,7 +303,7 @@ impl FaultInjector<'_> {
         Ok(())
     }
 
-    /// Cuts the given links for a while.
+    /// Drops all packets between these (sender, receiver) node indices for a random time.
     fn cut_links_temporarily(&mut self, links: &[(usize, usize)]) -> LoadResult<()> {
         let sandbox = self.sandbox.ok_or_else(sandbox_required_error)?;
         links.iter().try_for_each(|(from, to)| sandbox.cut_link(*from, *to))?;
@@ -311,7 +311,7 @@ impl FaultInjector<'_> {
         links.iter().try_for_each(|(from, to)| sandbox.restore_link(*from, *to))
     }
 
-    /// Fills the small disk for a while.
+    /// Makes the first node's disk full for a random time, then restores its free space.
     fn fill_disk(&mut self) -> LoadResult<()> {
         let sandbox = self.sandbox.ok_or_else(sandbox_required_error)?;
         sandbox.make_small_disk_full()?;

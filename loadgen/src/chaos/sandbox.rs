@@ -25,8 +25,8 @@ pub const FIRST_NODE_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 1);
 /// The mount point of the small disk inside the sandbox: a directory that exists on every machine and that
 /// the run does not otherwise use.
 const SMALL_DISK_MOUNT_POINT: &str = "/dev/shm";
-/// Large enough for a log, several checkpoints and hours of journal, at 0.3 GB per million transfers. Memory
-/// is consumed only as it fills.
+/// The mount option that sizes the first node's in-memory disk. Large enough for a log, several checkpoints
+/// and hours of journal, at 0.3 GB per million transfers. Memory is consumed only as it fills.
 const SMALL_DISK_SIZE_OPTION: &str = "size=12g";
 /// Maximum attempts to fill the disk. A concurrent write can make an attempt fail.
 const DISK_FILL_ATTEMPTS_MAX: usize = 100;
@@ -118,9 +118,10 @@ impl NodeNetwork {
         vec!["nsenter".to_owned(), format!("--net={}", self.namespace_path()), "--".to_owned()]
     }
 
-    fn run(&self, command_prefix: &[&str]) -> LoadResult<()> {
+    /// Runs a program, given with its arguments, in this network namespace.
+    fn run(&self, command: &[&str]) -> LoadResult<()> {
         let prefix = self.command_prefix();
-        run_tool(Command::new(&prefix[0]).args(&prefix[1..]).args(command_prefix))
+        run_tool(Command::new(&prefix[0]).args(&prefix[1..]).args(command))
     }
 }
 
@@ -132,7 +133,8 @@ impl Drop for NodeNetwork {
     }
 }
 
-/// Network namespaces for the nodes, and a small disk for the first node.
+/// The isolated environment of a chaos run: a network namespace for each node, and a small in-memory disk for
+/// the first node, which can be made full.
 pub struct Sandbox {
     networks: Vec<NodeNetwork>,
 }

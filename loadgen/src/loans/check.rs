@@ -3,7 +3,7 @@
 use super::{BorrowerCommands, BorrowerRange, Borrowers, PRODUCT_ID, stream::BorrowerAction};
 use crate::check::truncate_errors;
 use crate::error::LoadResult;
-use crate::rejections::RejectionCounts;
+use crate::rejections::RejectionsByBatch;
 use crate::target::Target;
 use crate::workload::account_id;
 use fen_book::loan::control::{Role, control_account};
@@ -17,16 +17,16 @@ struct ExpectedBalances {
     credits: u64,
 }
 
-/// The totals of all acknowledged operations.
+/// The account balances and loan totals that the ledger must hold, calculated from the acknowledged operations.
 #[derive(Clone, Debug)]
 pub struct ExpectedLoanTotals {
     borrowers: Borrowers,
     borrower_balances: Vec<ExpectedBalances>,
-    /// Employers and shops, by account number.
+    /// The expected balances of employers and shops, by account number.
     counterparties: BTreeMap<u64, ExpectedBalances>,
-    /// Outstanding principal.
+    /// The principal outstanding on all loans, in fen.
     outstanding_principal: u128,
-    /// Interest paid.
+    /// The interest paid on all loans, in fen.
     interest_paid: u128,
 }
 
@@ -47,7 +47,7 @@ impl ExpectedLoanTotals {
     }
 
     /// Adds the acknowledged operations of all commands in a stream.
-    pub fn add_commands(&mut self, commands: &BorrowerCommands, outcomes: &RejectionCounts) {
+    pub fn add_commands(&mut self, commands: &BorrowerCommands, outcomes: &RejectionsByBatch) {
         for batch in 0..commands.batch_count() {
             let mut rejected = outcomes.rejected_indices(batch).peekable();
             for (index, number) in (0u32..).zip(commands.borrower_numbers(batch)) {
@@ -58,7 +58,7 @@ impl ExpectedLoanTotals {
         }
     }
 
-    /// Adds an action by all borrowers, assuming that none was rejected.
+    /// Updates the expected totals as if every borrower had performed `action` successfully.
     pub fn add_for_all_borrowers(&mut self, action: BorrowerAction) {
         let (borrowers, range) = (self.borrowers, BorrowerRange::all(&self.borrowers));
         let commands = BorrowerCommands {

@@ -19,17 +19,17 @@ const SALARY_AMOUNT: u64 = 500_000;
 /// its first instalment, so a borrower who shops always has funds on the due date.
 const PURCHASE_AMOUNT_MAX: u64 = 5_000;
 
-/// An action performed by borrowers.
+/// A loan operation or transfer that the loan workload generates for a borrower.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum BorrowerAction {
     /// Disburses a loan: the first or a subsequent one.
     Disburse {
-        /// The number of earlier loans.
+        /// The number of loans that the borrower has taken before this one.
         earlier_loan_count: u64,
     },
     /// Repays exactly the first instalment of the first loan on its due date.
     Repay,
-    /// Unfunded borrowers spend their entire loan.
+    /// Spends the entire loan, leaving no funds for the first instalment. Only one borrower in a hundred does this.
     SpendLoan,
     /// Receives a salary from an employer.
     ReceiveSalary,
@@ -92,15 +92,15 @@ impl BorrowerRange {
 pub struct BorrowerCommands {
     /// All borrowers of the run.
     pub borrowers: Borrowers,
-    /// The action.
+    /// The action that each borrower in `range` performs.
     pub action: BorrowerAction,
     /// The borrowers that perform the action.
     pub range: BorrowerRange,
-    /// The business date. A borrower performs the same action at most once a day.
+    /// The business date of the operations. A borrower performs the same action at most once a day.
     pub business_date: BusinessDate,
     /// The number of operations per command.
     pub batch_size: u32,
-    /// The first account number and the count of employers and shops.
+    /// The accounts of employers and shops, as (first account number, number of accounts).
     pub counterparty_range: (u64, u64),
 }
 
@@ -151,7 +151,7 @@ impl BorrowerCommands {
         WorkloadRng::for_batch(self.borrowers.seed ^ (day << 40), number)
     }
 
-    /// Returns the amount of a transfer, in fen.
+    /// Returns the amount that the action moves for borrower `number`, in fen.
     pub fn transfer_amount(&self, number: u64) -> u64 {
         match self.action {
             BorrowerAction::ReceiveSalary => SALARY_AMOUNT,

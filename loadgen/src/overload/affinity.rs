@@ -5,7 +5,7 @@
 
 use std::process::{Command, Stdio};
 
-/// The generator gets one of this many CPUs, and at least one.
+/// One in this many CPUs is reserved for the load generator, which always gets at least one.
 const LOAD_GENERATOR_CPU_ONE_IN: usize = 4;
 
 /// Restricts this process to the generator's CPUs until it is dropped.

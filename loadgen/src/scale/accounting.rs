@@ -9,7 +9,7 @@
 
 use super::counters::{self, MeteredWindow};
 use super::nodes::ScaleCluster;
-use super::pace::{PacedResult, SendSchedule};
+use super::pace::{ScheduledSendResult, SendSchedule};
 use super::plan::{ScalePlan, ScaleWorkload};
 use super::report::{FixedRateWindow, NodeCost};
 use crate::error::LoadResult;
@@ -17,31 +17,34 @@ use crate::measure::{ratio_or_zero, to_f64};
 use crate::timing::ResponseTimings;
 use std::time::Duration;
 
-/// The time after a window during which followers and background threads complete its work.
+/// The wait at the end of each measurement window, so that followers and background threads finish its work.
 const DRAIN_TIME: Duration = Duration::from_millis(500);
-/// The latency at which a window is abandoned as an overload.
+/// The latency limit of a measurement window. The window is abandoned as overloaded once its backlog amounts
+/// to twice this time.
 const LATENCY_MAX: Duration = Duration::from_secs(5);
-/// The shortest window, unless the whole measurement is shorter.
-const WINDOW_MIN: Duration = Duration::from_secs(6);
-/// The fewest commands per shard in a window. The loan workload has three kinds.
+/// The minimum duration of a measurement window, unless the whole measurement is shorter.
+const WINDOW_DURATION_MIN: Duration = Duration::from_secs(6);
+/// The minimum number of commands per shard in a measurement window: one for each of the loan workload's
+/// three kinds of command.
 const WINDOW_COMMANDS_MIN: f64 = 3.0;
-/// How often a window is repeated because it included sealing.
+/// The maximum number of times that a measurement window is repeated because a node sealed a journal segment during it.
 const WINDOW_REPEATS_MAX: u32 = 2;
 
-/// Sends one window of a workload.
-pub(super) type SendWindow<'a> = dyn FnMut(ScaleWorkload, SendSchedule) -> LoadResult<PacedResult> + 'a;
+/// A function that sends a workload on a schedule, for one measurement window.
+pub(super) type SendWorkloadFn<'a> =
+    dyn FnMut(ScaleWorkload, SendSchedule) -> LoadResult<ScheduledSendResult> + 'a;
 
-/// The usage at one rate.
-struct RateSample {
+/// Each node's resource usage per second under one workload at one command rate.
+struct UsagePerSecondAtRate {
     summary: FixedRateWindow,
     /// Operations per second of one shard.
     shard_ops_per_second: f64,
-    /// For each node, per second: CPU seconds, bytes, messages and flushes.
+    /// For each node, per second: CPU seconds, bytes sent to peers, messages sent to peers and log flushes.
     usage_rate_by_node: Vec<[f64; 4]>,
 }
 
-/// The total usage in the windows of one workload and rate.
-struct RateTotals {
+/// The nodes' resource usage, summed over the measurement windows of one workload at one command rate.
+struct UsageTotalsAtRate {
     workload: ScaleWorkload,
     rate: f64,
     window_count: u32,
@@ -50,7 +53,7 @@ struct RateTotals {
     timing: ResponseTimings,
     is_overloaded: bool,
     generator_cpu_seconds: f64,
-    /// For each node: CPU seconds, bytes, messages and flushes.
+    /// For each node: CPU seconds, bytes sent to peers, messages sent to peers and log flushes.
     usage_by_node: Vec<[f64; 4]>,
 }
 
@@ -61,12 +64,12 @@ struct RateTotals {
 pub(super) fn measure_node_costs(
     plan: &ScalePlan,
     cluster: &ScaleCluster,
-    send: &mut SendWindow<'_>,
+    send: &mut SendWorkloadFn<'_>,
 ) -> LoadResult<(NodeCost, Option<NodeCost>)> {
     let (workload, rate) = (plan.workload, plan.shard_commands_per_second);
     if workload != ScaleWorkload::CrossShard {
         let [low, high] =
-            sample_loads(plan, cluster, [(workload, plan.lower_rate()), (workload, rate)], send)?;
+            sample_loads(plan, cluster, [(workload, plan.lower_accounting_rate()), (workload, rate)], send)?;
         return Ok((fit_node_cost(&low, &high), None));
     }
     let loads = [(ScaleWorkload::Transfers, rate), (workload, 0.0), (workload, rate)];
@@ -74,18 +77,18 @@ pub(super) fn measure_node_costs(
     Ok((fit_node_cost(&idle, &cross_shard), Some(fit_node_cost(&idle, &local))))
 }
 
-/// Returns the usage under each load, which is a workload and its rate.
+/// Measures the nodes' resource usage for each pair of a workload and its commands per second and shard.
 ///
-/// Sealing is rare at these rates, and would be charged to whichever workload was running. If workloads are compared,
-/// a window that includes it is therefore repeated.
+/// Sealing a journal segment is rare at these rates, and would be charged to whichever workload was running.
+/// If workloads are compared, a window that includes it is therefore repeated.
 fn sample_loads<const LOADS: usize>(
     plan: &ScalePlan,
     cluster: &ScaleCluster,
     loads: [(ScaleWorkload, f64); LOADS],
-    send: &mut SendWindow<'_>,
-) -> LoadResult<[RateSample; LOADS]> {
-    let mut totals = loads.map(|(workload, rate)| RateTotals::new(workload, rate, cluster.size()));
-    let rounds = round_count(plan);
+    send: &mut SendWorkloadFn<'_>,
+) -> LoadResult<[UsagePerSecondAtRate; LOADS]> {
+    let mut totals = loads.map(|(workload, rate)| UsageTotalsAtRate::new(workload, rate, cluster.size()));
+    let rounds = windows_per_rate(plan);
     let repeats_max =
         if loads.iter().any(|(workload, _)| *workload != plan.workload) { WINDOW_REPEATS_MAX } else { 0 };
     // A scrape probes every shard, so it stays outside the interval in which CPU time is measured. Its
@@ -110,7 +113,7 @@ fn sample_loads<const LOADS: usize>(
             }
         }
     }
-    Ok(totals.each_ref().map(RateTotals::per_second))
+    Ok(totals.each_ref().map(UsageTotalsAtRate::per_second))
 }
 
 /// Measures one window of a load, including the deferred work that follows it. At a rate of zero nothing is sent.
@@ -118,14 +121,14 @@ fn meter_window(
     cluster: &ScaleCluster,
     (workload, rate): (ScaleWorkload, f64),
     duration: Duration,
-    send: &mut SendWindow<'_>,
+    send: &mut SendWorkloadFn<'_>,
 ) -> LoadResult<MeteredWindow> {
     counters::meter_load(cluster, || {
         let result = if rate > 0.0 {
             send(workload, SendSchedule::at_rate(rate, duration, LATENCY_MAX))?
         } else {
             std::thread::sleep(duration);
-            PacedResult::default()
+            ScheduledSendResult::default()
         };
         std::thread::sleep(DRAIN_TIME);
         Ok(result)
@@ -133,16 +136,17 @@ fn meter_window(
 }
 
 /// Returns the number of windows into which the time at each rate is divided.
-fn round_count(plan: &ScalePlan) -> u32 {
-    let window = WINDOW_MIN.max(Duration::from_secs_f64(WINDOW_COMMANDS_MIN / plan.lower_rate()));
+fn windows_per_rate(plan: &ScalePlan) -> u32 {
+    let window =
+        WINDOW_DURATION_MIN.max(Duration::from_secs_f64(WINDOW_COMMANDS_MIN / plan.lower_accounting_rate()));
     u32::try_from(plan.duration.as_millis() / window.as_millis()).unwrap_or(1).max(1)
 }
 
-impl RateTotals {
-    fn new(workload: ScaleWorkload, rate: f64, usage_by_node: u16) -> Self {
+impl UsageTotalsAtRate {
+    fn new(workload: ScaleWorkload, rate: f64, node_count: u16) -> Self {
         let (window_count, seconds, operations, timing, is_overloaded, generator_cpu_seconds) =
             Default::default();
-        let usage_by_node = vec![[0.0; 4]; usize::from(usage_by_node)];
+        let usage_by_node = vec![[0.0; 4]; usize::from(node_count)];
         Self {
             workload,
             rate,
@@ -172,7 +176,7 @@ impl RateTotals {
         }
     }
 
-    fn per_second(&self) -> RateSample {
+    fn per_second(&self) -> UsagePerSecondAtRate {
         let (operations, seconds) = (to_f64(self.operations), self.seconds);
         let summary = FixedRateWindow {
             operations: self.operations,
@@ -186,7 +190,7 @@ impl RateTotals {
         };
         let usage_rate_by_node =
             self.usage_by_node.iter().map(|totals| totals.map(|total| total / seconds)).collect();
-        RateSample {
+        UsagePerSecondAtRate {
             summary,
             shard_ops_per_second: operations / seconds / to_f64(self.usage_by_node.len() as u64),
             usage_rate_by_node,
@@ -194,7 +198,9 @@ impl RateTotals {
     }
 }
 
-fn fit_node_cost(low: &RateSample, high: &RateSample) -> NodeCost {
+/// Derives each node's usage per operation from the difference between two rates, and reports the node with
+/// the highest CPU time.
+fn fit_node_cost(low: &UsagePerSecondAtRate, high: &UsagePerSecondAtRate) -> NodeCost {
     let cost = |node: usize, metric: usize| {
         ratio_or_zero(
             high.usage_rate_by_node[node][metric] - low.usage_rate_by_node[node][metric],
@@ -225,8 +231,8 @@ mod tests {
 
     /// Node 1 has the highest total at both rates because of its idle cost, but node 2 costs more per operation.
     #[test]
-    fn idle_cost_drops_out() {
-        let sample = |shard_ops_per_second: f64| RateSample {
+    fn idle_usage_is_excluded_from_the_cost_per_operation() {
+        let sample = |shard_ops_per_second: f64| UsagePerSecondAtRate {
             summary: FixedRateWindow::default(),
             shard_ops_per_second,
             usage_rate_by_node: vec![

@@ -6,7 +6,7 @@
 
 use super::counters;
 use super::nodes::ScaleCluster;
-use super::pace::{PacedResult, SendSchedule};
+use super::pace::{ScheduledSendResult, SendSchedule};
 use super::plan::ScalePlan;
 use super::quota::CpuQuota;
 use super::report::{CappedTrial, CpuCappedRate};
@@ -14,25 +14,27 @@ use crate::error::LoadResult;
 use crate::measure::{ratio_or_zero, to_f64};
 use std::time::Duration;
 
-/// The search ends when the lowest failed rate is within this factor of the highest passed rate.
+/// The search for the highest sustainable rate ends when the lowest failed rate is within this factor of the
+/// highest passed rate.
 const SEARCH_PRECISION_FACTOR: f64 = 1.1;
-/// The search gives up below this fraction of the first rate.
+/// The lowest rate that the search tries, as a fraction of its first rate.
 const RATE_FRACTION_MIN: f64 = 0.125;
 const TRIALS_MAX: usize = 14;
-/// The factor between rates until the capacity is bracketed. A far higher rate would only measure an overload.
+/// The factor by which the rate changes between trials until one trial has passed and one has failed. A far
+/// higher rate would only measure an overload.
 const RATE_STEP_FACTOR: f64 = 1.5;
-/// The interval over which the nodes must be quiet before a trial.
+/// The interval over which every node's CPU usage must be low before the next rate is tried.
 const QUIET_INTERVAL: Duration = Duration::from_secs(1);
-/// The number of such intervals after which a trial starts regardless.
+/// The maximum number of `QUIET_INTERVAL`s to wait for low CPU usage before the next rate is tried anyway.
 const QUIET_POLLS_MAX: usize = 30;
-/// A node is quiet if it uses less than this fraction of its quota.
+/// A node has finished its deferred work once it uses less than this fraction of its CPU quota.
 const QUIET_QUOTA_FRACTION: f64 = 0.6;
 
-/// Caps the nodes, searches for the highest rate, and lifts the cap.
+/// Applies a CPU quota to every node, searches for the highest rate within the p99 limit, and removes the quota.
 pub(super) fn measure_cpu_capped_rate(
     plan: &ScalePlan,
     cluster: &ScaleCluster,
-    send: &mut dyn FnMut(SendSchedule) -> LoadResult<PacedResult>,
+    send: &mut dyn FnMut(SendSchedule) -> LoadResult<ScheduledSendResult>,
 ) -> LoadResult<CpuCappedRate> {
     let quota =
         CpuQuota::apply(&cluster.processes.process_ids(), plan.cpu_quota_percent, plan.cpu_cap_mechanism)?;
@@ -69,7 +71,7 @@ fn wait_until_quiet(plan: &ScalePlan, cluster: &ScaleCluster) -> LoadResult<()> 
     for _poll in 0..QUIET_POLLS_MAX {
         let window = counters::meter_load(cluster, || {
             std::thread::sleep(QUIET_INTERVAL);
-            Ok(PacedResult::default())
+            Ok(ScheduledSendResult::default())
         })?;
         if window.node_cpu_seconds.iter().all(|cpu| cpu / window.seconds < share_max) {
             break;
@@ -114,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn search_ends_within_a_tenth_of_the_capacity() {
+    fn rate_search_ends_within_ten_percent_of_the_capacity() {
         for capacity in [0.6, 3.9, 4.0, 5.0, 100.0] {
             let found = search_highest_rate(capacity).unwrap();
             assert!(found <= capacity && found * 1.1 > capacity, "{found} for {capacity}");

@@ -1,8 +1,8 @@
-//! Feeds the results of the accounting method into the cost model.
+//! Derives the cost model's CPU factors from the CPU time per operation that `fen bench scale` measured.
 
 use super::plan::ScaleWorkload;
 use super::report::{NodeCost, ScaleReport, ScaleRun};
-use crate::cost::{Usage, read_last_line};
+use crate::cost::{Usage, read_report_from_last_line};
 use crate::error::{LoadError, LoadResult};
 use std::path::Path;
 
@@ -12,10 +12,11 @@ impl ScaleReport {
     /// # Errors
     /// Returns an error if the file cannot be read or its last line is not such a report.
     pub fn read(path: &Path) -> LoadResult<Self> {
-        read_last_line(path, "fen bench scale --json")
+        read_report_from_last_line(path, "fen bench scale --json")
     }
 
-    /// Replaces the assumed CPU factors with those of the largest cluster. A factor is never taken to be below one.
+    /// Replaces the cost model's scale-out CPU factor and, after a cross-shard run, its cross-shard CPU
+    /// factor with those measured on the largest cluster. Each factor is at least one.
     ///
     /// # Errors
     /// Returns an error unless the report has verified accounting results for local or cross-shard transfers from
@@ -24,12 +25,13 @@ impl ScaleReport {
         let is_local = self.workload == ScaleWorkload::Transfers.name();
         let local_cpu = |run: &ScaleRun| {
             let cost = if is_local { &run.cost_per_operation } else { &run.cost_per_local_transfer };
-            cost.as_ref().map(NodeCost::sustained_cpu_us).filter(|cpu| *cpu > 0.0)
+            cost.as_ref().map(NodeCost::cpu_us_unless_overloaded).filter(|cpu| *cpu > 0.0)
         };
         let (smallest, largest) = (self.runs.first(), self.runs.last());
         let measured = smallest.and_then(local_cpu).zip(largest.and_then(local_cpu));
-        let workload_cpu =
-            largest.and_then(|run| run.cost_per_operation.as_ref()).map_or(0.0, NodeCost::sustained_cpu_us);
+        let workload_cpu = largest
+            .and_then(|run| run.cost_per_operation.as_ref())
+            .map_or(0.0, NodeCost::cpu_us_unless_overloaded);
         let is_usable = self.verified && self.build_profile != "debug" && workload_cpu > 0.0;
         let Some((small, large)) = measured.filter(|_| is_usable) else {
             let message = "the scale report must have verified accounting of transfers, from a release \

@@ -1,16 +1,17 @@
 //! Reads the resource usage of node processes: CPU time from the kernel, the rest from their metrics.
 
 use super::nodes::ScaleCluster;
-use super::pace::PacedResult;
+use super::pace::ScheduledSendResult;
 use crate::error::{LoadError, LoadResult};
-use crate::measure::{INDEXING_INTERVAL, cpu_by_thread, process_cpu, process_ticks, sealing_cpu};
+use crate::measure::{INDEXING_INTERVAL, coarse_process_cpu_time, cpu_by_thread, process_cpu, sealing_cpu};
 use std::collections::BTreeMap;
 use std::io::{self, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-/// The maximum error of a difference of two process totals, whose user and system times are in 10 ms ticks.
+/// The maximum rounding error in the difference of two readings of a process's CPU time. The kernel reports
+/// user and system time in 10 ms ticks.
 const TICK_ERROR_MAX: Duration = Duration::from_millis(20);
 const SCRAPE_TIMEOUT: Duration = Duration::from_mins(1);
 
@@ -31,7 +32,7 @@ impl CpuSample {
     fn read_for_process(process: u32) -> Self {
         let time_by_thread = cpu_by_thread(process);
         let segment_sealing_time = sealing_cpu(&time_by_thread);
-        Self { time_by_thread, segment_sealing_time, total: process_ticks(process) }
+        Self { time_by_thread, segment_sealing_time, total: coarse_process_cpu_time(process) }
     }
 
     /// Returns the CPU time since an earlier sample. The sum over threads is exact unless one has exited, and
@@ -45,9 +46,9 @@ impl CpuSample {
     }
 }
 
-/// The CPU time that was used while a load ran.
+/// The result of one load, with its duration and the CPU time that the nodes and the load generator used meanwhile.
 pub(super) struct MeteredWindow {
-    pub(super) result: PacedResult,
+    pub(super) result: ScheduledSendResult,
     pub(super) seconds: f64,
     /// The CPU seconds of each node.
     pub(super) node_cpu_seconds: Vec<f64>,
@@ -60,7 +61,7 @@ pub(super) struct MeteredWindow {
 /// Runs a load and measures its duration and CPU time.
 pub(super) fn meter_load(
     cluster: &ScaleCluster,
-    load: impl FnOnce() -> LoadResult<PacedResult>,
+    load: impl FnOnce() -> LoadResult<ScheduledSendResult>,
 ) -> LoadResult<MeteredWindow> {
     let sample =
         || cluster.processes.process_ids().into_iter().map(CpuSample::read_for_process).collect::<Vec<_>>();
@@ -78,11 +79,12 @@ pub(super) fn meter_load(
     Ok(MeteredWindow { result, seconds, node_cpu_seconds, generator_cpu_seconds, has_sealed_segment })
 }
 
-/// Waits until no node has sealed for [`INDEXING_INTERVAL`], so that the secondary indexes have caught up too.
+/// Waits until no node has worked on sealing a journal segment for [`INDEXING_INTERVAL`], so that the
+/// secondary indexes have caught up too.
 pub(super) fn wait_until_sealed(cluster: &ScaleCluster) -> LoadResult<()> {
     let wait = || {
         std::thread::sleep(INDEXING_INTERVAL);
-        Ok(PacedResult::default())
+        Ok(ScheduledSendResult::default())
     };
     while meter_load(cluster, wait)?.has_sealed_segment {}
     Ok(())

@@ -5,21 +5,22 @@
 //! workload and never borrows.
 
 use super::nodes::ScaleCluster;
-use super::pace::{self, PacedResult, SendSchedule, ShardCommand};
+use super::pace::{self, ScheduledSendResult, SendSchedule, ShardCommand};
 use super::plan::{ScalePlan, ScaleWorkload};
 use crate::check::truncate_errors;
 use crate::error::LoadResult;
 use crate::target::Target as _;
 use crate::workload::{
-    AMOUNT_MAX, CNY_LEDGER, WorkloadRng, fill_account, fill_transfer, initial_shard, uuid_v7,
+    AMOUNT_MAX, CNY_LEDGER, WorkloadRng, account_with_random_user_data, initial_shard,
+    transfer_with_random_user_data_and_code, uuid_v7,
 };
 use fen_book::CHUNK_RECORDS;
 use fen_ledger::{Account, AccountId, Amount, Code, EVENTS_MAX, Transfer, TransferId};
 use std::collections::BTreeMap;
 
-/// An account and the totals that it must have, in minor units.
+/// An account's id and its expected posted debits and credits, in minor units.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct TalliedAccount {
+pub(super) struct ExpectedAccountTotals {
     pub(super) id: AccountId,
     pub(super) debits: u64,
     pub(super) credits: u64,
@@ -28,23 +29,23 @@ pub(super) struct TalliedAccount {
 /// A shard index and an account index within that shard.
 type ShardAndAccount = (usize, usize);
 
-/// The load on one cluster. See the module documentation.
-pub(super) struct ClusterLoad<'a> {
+/// Generates the scale-out benchmark's commands for all shards of one cluster, and tracks the expected balances.
+pub(super) struct ClusterLoadGenerator<'a> {
     pub(super) cluster: &'a ScaleCluster,
     /// The accounts, by shard index.
-    pub(super) accounts: Vec<Vec<TalliedAccount>>,
+    pub(super) accounts: Vec<Vec<ExpectedAccountTotals>>,
     pub(super) batch_size: u32,
     pub(super) rng: WorkloadRng,
     /// The number of transfer and loan ids issued for all shards.
     pub(super) issued_id_count: u64,
-    /// The business date, in days since the first.
+    /// The current business date, in days since 1 March 2026.
     pub(super) today: u64,
     /// The number of operations that failed, by status.
     pub(super) failures: BTreeMap<String, u64>,
 }
 
 /// Returns `count` accounts for each shard. The upper half of an id identifies the customer.
-fn accounts_by_shard(shards: u16, count: usize) -> Vec<Vec<TalliedAccount>> {
+fn accounts_by_shard(shards: u16, count: usize) -> Vec<Vec<ExpectedAccountTotals>> {
     let mut accounts = vec![Vec::new(); usize::from(shards)];
     let (mut missing, mut customer) = (count * accounts.len(), 0_u64);
     while missing > 0 {
@@ -52,14 +53,14 @@ fn accounts_by_shard(shards: u16, count: usize) -> Vec<Vec<TalliedAccount>> {
         let id = AccountId::new((u128::from(customer) << 64) | 1);
         let shard = &mut accounts[usize::try_from(initial_shard(id, u32::from(shards))).unwrap_or(0)];
         if shard.len() < count {
-            shard.push(TalliedAccount { id, debits: 0, credits: 0 });
+            shard.push(ExpectedAccountTotals { id, debits: 0, credits: 0 });
             missing -= 1;
         }
     }
     accounts
 }
 
-impl<'a> ClusterLoad<'a> {
+impl<'a> ClusterLoadGenerator<'a> {
     /// Opens the accounts of every shard.
     pub(super) fn open(plan: &ScalePlan, cluster: &'a ScaleCluster) -> LoadResult<Self> {
         let count = usize::try_from(plan.accounts_per_shard).unwrap_or(0);
@@ -81,7 +82,7 @@ impl<'a> ClusterLoad<'a> {
                         code: Code::new(1),
                         ..Account::default()
                     };
-                    fill_account(plain, &mut load.rng)
+                    account_with_random_user_data(plain, &mut load.rng)
                 });
                 ShardCommand::CreateAccounts(accounts.collect())
             })?;
@@ -94,7 +95,7 @@ impl<'a> ClusterLoad<'a> {
         &mut self,
         schedule: SendSchedule,
         command: &mut dyn FnMut(&mut Self, usize, u32) -> ShardCommand,
-    ) -> LoadResult<PacedResult> {
+    ) -> LoadResult<ScheduledSendResult> {
         let result = pace::send(self.cluster, schedule, &mut |shard, number| command(self, shard, number))?;
         for (status, count) in &result.failures {
             *self.failures.entry(status.clone()).or_default() += count;
@@ -103,12 +104,12 @@ impl<'a> ClusterLoad<'a> {
     }
 
     /// Returns a random index below `bound`.
-    pub(super) fn index_below(&mut self, bound: usize) -> usize {
+    pub(super) fn random_index_below(&mut self, bound: usize) -> usize {
         usize::try_from(self.rng.next_below(bound as u64)).unwrap_or(0)
     }
 
-    /// Builds a transfer with filled user data and adds it to the expected balances.
-    pub(super) fn build_tallied_transfer(
+    /// Builds a transfer with random user data and adds it to the expected balances.
+    pub(super) fn build_and_record_transfer(
         &mut self,
         debit: ShardAndAccount,
         credit: ShardAndAccount,
@@ -125,25 +126,25 @@ impl<'a> ClusterLoad<'a> {
             ledger: CNY_LEDGER,
             ..Transfer::default()
         };
-        fill_transfer(plain, &mut self.rng)
+        transfer_with_random_user_data_and_code(plain, &mut self.rng)
     }
 
     fn random_transfer(&mut self, workload: ScaleWorkload, shard: usize) -> Transfer {
         let (shards, count) = (self.accounts.len(), self.accounts[shard].len());
-        let payer = 1 + self.index_below(count - 1);
-        let payee = (payer + 1 + self.index_below(count - 1)) % count;
+        let payer = 1 + self.random_index_below(count - 1);
+        let payee = (payer + 1 + self.random_index_below(count - 1)) % count;
         let credit = match workload {
             ScaleWorkload::Transfers | ScaleWorkload::Loans => (shard, payee),
-            ScaleWorkload::CrossShard => ((shard + 1 + self.index_below(shards - 1)) % shards, payee),
+            ScaleWorkload::CrossShard => ((shard + 1 + self.random_index_below(shards - 1)) % shards, payee),
             ScaleWorkload::HotMerchant => (0, 0),
         };
         let amount = 1 + self.rng.next_below(AMOUNT_MAX);
-        self.build_tallied_transfer((shard, payer), credit, amount)
+        self.build_and_record_transfer((shard, payer), credit, amount)
     }
 
     /// Fills one journal segment on every shard. From then on, new ids are checked against sealed history and the
     /// scrubber runs, as in production. Otherwise those costs would start in the middle of a measurement.
-    pub(super) fn fill_first_segment(&mut self) -> LoadResult<()> {
+    pub(super) fn fill_first_journal_segment(&mut self) -> LoadResult<()> {
         for _ in 0..CHUNK_RECORDS.div_ceil(EVENTS_MAX) {
             self.send(SendSchedule::one_command_per_shard(), &mut |load, shard, _| {
                 let transfers =
@@ -154,12 +155,12 @@ impl<'a> ClusterLoad<'a> {
         Ok(())
     }
 
-    /// Sends one window of a transfer workload.
+    /// Sends batches of random transfers to every shard on the given schedule.
     pub(super) fn send_transfers(
         &mut self,
         workload: ScaleWorkload,
         schedule: SendSchedule,
-    ) -> LoadResult<PacedResult> {
+    ) -> LoadResult<ScheduledSendResult> {
         self.send(schedule, &mut |load, shard, _| {
             ShardCommand::CreateTransfers(
                 (0..load.batch_size).map(|_| load.random_transfer(workload, shard)).collect(),
@@ -188,7 +189,7 @@ impl<'a> ClusterLoad<'a> {
     }
 }
 
-impl TalliedAccount {
+impl ExpectedAccountTotals {
     fn describe_mismatch(&self, found: Option<Account>) -> Option<String> {
         let Self { id, debits, credits } = *self;
         let Some(found) = found else { return Some(format!("account {} does not exist", id.get())) };
@@ -222,7 +223,7 @@ mod tests {
 
     #[test]
     fn wrong_pending_and_missing_balances_are_detected() {
-        let expected = TalliedAccount { id: AccountId::new(1), debits: 5, credits: 0 };
+        let expected = ExpectedAccountTotals { id: AccountId::new(1), debits: 5, credits: 0 };
         let correct = Account { debits_posted: Amount::new(5), ..Account::default() };
         assert_eq!(expected.describe_mismatch(Some(correct)), None);
         for wrong in

@@ -1,17 +1,20 @@
-//! Derives the summary figures and the linear ideal, and evaluates the goals.
+//! Derives the scale-out benchmark's summary figures and the values that linear scaling would give, and
+//! evaluates its goals.
 //!
 //! The goals are set for 24 nodes against 3. With other sizes, the largest is compared with the smallest.
 
 use super::plan::{ScalePlan, ScaleWorkload};
 use super::report::{ScaleGoal, ScaleReport, ScaleRun};
 
-/// The maximum growth of the busiest node's CPU time per operation.
+/// The goal for the busiest node's CPU time per operation: the largest cluster's is at most this multiple of
+/// the smallest's.
 const CPU_GROWTH_MAX: f64 = 1.25;
-/// The minimum capped throughput, as a fraction of the linear ideal.
+/// The goal for throughput under a CPU quota: at least this fraction of what linear scaling would give.
 const EFFICIENCY_MIN: f64 = 0.8;
-/// The maximum CPU time of a cross-shard transfer, relative to a local one.
+/// The goal for the CPU time of a cross-shard transfer: at most this multiple of a single-shard transfer's.
 const CROSS_SHARD_COST_MAX: f64 = 2.5;
 
+/// How a measured ratio must compare with a goal's target value.
 #[derive(Clone, Copy)]
 enum GoalBound {
     AtMost,
@@ -30,13 +33,14 @@ fn evaluate_goal(name: String, times: Option<f64>, bound: GoalBound, target: f64
     ScaleGoal { name, measured_ratio: times, comparison_operator: bound.to_owned(), target, met }
 }
 
-/// Returns the ratio of two measurements. Noise, an overload or a failed search can make one zero or negative,
-/// and no goal is met by that.
-fn positive_ratio(value: f64, base: f64) -> Option<f64> {
+/// Returns the ratio of two measurements, or `None`, which meets no goal, if either is not positive. Noise,
+/// an overload or a failed rate search can cause that.
+fn ratio_if_both_positive(value: f64, base: f64) -> Option<f64> {
     (value > 0.0 && base > 0.0).then(|| value / base)
 }
 
-/// Completes a report whose runs have ended. If it is not verified, removes all measurements instead.
+/// Adds the summary figures and goals to a report after the last run. If the report is not verified, removes
+/// all measurements instead.
 pub(super) fn finalize_scale_report(plan: &ScalePlan, report: &mut ScaleReport) {
     let Some(first) = report.runs.first().cloned() else { return };
     for run in &mut report.runs {
@@ -47,7 +51,7 @@ pub(super) fn finalize_scale_report(plan: &ScalePlan, report: &mut ScaleReport) 
         }
     }
     if let [first, .., last] = &report.runs[..] {
-        // The control meets its goals by missing those of the other workloads.
+        // The hot-merchant workload is a control that must not scale, so its bounds are reversed.
         let (cpu_bound, throughput_bound, note) = if plan.workload == ScaleWorkload::HotMerchant {
             (GoalBound::Above, GoalBound::Below, " (the control must not scale)")
         } else {
@@ -56,13 +60,21 @@ pub(super) fn finalize_scale_report(plan: &ScalePlan, report: &mut ScaleReport) 
         let sizes = format!("{} nodes against {}{note}", last.nodes, first.nodes);
         if let Some((large, small)) = last.cost_per_operation.as_ref().zip(first.cost_per_operation.as_ref())
         {
-            let (large, small) = (large.sustained_cpu_us(), small.sustained_cpu_us());
+            let (large, small) = (large.cpu_us_unless_overloaded(), small.cpu_us_unless_overloaded());
             let name = format!("busiest node's CPU per operation, {sizes}");
-            report.goals.push(evaluate_goal(name, positive_ratio(large, small), cpu_bound, CPU_GROWTH_MAX));
-            report.scaling_efficiency = positive_ratio(small, large);
+            report.goals.push(evaluate_goal(
+                name,
+                ratio_if_both_positive(large, small),
+                cpu_bound,
+                CPU_GROWTH_MAX,
+            ));
+            report.scaling_efficiency = ratio_if_both_positive(small, large);
         }
-        if let Some((large, small)) = last.capped_per_second().zip(first.capped_per_second()) {
-            let (name, growth) = (format!("capped throughput, {sizes}"), positive_ratio(large, small));
+        if let Some((large, small)) =
+            last.throughput_under_cpu_quota().zip(first.throughput_under_cpu_quota())
+        {
+            let (name, growth) =
+                (format!("capped throughput, {sizes}"), ratio_if_both_positive(large, small));
             let linear = f64::from(last.nodes) / f64::from(first.nodes);
             report.goals.push(evaluate_goal(name, growth, throughput_bound, EFFICIENCY_MIN * linear));
             report.scaling_efficiency = growth.map(|growth| growth / linear);
@@ -73,7 +85,10 @@ pub(super) fn finalize_scale_report(plan: &ScalePlan, report: &mut ScaleReport) 
             run.cost_per_operation.as_ref().zip(run.cost_per_local_transfer.as_ref())
         {
             let name = format!("CPU of a cross-shard transfer against a local one, {} nodes", run.nodes);
-            let cost = positive_ratio(cross_shard.sustained_mean_cpu_us(), local.sustained_mean_cpu_us());
+            let cost = ratio_if_both_positive(
+                cross_shard.mean_cpu_us_unless_overloaded(),
+                local.mean_cpu_us_unless_overloaded(),
+            );
             report.goals.push(evaluate_goal(name, cost, GoalBound::AtMost, CROSS_SHARD_COST_MAX));
         }
     }
@@ -87,9 +102,10 @@ fn summarize_run(run: &mut ScaleRun, first: &ScaleRun) {
         run.ideal_cpu_us = first.cost_per_operation.as_ref().map(|cost| cost.cpu_us);
     }
     if let Some(capped) = &run.rate_under_cpu_quota {
-        (run.per_second, run.p99_ms) = (run.capped_per_second(), capped.best_trial.map(|best| best.p99_ms));
+        (run.per_second, run.p99_ms) =
+            (run.throughput_under_cpu_quota(), capped.best_trial.map(|best| best.p99_ms));
         let linear = f64::from(run.nodes) / f64::from(first.nodes);
-        run.ideal_per_second = first.capped_per_second().map(|rate| rate * linear);
+        run.ideal_per_second = first.throughput_under_cpu_quota().map(|rate| rate * linear);
     }
 }
 
@@ -98,7 +114,8 @@ mod tests {
     use super::super::report::{CappedTrial, CpuCappedRate, NodeCost};
     use super::*;
 
-    /// Concludes runs on 3 and 24 nodes, where 3 nodes cost 8 us per operation and reach 1,000 per second.
+    /// Builds the final report for runs on 3 and 24 nodes, where 3 nodes cost 8 us per operation and reach
+    /// 1,000 per second.
     fn sample_finalized_report(
         workload: ScaleWorkload,
         cpu_us: f64,
@@ -126,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn goals_are_met_or_missed() {
+    fn scaling_goals_are_evaluated_against_their_thresholds() {
         assert_eq!(goals_met(ScaleWorkload::Transfers, 10.0, 6_401.0), [true, true]);
         assert_eq!(goals_met(ScaleWorkload::Transfers, 10.1, 6_399.0), [false, false]);
         assert_eq!(goals_met(ScaleWorkload::Transfers, -1.0, 0.0), [false, false]);

@@ -1,4 +1,5 @@
-//! The loan workload. Each window is the whole life of new loans with two daily instalments:
+//! The loan workload of the scale-out benchmark. Each measurement window disburses loans with two daily
+//! instalments and runs until they are repaid:
 //!
 //! | business day | operations on every shard |
 //! |---|---|
@@ -12,8 +13,8 @@
 //! **Invariants.** Loan and event ids share the borrower's slot. The expected interest is calculated here,
 //! without the ledger's schedules; principals are chosen so that nothing is rounded.
 
-use super::generator::ClusterLoad;
-use super::pace::{PacedResult, SendSchedule, ShardCommand};
+use super::generator::ClusterLoadGenerator;
+use super::pace::{ScheduledSendResult, SendSchedule, ShardCommand};
 use crate::error::{LoadError, LoadResult};
 use crate::loans::{BorrowerLoanTerms, Borrowers, PRODUCT_ID, day_from_march_offset, interest_rate};
 use crate::payment_file::FileSubmission;
@@ -34,22 +35,23 @@ use std::thread::ScopedJoinHandle;
 
 /// Each borrower's opening balance, from which the interest is paid, in fen.
 const OPENING_BALANCE: u64 = 1_000_000_000;
-/// Principals are multiples of this, so that half of one bears a whole number of fen per basis point.
+/// Principals are multiples of this, so that one basis point of half a principal is a whole number of fen.
 const PRINCIPAL_STEP: u64 = 20_000;
 /// Maximum number of loans per look-up. Each response includes the loan's schedule.
-const LOOK_UPS_MAX: usize = 250;
+const LOANS_PER_LOOK_UP_MAX: usize = 250;
 /// Distinguishes the ids of a loan's events from the loan's own.
 const DISBURSEMENT_ID_TAG: u128 = 1 << 60;
 const REPAYMENT_ID_TAG: u128 = 2 << 60;
 
+/// A generated loan that is repaid in two daily instalments.
 #[derive(Clone, Copy)]
-struct ShortLoan {
+struct TwoInstalmentLoan {
     id: LoanId,
     account: AccountId,
     terms: BorrowerLoanTerms,
 }
 
-impl ShortLoan {
+impl TwoInstalmentLoan {
     /// Returns the two instalments: half the principal each, plus one day's interest on the balance.
     fn instalment_amounts(self) -> [u64; 2] {
         let BorrowerLoanTerms { principal, daily_rate_bps, .. } = self.terms;
@@ -82,22 +84,26 @@ impl ShortLoan {
     }
 }
 
-/// Creates a loan for a random borrower of a shard, and adds its whole life to the expected balances.
-fn new_loan(load: &mut ClusterLoad<'_>, shard: usize) -> ShortLoan {
-    let borrower = 1 + load.index_below(load.accounts[shard].len() - 1);
+/// Creates a loan for a random borrower of a shard, and adds its disbursement and both instalments to the
+/// expected balances.
+fn new_loan(load: &mut ClusterLoadGenerator<'_>, shard: usize) -> TwoInstalmentLoan {
+    let borrower = 1 + load.random_index_below(load.accounts[shard].len() - 1);
     let principal = PRINCIPAL_STEP * (5 + load.rng.next_below(146));
     let terms = BorrowerLoanTerms { principal, periods: 2, daily_rate_bps: 2 + load.rng.next_below(4) };
     load.issued_id_count += 1;
     let account = &mut load.accounts[shard][borrower];
-    let loan =
-        ShortLoan { id: account.id.get() + u128::from(load.issued_id_count), account: account.id, terms };
+    let loan = TwoInstalmentLoan {
+        id: account.id.get() + u128::from(load.issued_id_count),
+        account: account.id,
+        terms,
+    };
     account.credits += principal;
     account.debits += loan.instalment_amounts().iter().sum::<u64>();
     loan
 }
 
 /// Creates the product, funds the borrowers and sets the business date.
-pub(super) fn prepare_loan_workload(load: &mut ClusterLoad<'_>) -> LoadResult<()> {
+pub(super) fn prepare_loan_workload(load: &mut ClusterLoadGenerator<'_>) -> LoadResult<()> {
     let mut product = Borrowers { seed: 1, number_offset: 0, count: 0, auto_debit: true }.loan_product();
     product.terms.period = Some(Period { unit: PeriodUnit::Day, every: 1 });
     load.cluster.admin_client.loan(&LoanCommand::PutProduct(Box::new(product)))?;
@@ -105,34 +111,38 @@ pub(super) fn prepare_loan_workload(load: &mut ClusterLoad<'_>) -> LoadResult<()
     for first in (1..count).step_by(EVENTS_MAX) {
         load.send(SendSchedule::one_command_per_shard(), &mut |load, shard, _| {
             let borrowers = (first..count).take(EVENTS_MAX);
-            let funding = borrowers
-                .map(|borrower| load.build_tallied_transfer((shard, 0), (shard, borrower), OPENING_BALANCE));
+            let funding = borrowers.map(|borrower| {
+                load.build_and_record_transfer((shard, 0), (shard, borrower), OPENING_BALANCE)
+            });
             ShardCommand::CreateTransfers(funding.collect())
         })?;
     }
     close_day(load)
 }
 
-fn close_day(load: &mut ClusterLoad<'_>) -> LoadResult<()> {
+fn close_day(load: &mut ClusterLoadGenerator<'_>) -> LoadResult<()> {
     close_days(&load.cluster.admin_client, business_date(load.today))?;
     load.today += 1;
     Ok(())
 }
 
-/// Sends one window. A third of the scheduled commands each are disbursements, repayments and look-ups, and
-/// the latencies are theirs.
-pub(super) fn send(load: &mut ClusterLoad<'_>, schedule: SendSchedule) -> LoadResult<PacedResult> {
-    let mut batches: Vec<Vec<Vec<ShortLoan>>> = vec![Vec::new(); load.accounts.len()];
-    let first_day = schedule.with_commands(schedule.commands_per_shard.div_ceil(3));
+/// Runs one measurement window of the loan workload, over three business days. The scheduled commands are
+/// split equally among disbursements, repayments and look-ups, and only their latencies are recorded.
+pub(super) fn send(
+    load: &mut ClusterLoadGenerator<'_>,
+    schedule: SendSchedule,
+) -> LoadResult<ScheduledSendResult> {
+    let mut batches: Vec<Vec<Vec<TwoInstalmentLoan>>> = vec![Vec::new(); load.accounts.len()];
+    let first_day = schedule.with_commands_per_shard(schedule.commands_per_shard.div_ceil(3));
     let items = (u64::from(first_day.commands_per_shard) * u64::from(load.batch_size)).div_ceil(2);
     let files = (0..load.accounts.len()).map(|shard| write_file(load, shard, items));
-    let files = files.collect::<LoadResult<Vec<ShardFile>>>()?;
+    let files = files.collect::<LoadResult<Vec<ShardPaymentFile>>>()?;
     let (disbursed, validated) = std::thread::scope(|scope| {
         // Validation is work for the clients, which share one CPU here. The nodes must not be idle meanwhile.
         let validation =
-            scope.spawn(|| files.iter().map(ShardFile::validate).collect::<LoadResult<Vec<_>>>());
+            scope.spawn(|| files.iter().map(ShardPaymentFile::validate).collect::<LoadResult<Vec<_>>>());
         let disbursed = load.send(first_day, &mut |load, shard, _| {
-            let loans: Vec<ShortLoan> = (0..load.batch_size).map(|_| new_loan(load, shard)).collect();
+            let loans: Vec<TwoInstalmentLoan> = (0..load.batch_size).map(|_| new_loan(load, shard)).collect();
             let orders = loans.iter().map(|loan| loan.build_disbursement(load.today)).collect();
             batches[shard].push(loans);
             ShardCommand::Loans(LoanCommand::Orders(orders))
@@ -147,19 +157,21 @@ pub(super) fn send(load: &mut ClusterLoad<'_>, schedule: SendSchedule) -> LoadRe
     }
     close_day(load)?;
     let mut repayments = 0;
-    let mut result =
-        load.send(schedule.with_commands(2 * disbursed.commands_per_shard), &mut |load, shard, number| {
+    let mut result = load.send(
+        schedule.with_commands_per_shard(2 * disbursed.commands_per_shard),
+        &mut |load, shard, number| {
             let loans = &batches[shard][usize::try_from(number / 2).unwrap_or(0)];
             if number % 2 == 1 {
                 return ShardCommand::LookUpLoans(
-                    loans.iter().take(LOOK_UPS_MAX).map(|loan| loan.id).collect(),
+                    loans.iter().take(LOANS_PER_LOOK_UP_MAX).map(|loan| loan.id).collect(),
                 );
             }
             repayments += loans.len() as u64;
             ShardCommand::Loans(LoanCommand::Orders(
                 loans.iter().map(|loan| loan.build_repayment(load.today)).collect(),
             ))
-        })?;
+        },
+    )?;
     close_day(load)?;
     close_day(load)?;
     let loans = disbursed.operations + file_items;
@@ -173,7 +185,7 @@ pub(super) fn send(load: &mut ClusterLoad<'_>, schedule: SendSchedule) -> LoadRe
 }
 
 /// One shard's payment file, and a client for that shard's leader.
-struct ShardFile {
+struct ShardPaymentFile {
     message_id: String,
     path: PathBuf,
     store_dir: PathBuf,
@@ -182,7 +194,7 @@ struct ShardFile {
     leader_connection: Network,
 }
 
-impl ShardFile {
+impl ShardPaymentFile {
     fn submission(&self) -> FileSubmission<'_> {
         let Self { message_id, path, store_dir, rules_toml, today, .. } = self;
         FileSubmission { path, message_id, rules_toml, today: *today, store_dir }
@@ -198,11 +210,14 @@ impl ShardFile {
 }
 
 /// Writes a file of `items` disbursements to the borrowers of a shard.
-fn write_file(load: &mut ClusterLoad<'_>, shard: usize, items: u64) -> LoadResult<ShardFile> {
+fn write_file(load: &mut ClusterLoadGenerator<'_>, shard: usize, items: u64) -> LoadResult<ShardPaymentFile> {
     let mut text = "id,credit_account,loan_id,amount,periods,daily_rate\n".to_owned();
     for _ in 0..items {
-        let ShortLoan { id, account, terms: BorrowerLoanTerms { principal, periods, daily_rate_bps } } =
-            new_loan(load, shard);
+        let TwoInstalmentLoan {
+            id,
+            account,
+            terms: BorrowerLoanTerms { principal, periods, daily_rate_bps },
+        } = new_loan(load, shard);
         let (account, loan) = (format_id(account.get()), format_id(id));
         let (number, amount) = (load.issued_id_count, format_decimal(u128::from(principal), 2));
         let _infallible =
@@ -211,7 +226,7 @@ fn write_file(load: &mut ClusterLoad<'_>, shard: usize, items: u64) -> LoadResul
     let (cluster, message_id) = (load.cluster, format!("file-{}-{shard}", load.today));
     let path = cluster.data_directory().join(format!("{message_id}.csv"));
     std::fs::write(&path, text).map_err(|error| LoadError::File { path: path.clone(), error })?;
-    Ok(ShardFile {
+    Ok(ShardPaymentFile {
         message_id,
         path,
         store_dir: cluster.data_directory().join(format!("files-{shard}")),
@@ -226,7 +241,7 @@ fn write_file(load: &mut ClusterLoad<'_>, shard: usize, items: u64) -> LoadResul
 }
 
 /// Executes the files concurrently, and returns the number of accepted items.
-fn execute_files(files: &[ShardFile], validated: Vec<BatchFile>) -> LoadResult<u64> {
+fn execute_files(files: &[ShardPaymentFile], validated: Vec<BatchFile>) -> LoadResult<u64> {
     std::thread::scope(|scope| {
         let threads: Vec<_> = (files.iter().zip(validated))
             .map(|(file, validated)| {

@@ -20,7 +20,8 @@ const START_TIMEOUT: Duration = Duration::from_mins(3);
 const CLIENT_OPTIONS: ClientOptions =
     ClientOptions { patience: Duration::from_mins(3), attempt: Duration::from_mins(1), security: None };
 
-/// A running cluster. Dropping it kills the nodes and removes their cgroups and temporary data.
+/// A local cluster for the scale-out benchmark, in which each node leads one shard. Dropping it kills the
+/// nodes and removes their cgroups and temporary data.
 pub(super) struct ScaleCluster {
     /// The client for day-end and verification.
     pub(super) admin_client: ClusterTarget,

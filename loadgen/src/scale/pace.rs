@@ -15,8 +15,8 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-/// The longest pause between two rounds of bulk transfers.
-const BULK_WAIT_MAX: Duration = Duration::from_millis(1_024);
+/// The longest time that a bulk-priority transfer queues before it is sent to another shard.
+const BULK_PRIORITY_DELAY_MAX: Duration = Duration::from_millis(1_024);
 
 /// A command for one shard.
 pub(super) enum ShardCommand {
@@ -26,7 +26,7 @@ pub(super) enum ShardCommand {
     LookUpLoans(Vec<LoanId>),
 }
 
-/// The schedule of one shard's commands.
+/// The number of commands to send to each shard, the interval between them, and the limits that indicate overload.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SendSchedule {
     pub(super) interval: Duration,
@@ -34,7 +34,7 @@ pub(super) struct SendSchedule {
     pub(super) commands_per_shard: u32,
     /// The number of commands in flight per shard at which sending is abandoned.
     backlog_max: u32,
-    /// How long a command may wait for others without that being a backlog.
+    /// The queueing time that does not count as falling behind, because commands wait by design to be batched.
     queue_wait_max: Duration,
 }
 
@@ -66,25 +66,25 @@ impl SendSchedule {
     }
 
     /// Returns the same schedule with another number of commands.
-    pub(super) const fn with_commands(self, commands_per_shard: u32) -> Self {
+    pub(super) const fn with_commands_per_shard(self, commands_per_shard: u32) -> Self {
         Self { commands_per_shard, ..self }
     }
 
     /// Returns the same schedule, but the time that bulk-priority transfers queue does not count as falling behind.
     pub(super) const fn allowing_bulk_priority_delay(self) -> Self {
-        Self { queue_wait_max: BULK_WAIT_MAX, ..self }
+        Self { queue_wait_max: BULK_PRIORITY_DELAY_MAX, ..self }
     }
 }
 
-/// The result of sending a schedule.
+/// The operation counts, latencies and overload indicators from sending commands on a [`SendSchedule`].
 #[derive(Default)]
-pub(super) struct PacedResult {
+pub(super) struct ScheduledSendResult {
     /// The number of commands sent to each shard.
     pub(super) commands_per_shard: u32,
     /// Whether sending stopped early because of the backlog.
     pub(super) was_abandoned: bool,
-    /// Whether the last response came more than a tenth of the schedule's length after its end, apart from the time
-    /// for which bulk transfers wait by design.
+    /// Whether the last response came more than a tenth of the schedule's length after its end, not counting
+    /// the queueing time allowed for bulk-priority transfers.
     pub(super) fell_behind: bool,
     /// The number of operations on all shards.
     pub(super) operations: u64,
@@ -96,7 +96,7 @@ pub(super) struct PacedResult {
 /// The number of operations in a command, the statuses of those that failed, and the command's latency.
 type CompletedCommand = (usize, Vec<String>, Duration);
 
-impl PacedResult {
+impl ScheduledSendResult {
     fn record_completion(
         &mut self,
         joined: Result<LoadResult<CompletedCommand>, tokio::task::JoinError>,
@@ -118,10 +118,11 @@ pub(super) fn send(
     cluster: &ScaleCluster,
     schedule: SendSchedule,
     command: &mut dyn FnMut(usize, u32) -> ShardCommand,
-) -> LoadResult<PacedResult> {
+) -> LoadResult<ScheduledSendResult> {
     let shards = u32::from(cluster.size());
     cluster.admin_client.block_on(async {
-        let (start, mut in_flight, mut result) = (Instant::now(), JoinSet::new(), PacedResult::default());
+        let (start, mut in_flight, mut result) =
+            (Instant::now(), JoinSet::new(), ScheduledSendResult::default());
         for number in 0..schedule.commands_per_shard {
             while let Some(joined) = in_flight.try_join_next() {
                 result.record_completion(joined)?;

@@ -6,13 +6,13 @@ use fen_ledger::EVENTS_MAX;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// The share of the machine's CPUs that all nodes together may use by default in a capped run. The rest is
+/// The share of the machine's CPUs that all nodes together may use by default under CPU quotas. The rest is
 /// left for the load generator and the kernel.
 const NODES_CPU_BUDGET_PERCENT: u32 = 60;
-/// The highest default quota, as a percentage of one CPU.
+/// The upper limit on a node's default CPU quota, as a percentage of one CPU.
 const DEFAULT_QUOTA_PERCENT_MAX: u32 = 10;
 
-/// The operations that each shard receives.
+/// The kind of operations that the scale-out benchmark sends to each shard.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ScaleWorkload {
     /// Transfers between two accounts of the shard.
@@ -21,7 +21,7 @@ pub enum ScaleWorkload {
     CrossShard,
     /// Disbursements, a payment file, repayments, look-ups and day-end.
     Loans,
-    /// Transfers to one account. This is the control, which must not scale.
+    /// Transfers from all shards to one account. This is the experiment's control: it must not scale with more nodes.
     HotMerchant,
 }
 
@@ -37,48 +37,49 @@ impl ScaleWorkload {
     }
 }
 
-/// The measurements to take.
+/// Whether to measure resource usage per operation, the highest rate under a CPU quota, or both.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ScaleMethod {
-    /// The busiest node's resource usage per operation.
+    /// The accounting method: measures the busiest node's resource usage per operation.
     UsagePerOperation,
-    /// The highest rate under a CPU quota.
+    /// The capped method: searches for the highest rate within the p99 limit, with a CPU quota on every node.
     RateUnderCpuQuota,
-    /// Both, on the same cluster.
+    /// Measures both the usage per operation and the rate under a CPU quota, on the same cluster.
     Both,
 }
 
 /// The way in which the CPU quota is enforced.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum CapMechanism {
-    /// A cgroup per node if one can be created, otherwise pausing.
+pub enum CpuQuotaMechanism {
+    /// A cgroup per node if one can be created, otherwise pausing with SIGSTOP.
     Auto,
     /// Pausing each node with SIGSTOP while it is over its quota.
     PauseWithSigstop,
 }
 
-/// The parameters of the benchmark.
+/// The parameters of `fen bench scale`.
 #[derive(Clone, PartialEq, Debug)]
 pub struct ScalePlan {
-    /// The cluster sizes, in ascending order.
+    /// The node counts of the clusters to measure, in ascending order.
     pub cluster_sizes: Vec<u16>,
-    /// The workload.
+    /// The kind of operations sent to each shard.
     pub workload: ScaleWorkload,
-    /// The measurements to take.
+    /// Whether to measure resource usage per operation, the highest rate under a CPU quota, or both.
     pub method: ScaleMethod,
     /// The number of accounts per shard.
     pub accounts_per_shard: u64,
     /// The number of operations per command.
     pub batch_size: u32,
-    /// Commands per second and shard: the higher accounting rate, from which the other rates are derived.
+    /// Commands per second and shard: the higher of the two rates at which usage per operation is measured.
+    /// All other rates are derived from it.
     pub shard_commands_per_second: f64,
-    /// The time at each accounting rate, and the length of a capped trial.
+    /// The total measurement time at each fixed rate, and the length of each trial under a CPU quota.
     pub duration: Duration,
-    /// Each node's quota in a capped run, as a percentage of one CPU.
+    /// Each node's CPU quota during the search for the highest rate, as a percentage of one CPU.
     pub cpu_quota_percent: u32,
-    /// The way in which the quota is enforced.
-    pub cpu_cap_mechanism: CapMechanism,
-    /// The p99 latency limit of a capped run.
+    /// The way in which the CPU quota is enforced.
+    pub cpu_cap_mechanism: CpuQuotaMechanism,
+    /// The highest p99 latency at which a trial under a CPU quota passes.
     pub p99_max: Duration,
     /// Whether transfers are sent with bulk priority.
     pub uses_bulk_priority: bool,
@@ -93,7 +94,7 @@ impl ScalePlan {
     pub fn for_workload(workload: ScaleWorkload, mut cluster_sizes: Vec<u16>) -> Self {
         cluster_sizes.sort_unstable();
         cluster_sizes.dedup();
-        let largest = cluster_sizes.last().map_or(1, |cluster_sizes| u32::from(*cluster_sizes).max(1));
+        let largest = cluster_sizes.last().map_or(1, |nodes| u32::from(*nodes).max(1));
         Self {
             cluster_sizes,
             workload,
@@ -108,7 +109,7 @@ impl ScalePlan {
             duration: Duration::from_secs(24),
             cpu_quota_percent: (available_cpu_count() * NODES_CPU_BUDGET_PERCENT / largest)
                 .clamp(1, DEFAULT_QUOTA_PERCENT_MAX),
-            cpu_cap_mechanism: CapMechanism::Auto,
+            cpu_cap_mechanism: CpuQuotaMechanism::Auto,
             p99_max: Duration::from_secs(2),
             uses_bulk_priority: true,
             seed: 42,
@@ -116,15 +117,15 @@ impl ScalePlan {
         }
     }
 
-    /// Returns the lower rate of the accounting method.
-    pub(super) fn lower_rate(&self) -> f64 {
+    /// Returns the lower of the two rates at which usage per operation is measured, in commands per second and shard.
+    pub(super) fn lower_accounting_rate(&self) -> f64 {
         self.shard_commands_per_second / 4.0
     }
 
-    /// Returns the first rate of the capped search.
+    /// Returns the rate at which the search under a CPU quota starts, in commands per second and shard.
     pub(super) fn first_capped_rate(&self) -> f64 {
         if self.workload == ScaleWorkload::CrossShard {
-            self.lower_rate()
+            self.lower_accounting_rate()
         } else {
             self.shard_commands_per_second
         }

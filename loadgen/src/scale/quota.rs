@@ -6,9 +6,9 @@
 //! **Invariants.** Nothing is written to an existing cgroup; in particular, no controller is enabled in one.
 //! Dropping the quota lifts it and leaves no process paused. The cgroups are removed with the processes.
 
-use super::plan::CapMechanism;
+use super::plan::CpuQuotaMechanism;
 use crate::error::{LoadError, LoadResult};
-use crate::measure::process_ticks;
+use crate::measure::coarse_process_cpu_time;
 use crate::teardown::{self, send_signal};
 use fen_cluster::cgroup::{CgroupVersion, own_cpu_cgroup};
 use rustix::process::Signal;
@@ -19,21 +19,22 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 /// The period of a cgroup's quota, in microseconds.
-const PERIOD_US: u32 = 100_000;
+const CGROUP_PERIOD_US: u32 = 100_000;
 /// The interval at which the pausing thread reads the nodes' CPU time.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// The CPU seconds that a paused-and-resumed node can save up: two ticks of the kernel's process clock.
-const BURST_SECONDS: f64 = 0.02;
+/// The maximum unused CPU time that a node can accumulate when its quota is enforced by pausing: two ticks of
+/// the kernel's process clock.
+const CPU_BURST_SECONDS_MAX: f64 = 0.02;
 
 /// Sets a cgroup's quota in microseconds per period, or lifts it.
 fn set_cpu_quota(version: CgroupVersion, cgroup: &Path, quota_us: Option<u32>) -> io::Result<()> {
     match (version, quota_us) {
         (CgroupVersion::V1, Some(quota)) => {
-            write(cgroup, "cpu.cfs_period_us", &PERIOD_US.to_string())?;
+            write(cgroup, "cpu.cfs_period_us", &CGROUP_PERIOD_US.to_string())?;
             write(cgroup, "cpu.cfs_quota_us", &quota.to_string())
         }
         (CgroupVersion::V1, None) => write(cgroup, "cpu.cfs_quota_us", "-1"),
-        (CgroupVersion::V2, Some(quota)) => write(cgroup, "cpu.max", &format!("{quota} {PERIOD_US}")),
+        (CgroupVersion::V2, Some(quota)) => write(cgroup, "cpu.max", &format!("{quota} {CGROUP_PERIOD_US}")),
         (CgroupVersion::V2, None) => write(cgroup, "cpu.max", "max"),
     }
 }
@@ -47,14 +48,15 @@ fn write(cgroup: &Path, file: &str, value: &str) -> io::Result<()> {
 #[derive(Default)]
 pub(super) struct CpuQuota {
     cgroups: Vec<(CgroupVersion, PathBuf)>,
-    /// The pausing thread, which ends when the sender is dropped.
+    /// The thread that pauses nodes that exceed their quota, if cgroups are not used. It ends when the sender
+    /// is dropped.
     pausing_thread: Option<(Sender<()>, JoinHandle<()>)>,
 }
 
 impl CpuQuota {
     /// Limits each of these child processes to `percent` of one CPU.
-    pub(super) fn apply(processes: &[u32], percent: u32, mechanism: CapMechanism) -> LoadResult<Self> {
-        if mechanism == CapMechanism::Auto
+    pub(super) fn apply(processes: &[u32], percent: u32, mechanism: CpuQuotaMechanism) -> LoadResult<Self> {
+        if mechanism == CpuQuotaMechanism::Auto
             && let Ok(quota) = Self::with_cgroups(processes, percent)
         {
             return Ok(quota);
@@ -75,7 +77,7 @@ impl CpuQuota {
             std::fs::create_dir(&cgroup)?;
             registry.cgroups.push(cgroup.clone());
             quota.cgroups.push((version, cgroup.clone()));
-            set_cpu_quota(version, &cgroup, Some(PERIOD_US / 100 * percent))?;
+            set_cpu_quota(version, &cgroup, Some(CGROUP_PERIOD_US / 100 * percent))?;
             write(&cgroup, "cgroup.procs", &process.to_string())?;
         }
         Ok(quota)
@@ -116,7 +118,7 @@ struct CpuBudget {
 fn pause_over_quota(processes: &[u32], share: f64, stopped: &Receiver<()>) {
     let budget = |&pid| CpuBudget {
         pid,
-        cpu_time_used: process_ticks(pid),
+        cpu_time_used: coarse_process_cpu_time(pid),
         available_cpu_seconds: 0.0,
         is_paused: false,
     };
@@ -126,9 +128,10 @@ fn pause_over_quota(processes: &[u32], share: f64, stopped: &Receiver<()>) {
         let now = Instant::now();
         let earned = (now - std::mem::replace(&mut polled, now)).as_secs_f64() * share;
         for budget in &mut budgets {
-            let used = process_ticks(budget.pid);
+            let used = coarse_process_cpu_time(budget.pid);
             let spent = used.saturating_sub(std::mem::replace(&mut budget.cpu_time_used, used)).as_secs_f64();
-            budget.available_cpu_seconds = (budget.available_cpu_seconds + earned - spent).min(BURST_SECONDS);
+            budget.available_cpu_seconds =
+                (budget.available_cpu_seconds + earned - spent).min(CPU_BURST_SECONDS_MAX);
             if budget.is_paused != (budget.available_cpu_seconds < 0.0) {
                 budget.is_paused = !budget.is_paused;
                 send_signal(budget.pid, if budget.is_paused { Signal::STOP } else { Signal::CONT });
@@ -145,7 +148,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_missing_controller_is_an_error() {
+    fn setting_a_quota_fails_without_a_cgroup_cpu_controller() {
         let cgroup = tempfile::tempdir().unwrap();
         assert!(set_cpu_quota(CgroupVersion::V2, cgroup.path(), Some(5_000)).is_err());
         std::fs::write(cgroup.path().join("cpu.max"), "").unwrap();

@@ -10,7 +10,8 @@ use std::fmt::{self, Write as _};
 struct ReportTable {
     title: String,
     rows: Vec<Vec<String>>,
-    /// The unit of a curve, and its points: nodes, measured value and linear ideal.
+    /// The chart shown with the table in HTML: its unit, and points of node count, measured value and value
+    /// under linear scaling.
     curve: Option<(&'static str, Vec<[f64; 3]>)>,
 }
 

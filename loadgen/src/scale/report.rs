@@ -5,23 +5,24 @@ use crate::machine::Machine;
 use fen_cluster::local::SHARED_CPU_TIMING;
 use serde::{Deserialize, Serialize};
 
-/// The results for all cluster sizes. If verification failed, it contains no measurements.
+/// The results of `fen bench scale` for all cluster sizes. If verification failed, it contains no measurements.
 #[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize)]
 pub struct ScaleReport {
     /// The workload's name.
     pub workload: String,
-    /// Whether every cluster matched its operations, passed the audit and held no election.
+    /// Whether every cluster's balances matched the operations sent, and the cluster passed the audit and
+    /// held no election.
     pub verified: bool,
     /// The errors that verification found.
     #[serde(rename = "faults")]
     pub verification_errors: Vec<String>,
     /// One entry per cluster size, in ascending order.
     pub runs: Vec<ScaleRun>,
-    /// The largest cluster's capped throughput as a fraction of the linear ideal. Without the capped method, the
-    /// smallest cluster's CPU time per operation divided by the largest's.
+    /// The largest cluster's throughput under a CPU quota, as a fraction of what linear scaling would give.
+    /// If that was not measured, the smallest cluster's CPU time per operation divided by the largest's.
     #[serde(rename = "efficiency")]
     pub scaling_efficiency: Option<f64>,
-    /// The goals that these runs can evaluate.
+    /// The scaling goals for which these runs have measurements, and whether each was met.
     pub goals: Vec<ScaleGoal>,
     /// The ways in which nodes on one machine differ from a real cluster.
     #[serde(rename = "shared")]
@@ -31,12 +32,12 @@ pub struct ScaleReport {
     /// The number of operations per command.
     #[serde(rename = "batch")]
     pub batch_size: u32,
-    /// The length of each measurement window, in seconds.
+    /// The total measurement time at each fixed rate, and the length of each trial under a CPU quota, in seconds.
     pub window_seconds: u64,
-    /// Each node's quota in a capped run, as a percentage of one CPU.
+    /// Each node's CPU quota, as a percentage of one CPU. `None` if no quota was applied.
     #[serde(rename = "quota_percent")]
     pub cpu_quota_percent: Option<u32>,
-    /// The p99 limit of a capped run.
+    /// The highest p99 latency at which a trial under a CPU quota passes. `None` if no quota was applied.
     pub p99_ms_max: Option<f64>,
     /// The priority of the transfers: `bulk` or `normal`.
     #[serde(default)]
@@ -52,65 +53,68 @@ pub struct ScaleReport {
     pub machine: Machine,
 }
 
-/// The results for one cluster size.
+/// The results of `fen bench scale` for one cluster size.
 #[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize)]
 pub struct ScaleRun {
-    /// The number of nodes.
+    /// The number of node processes in the measured cluster.
     pub nodes: u16,
-    /// The number of shards.
+    /// The number of shards in the measured cluster: one per node.
     pub shards: u16,
-    /// The cluster's capped throughput. Without the capped method, the higher fixed rate, which is the offered
-    /// load and not a capacity.
+    /// The cluster's highest operations per second under a CPU quota. If that was not measured, the higher
+    /// fixed rate, which is the offered load and not a capacity.
     pub per_second: Option<f64>,
-    /// The linear ideal of the capped throughput: the smallest cluster's, times the ratio of the sizes.
+    /// The throughput under a CPU quota that linear scaling would give: the smallest cluster's, times the
+    /// ratio of the node counts.
     pub ideal_per_second: Option<f64>,
-    /// The busiest node's CPU time per operation of its own shard, from the accounting method.
+    /// The busiest node's CPU time per operation of its own shard, excluding idle usage.
     pub busiest_node_cpu_us: Option<f64>,
-    /// The linear ideal of that CPU time: the smallest cluster's.
+    /// The `busiest_node_cpu_us` that linear scaling would give: the same as in the smallest cluster.
     pub ideal_cpu_us: Option<f64>,
     /// The p99 command latency at `per_second`.
     pub p99_ms: Option<f64>,
-    /// The results of the accounting method.
+    /// The busiest node's resource usage per operation, if it was measured.
     #[serde(rename = "accounting")]
     pub cost_per_operation: Option<NodeCost>,
-    /// With the cross-shard workload, the same for local transfers on the same cluster.
+    /// The busiest node's resource usage per single-shard transfer, measured as a baseline for the
+    /// cross-shard workload.
     #[serde(rename = "local_accounting")]
     pub cost_per_local_transfer: Option<NodeCost>,
-    /// The results of the capped method.
+    /// The search for the highest rate under a CPU quota, if it was run.
     #[serde(rename = "capped")]
     pub rate_under_cpu_quota: Option<CpuCappedRate>,
 }
 
-/// The busiest node's usage per operation of its own shard, without idle cost.
+/// The busiest node's CPU, network and log usage per operation of the shard that it leads, excluding idle usage.
 #[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize)]
 pub struct NodeCost {
     /// The id of the node with the highest CPU time per operation.
     pub busiest_node: usize,
-    /// CPU time, in microseconds.
+    /// The busiest node's CPU time per operation, in microseconds.
     pub cpu_us: f64,
-    /// CPU time at the higher rate, including the idle cost.
+    /// The busiest node's CPU time per operation at the higher of the two measured rates, including idle usage.
     pub cpu_us_with_idle: f64,
-    /// Bytes sent to other nodes.
+    /// Bytes that the busiest node sent to other nodes, per operation.
     #[serde(rename = "bytes")]
     pub peer_bytes_sent: f64,
-    /// Frames sent to other nodes.
+    /// Frames that the busiest node sent to other nodes, per operation.
     #[serde(rename = "messages")]
     pub peer_messages_sent: f64,
-    /// Durable writes to the log.
+    /// The busiest node's durable writes to its log, per operation.
     #[serde(rename = "flushes")]
     pub log_flushes: f64,
     /// The CPU time per operation of every node.
     pub node_cpu_us: Vec<f64>,
-    /// The mean of those.
+    /// The CPU time per operation, averaged over all nodes.
     pub mean_cpu_us: f64,
-    /// The highest idle cost of any node, as a percentage of one CPU.
+    /// The highest estimated CPU usage of any node without load, as a percentage of one CPU.
     pub idle_cpu_percent_max: f64,
-    /// The windows at the lower and the higher rate. In a cross-shard run, the lower rate is zero.
+    /// The measurements at the two fixed rates from whose difference the usage per operation is derived. In a
+    /// cross-shard run, the lower rate is zero.
     #[serde(rename = "rates")]
     pub low_and_high_rate_windows: [FixedRateWindow; 2],
 }
 
-/// The windows of the accounting method at one rate.
+/// The combined results of all measurement windows at one fixed command rate.
 #[derive(Clone, Copy, PartialEq, Default, Debug, Serialize, Deserialize)]
 pub struct FixedRateWindow {
     /// The number of operations on all shards.
@@ -127,10 +131,10 @@ pub struct FixedRateWindow {
     pub cpus_used: f64,
 }
 
-/// The results of the capped method.
+/// The trials and result of the search for the highest rate within a p99 limit, with a CPU quota on every node.
 #[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize)]
 pub struct CpuCappedRate {
-    /// `cgroup v1`, `cgroup v2` or `pausing`.
+    /// How the CPU quota was enforced: `cgroup v1`, `cgroup v2` or `pausing`.
     pub mechanism: String,
     /// The passed trial with the highest throughput, if any passed.
     #[serde(rename = "best")]
@@ -139,7 +143,7 @@ pub struct CpuCappedRate {
     pub trials: Vec<CappedTrial>,
 }
 
-/// One window of the capped method.
+/// The result of trying one command rate with a CPU quota on every node.
 #[derive(Clone, Copy, PartialEq, Default, Debug, Serialize, Deserialize)]
 pub struct CappedTrial {
     /// The scheduled commands per second and shard.
@@ -148,7 +152,7 @@ pub struct CappedTrial {
     pub per_second: f64,
     /// The p99 command latency.
     pub p99_ms: f64,
-    /// Whether the p99 was within the limit.
+    /// Whether all scheduled commands were sent and their p99 latency was within the limit.
     pub passed: bool,
     /// The highest CPU usage of any node, as a percentage of one CPU. It shows that the quota was enforced.
     pub busiest_node_cpu_percent: f64,
@@ -156,18 +160,18 @@ pub struct CappedTrial {
     pub cpus_used: f64,
 }
 
-/// A goal and its outcome.
+/// A target for the ratio of two scale-out measurements, and whether it was met.
 #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
 pub struct ScaleGoal {
     /// The goal's name, which says which two measurements are compared.
     pub name: String,
-    /// Its value, or `None` if a measurement was zero, negative or overloaded.
+    /// The ratio of the two measurements, or `None` if a measurement was zero, negative or overloaded.
     #[serde(rename = "times")]
     pub measured_ratio: Option<f64>,
-    /// `at most`, `at least`, `above` or `below`.
+    /// How the measured ratio must compare with `target`: `at most`, `at least`, `above` or `below`.
     #[serde(rename = "bound")]
     pub comparison_operator: String,
-    /// The value to compare with.
+    /// The threshold for the measured ratio.
     pub target: f64,
     /// Whether the goal is met.
     pub met: bool,
@@ -215,12 +219,12 @@ impl ScaleReport {
 
 impl NodeCost {
     /// Returns the CPU time per operation, or zero if an overload has distorted it.
-    pub(super) fn sustained_cpu_us(&self) -> f64 {
+    pub(super) fn cpu_us_unless_overloaded(&self) -> f64 {
         if self.was_overloaded() { 0.0 } else { self.cpu_us }
     }
 
-    /// Like [`Self::sustained_cpu_us`], for the mean of all nodes.
-    pub(super) fn sustained_mean_cpu_us(&self) -> f64 {
+    /// Like [`Self::cpu_us_unless_overloaded`], for the mean of all nodes.
+    pub(super) fn mean_cpu_us_unless_overloaded(&self) -> f64 {
         if self.was_overloaded() { 0.0 } else { self.mean_cpu_us }
     }
 
@@ -230,8 +234,9 @@ impl NodeCost {
 }
 
 impl ScaleRun {
-    /// Returns the capped throughput, which is zero if no trial passed.
-    pub(super) fn capped_per_second(&self) -> Option<f64> {
+    /// Returns the highest operations per second under a CPU quota: zero if no trial passed, `None` if it was
+    /// not measured.
+    pub(super) fn throughput_under_cpu_quota(&self) -> Option<f64> {
         self.rate_under_cpu_quota.as_ref().map(|capped| capped.best_trial.map_or(0.0, |best| best.per_second))
     }
 }

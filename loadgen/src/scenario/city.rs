@@ -32,7 +32,7 @@ const LOANS_PER_DAY: u64 = 900_000;
 /// Background customer payments per second.
 const BACKGROUND_TRANSFERS_PER_SECOND: u64 = 200;
 
-/// A small city makes one background payment per second for this many borrowers.
+/// The number of borrowers for each background payment per second, so that small runs have a lower background rate.
 const BORROWERS_PER_BACKGROUND_TPS: u64 = 15;
 
 /// Days in April.
@@ -44,7 +44,7 @@ const SALARY_DAY: u64 = 10;
 /// The day of April, a Saturday, on which all borrowers shop.
 const SHOPPING_DAY: u64 = 18;
 
-/// On other evenings, one in this many borrowers shops.
+/// One in this many borrowers makes a purchase each evening, except on `SHOPPING_DAY`.
 const DAILY_SHOPPER_ONE_IN: u64 = 4;
 
 /// Accumulated statistics for one recurring kind of operation.
@@ -72,7 +72,7 @@ impl PhaseStats {
     }
 }
 
-/// The state of a month in progress.
+/// Runs April of the `shenzhen` scenario day by day, and collects the statistics of each kind of operation.
 struct CityMonthSimulation<'a> {
     lending: &'a LendingRun<'a>,
     salaries: PhaseStats,
@@ -83,13 +83,13 @@ struct CityMonthSimulation<'a> {
     failover_outage_ms: Option<f64>,
 }
 
-/// Runs the month.
+/// Runs the `shenzhen` scenario: disburses the first loans in March, then measures April.
 pub(super) fn run_month(
     lending: &LendingRun<'_>,
-    tally: &mut ExpectedLendingState,
+    expected_state: &mut ExpectedLendingState,
     report: &mut RunReport,
 ) -> LoadResult<()> {
-    lending.simulate_march_disbursements(tally, report)?;
+    lending.simulate_march_disbursements(expected_state, report)?;
     let mut month = CityMonthSimulation {
         lending,
         salaries: PhaseStats::new("salaries"),
@@ -103,17 +103,18 @@ pub(super) fn run_month(
     let (meter, started) = (CpuMeter::start(lending.deployment), Instant::now());
     let background_rate =
         (lending.plan.loans / BORROWERS_PER_BACKGROUND_TPS).clamp(1, BACKGROUND_TRANSFERS_PER_SECOND);
-    let ((), background) = lending.with_background_transfers(background_rate, tally, |tally| {
-        (1..=DAYS_IN_APRIL).try_for_each(|april_day| {
-            month.run_day(april_day, tally)?;
-            lending.progress.done(1);
-            Ok(())
-        })
-    })?;
+    let ((), background) =
+        lending.with_background_transfers(background_rate, expected_state, |expected_state| {
+            (1..=DAYS_IN_APRIL).try_for_each(|april_day| {
+                month.run_day(april_day, expected_state)?;
+                lending.progress.done(1);
+                Ok(())
+            })
+        })?;
     let elapsed = started.elapsed();
     (report.cpu_seconds, report.cpu_client_seconds) =
         meter.total_and_client_seconds(lending.deployment, &background);
-    tally.record_collected_instalments(DAYS_IN_APRIL);
+    expected_state.record_collected_instalments(DAYS_IN_APRIL);
     let usage = lending.deployment.resource_usage();
     (report.rss_bytes, report.rss_peak_bytes) = (usage.resident_bytes, usage.resident_peak_bytes);
     month.fill_report(report, elapsed);
@@ -125,17 +126,17 @@ pub(super) fn run_month(
 }
 
 impl CityMonthSimulation<'_> {
-    fn run_day(&mut self, april_day: u64, tally: &mut ExpectedLendingState) -> LoadResult<()> {
+    fn run_day(&mut self, april_day: u64, expected_state: &mut ExpectedLendingState) -> LoadResult<()> {
         let lending = self.lending;
         let today = DISBURSEMENT_SPREAD_DAYS + april_day;
         let all_borrowers = BorrowerRange::all(&lending.borrowers);
         if april_day == SALARY_DAY {
             self.pay_salaries(
                 &lending.build_commands(BorrowerAction::ReceiveSalary, today, all_borrowers),
-                tally,
+                expected_state,
             )?;
         }
-        self.disburse_daily_loans(april_day, tally)?;
+        self.disburse_daily_loans(april_day, expected_state)?;
         let (stats, shoppers) = if april_day == SHOPPING_DAY {
             (&mut self.peak_shopping_evening, all_borrowers)
         } else {
@@ -143,13 +144,17 @@ impl CityMonthSimulation<'_> {
             let count = (lending.plan.loans + DAILY_SHOPPER_ONE_IN - 1 - first) / DAILY_SHOPPER_ONE_IN;
             (&mut self.purchases, BorrowerRange { first, step: DAILY_SHOPPER_ONE_IN, count })
         };
-        send(lending, &lending.build_commands(BorrowerAction::Shop, today, shoppers), tally, stats)?;
+        send(lending, &lending.build_commands(BorrowerAction::Shop, today, shoppers), expected_state, stats)?;
         self.day_end_stats.push(lending.close(today)?);
         Ok(())
     }
 
     /// Disburses additional loans to the next borrowers, in round-robin order.
-    fn disburse_daily_loans(&mut self, april_day: u64, tally: &mut ExpectedLendingState) -> LoadResult<()> {
+    fn disburse_daily_loans(
+        &mut self,
+        april_day: u64,
+        expected_state: &mut ExpectedLendingState,
+    ) -> LoadResult<()> {
         let lending = self.lending;
         let borrower_count = lending.plan.loans;
         let loans_per_day = borrower_count * LOANS_PER_DAY / SHENZHEN_MIGRANT_POPULATION;
@@ -163,7 +168,7 @@ impl CityMonthSimulation<'_> {
                 DISBURSEMENT_SPREAD_DAYS + april_day,
                 BorrowerRange { first, step: 1, count },
             );
-            send(lending, &orders, tally, &mut self.loans)?;
+            send(lending, &orders, expected_state, &mut self.loans)?;
             from += count;
         }
         Ok(())
@@ -173,14 +178,14 @@ impl CityMonthSimulation<'_> {
     fn pay_salaries(
         &mut self,
         orders: &BorrowerCommands,
-        tally: &mut ExpectedLendingState,
+        expected_state: &mut ExpectedLendingState,
     ) -> LoadResult<()> {
         let lending = self.lending;
         let Deployment::LocalNodes { processes, cluster, .. } = lending.deployment else {
-            return send(lending, orders, tally, &mut self.salaries);
+            return send(lending, orders, expected_state, &mut self.salaries);
         };
-        let (pace, halfway) = ResponseGapTracker::new(orders.range.count / 2, &crate::NoProgress);
-        let pace = &pace;
+        let (gap_tracker, halfway) = ResponseGapTracker::new(orders.range.count / 2, &crate::NoProgress);
+        let gap_tracker = &gap_tracker;
         let result = std::thread::scope(|scope| {
             let killer = scope.spawn(move || {
                 // A receive error means that the load ended before the halfway point.
@@ -188,17 +193,17 @@ impl CityMonthSimulation<'_> {
                     LoadError::ChildProcess("salary payments ended before the leader was killed".to_owned())
                 })?;
                 let mut processes = processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-                let index = kill::kill_leader(&mut processes, cluster, pace)?;
+                let index = kill::kill_leader(&mut processes, cluster, gap_tracker)?;
                 Ok::<(), LoadError>(processes.start_node(index)?)
             });
-            let result = lending.send(orders, tally, pace);
-            pace.signal_halfway();
+            let result = lending.send(orders, expected_state, gap_tracker);
+            gap_tracker.signal_halfway();
             killer.join().map_err(|_| {
                 LoadError::ChildProcess("the thread that kills the leader panicked".to_owned())
             })??;
             result
         })?;
-        self.failover_outage_ms = Some(pace.gap_ms());
+        self.failover_outage_ms = Some(gap_tracker.gap_ms());
         add_to_phase_stats(&mut self.salaries, &result);
         Ok(())
     }
@@ -224,10 +229,10 @@ impl CityMonthSimulation<'_> {
 fn send(
     lending: &LendingRun<'_>,
     orders: &BorrowerCommands,
-    tally: &mut ExpectedLendingState,
+    expected_state: &mut ExpectedLendingState,
     stats: &mut PhaseStats,
 ) -> LoadResult<()> {
-    add_to_phase_stats(stats, &lending.send(orders, tally, &crate::NoProgress)?);
+    add_to_phase_stats(stats, &lending.send(orders, expected_state, &crate::NoProgress)?);
     Ok(())
 }
 

@@ -4,16 +4,16 @@
 //! Latency is measured from the JSON line with all features to the response confirming that the loan was
 //! decided, recorded and disbursed. It excludes the time that a lender's system needs to produce that line.
 
-use super::{BenchmarkPlan, finalize_report, measure_disk};
+use super::{BenchmarkPlan, finalize_report, stop_and_measure_disk};
 use crate::decisions::ApplicationGenerator;
-use crate::deployment::{Deployment, RunHost};
+use crate::deployment::{Deployment, RunEnvironment};
 use crate::drive::{open_accounts, scheduled_send_offset};
 use crate::error::{LoadError, LoadResult};
 use crate::measure::{process_cpu, thread_cpu};
 use crate::report::{RunReport, rate_per_second};
 use crate::scenario::lending::{add_time_series_to_report, close_days};
 use crate::timing::ResponseTimings;
-use crate::{NoProgress, ProgressWatch};
+use crate::{NoProgress, ProgressObserver};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::product_status::ProductStatus;
 use fen_credit::{FeatureReader, ScorerScratch};
@@ -29,16 +29,16 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-/// Maximum number of warm-up cases before timing starts.
+/// Maximum number of loan applications sent as warm-up before timing starts.
 const WARM_UP_APPLICATIONS_MAX: u64 = 2_000;
 
-/// The results received by one or more clients.
+/// The outcomes and latencies of the loan applications that one or more clients submitted.
 #[derive(Default)]
 struct DecisionResults {
     timing: ResponseTimings,
-    /// Cases whose loan was disbursed.
+    /// The numbers of the applications whose loan was disbursed.
     disbursed_cases: Vec<u64>,
-    /// The count of each status for the other cases.
+    /// The number of applications that were not disbursed, by status.
     rejections_by_status: BTreeMap<String, u64>,
     client_cpu: Duration,
 }
@@ -54,12 +54,12 @@ impl DecisionResults {
     }
 }
 
-/// The state shared by the client threads.
+/// Submits a range of loan applications from concurrent client threads.
 struct DecisionDriver<'a> {
     plan: &'a BenchmarkPlan,
     applicants: &'a ApplicationGenerator,
     service: &'a DecisionService<'a>,
-    progress: &'a dyn ProgressWatch,
+    progress: &'a dyn ProgressObserver,
     application_range: Range<u64>,
     next_application: AtomicU64,
     start: Instant,
@@ -82,12 +82,12 @@ impl DecisionDriver<'_> {
         Ok(all)
     }
 
-    /// Runs one closed-loop client: each case is sent after the previous response.
+    /// Runs one closed-loop client: each application is sent after the previous response.
     fn run_client(&self) -> LoadResult<DecisionResults> {
         let (mut results, mut scratch) = (DecisionResults::default(), ScorerScratch::default());
         let decider = self.service.decider();
         let mut reader = FeatureReader::new(decider.schema());
-        let edge = ParseContext { policy: decider.policy(), decided_at: &|_| 0 };
+        let parse_context = ParseContext { policy: decider.policy(), decided_at: &|_| 0 };
         loop {
             let case = self.next_application.fetch_add(1, Ordering::Relaxed);
             let is_timed_out = self.plan.duration_max.is_some_and(|max| self.start.elapsed() >= max);
@@ -102,7 +102,7 @@ impl DecisionDriver<'_> {
                 std::thread::sleep(due.saturating_duration_since(sent_at));
                 sent_at = due;
             }
-            let features = parse_application(line.as_bytes(), 1, &mut reader, &edge);
+            let features = parse_application(line.as_bytes(), 1, &mut reader, &parse_context);
             let features = features.map_err(|errors| LoadError::ChildProcess(errors.to_message()))?;
             let (_, outcome) = self.service.decide(&features, &mut scratch).map_err(|error| match error {
                 CommandError::Ledger(error) => error.into(),
@@ -131,8 +131,8 @@ impl DecisionDriver<'_> {
 /// the acknowledged results are listed in the report instead.
 pub(super) fn run(
     plan: &BenchmarkPlan,
-    host: RunHost<'_>,
-    progress: &dyn ProgressWatch,
+    host: RunEnvironment<'_>,
+    progress: &dyn ProgressObserver,
 ) -> LoadResult<RunReport> {
     plan.validate()?;
     if host.external_cluster.is_some() {
@@ -152,7 +152,7 @@ pub(super) fn run(
         product: Some(crate::decisions::PRODUCT_ID),
     };
     let service = DecisionService::new(decider, Path::new(""), Some(recorder));
-    let drive = |application_range: Range<u64>, progress: &dyn ProgressWatch| {
+    let drive = |application_range: Range<u64>, progress: &dyn ProgressObserver| {
         let (next_application, start) = (AtomicU64::new(application_range.start), Instant::now());
         let results = DecisionDriver {
             plan,
@@ -195,7 +195,7 @@ pub(super) fn run(
     finalize_report(&mut report);
     drop(service);
     let records = report.warm_up_transfers + report.measured_transfers;
-    measure_disk(&mut report, site, records);
+    stop_and_measure_disk(&mut report, site, records);
     Ok(report)
 }
 
@@ -235,7 +235,7 @@ mod tests {
             data_dir: data,
             ..BenchmarkPlan::for_scenario(Scenario::LoanDecisions)
         };
-        let host = RunHost { fen_binary: Path::new("fen"), external_cluster: None };
+        let host = RunEnvironment { fen_binary: Path::new("fen"), external_cluster: None };
         let report = run(&plan, host, &NoProgress).unwrap();
         assert_eq!(report.verification_errors, Vec::<String>::new());
         assert!(

@@ -10,17 +10,17 @@
 //! Files are generated and synced before timing starts, and latencies are measured only after the ledger has
 //! flushed earlier work, so that the benchmark's own writes are not attributed to a file.
 
-use super::{BenchmarkPlan, finalize_report, measure_disk};
-use crate::deployment::{Deployment, RunHost};
+use super::{BenchmarkPlan, finalize_report, stop_and_measure_disk};
+use crate::deployment::{Deployment, RunEnvironment};
 use crate::drive::{DriveResult, LoadConfig, drive_load, open_account_batches, open_accounts};
 use crate::error::{LoadError, LoadResult};
 use crate::loans::{BorrowerAction, Borrowers, ExpectedLoanTotals, PRODUCT_ID, day_from_march_offset};
 use crate::measure::{process_cpu, read_resident_memory, reset_peak_resident_memory};
-use crate::payment_file::{FileResult, FileSubmission, payment_file_run_error};
-pub use crate::plan::FileKind;
+use crate::payment_file::{FileSubmission, ProcessedPaymentFile, payment_file_run_error};
+pub use crate::plan::GeneratedPaymentFileKind;
 use crate::report::{FileRun, RunReport, rate_per_second};
 use crate::workload::{AccountDistribution, IdScheme, RecordFields, TransferMix, Workload};
-use crate::{NoProgress, ProgressWatch};
+use crate::{NoProgress, ProgressObserver};
 use fen_api::Network;
 use fen_ledger::{BusinessDate, LoanCommand};
 use fen_payments::ledger::{ConnectedLedger, PaymentLedger};
@@ -33,10 +33,10 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-/// The day of March on which loans are disbursed.
+/// The date on which the payment files' loans are disbursed, in days since 1 March.
 const FILE_DISBURSEMENT_DAY: u64 = 14;
 
-/// The due date of their first instalments, in days since 1 March.
+/// The due date of the loans' first instalments, in days since 1 March.
 const FIRST_DUE_DAY: u64 = FILE_DISBURSEMENT_DAY + 31;
 
 /// Size of the file that runs alongside online traffic, as a percentage of the timed file.
@@ -45,7 +45,7 @@ const CONCURRENT_FILE_SIZE_PERCENT: u64 = 25;
 /// Default rate of single transfers per second.
 const ONLINE_TRANSFERS_PER_SECOND: u64 = 1_000;
 
-/// Default duration for which single transfers run alone.
+/// Default duration of the baseline latency measurement, in which single transfers run without a payment file.
 const BASELINE_DURATION: Duration = Duration::from_secs(5);
 
 /// The ledger counts as idle once it writes fewer than this many bytes per interval. The wait is bounded,
@@ -57,7 +57,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Number of accounts used by single transfers.
 const CUSTOMER_COUNT: u64 = 1_000;
 
-impl FileKind {
+impl GeneratedPaymentFileKind {
     const fn borrower_action(self) -> BorrowerAction {
         match self {
             Self::DisbursementCsv | Self::DisbursementPain001 => {
@@ -79,8 +79,8 @@ impl FileKind {
     }
 }
 
-/// The context of a payment file run: the ledger that receives the items, and other access to it.
-struct FileBench<'a> {
+/// Runs the payment file scenario: generates the files, processes them on a deployment and verifies the result.
+struct PaymentFileBenchmark<'a> {
     plan: &'a BenchmarkPlan,
     borrowers: Borrowers,
     /// The workload of single transfers.
@@ -89,7 +89,7 @@ struct FileBench<'a> {
     deployment: &'a Deployment,
     /// The directory for files and outcomes.
     directory: PathBuf,
-    progress: &'a dyn ProgressWatch,
+    progress: &'a dyn ProgressObserver,
 }
 
 /// Runs the scenario from an empty ledger through to verification.
@@ -99,8 +99,8 @@ struct FileBench<'a> {
 /// the acknowledged results are listed in the report instead.
 pub(super) fn run(
     plan: &BenchmarkPlan,
-    host: RunHost<'_>,
-    progress: &dyn ProgressWatch,
+    host: RunEnvironment<'_>,
+    progress: &dyn ProgressObserver,
 ) -> LoadResult<RunReport> {
     plan.validate()?;
     if host.external_cluster.is_some() {
@@ -136,23 +136,31 @@ pub(super) fn run(
     };
     let books = ConnectedLedger(books);
     let directory = site.data_dir().unwrap_or(Path::new(".")).join("files");
-    FileBench { plan, borrowers, transfer_workload, ledger: &books, deployment: &site, directory, progress }
-        .run(&mut report)?;
+    PaymentFileBenchmark {
+        plan,
+        borrowers,
+        transfer_workload,
+        ledger: &books,
+        deployment: &site,
+        directory,
+        progress,
+    }
+    .run(&mut report)?;
     finalize_report(&mut report);
-    measure_disk(&mut report, site, count);
+    stop_and_measure_disk(&mut report, site, count);
     Ok(report)
 }
 
 /// A generated payment file.
 struct GeneratedFile {
-    kind: FileKind,
+    kind: GeneratedPaymentFileKind,
     name: &'static str,
     path: PathBuf,
     bytes: u64,
     day_offset: u64,
 }
 
-impl FileBench<'_> {
+impl PaymentFileBenchmark<'_> {
     fn run(&self, report: &mut RunReport) -> LoadResult<()> {
         let Self { plan, borrowers, progress, .. } = self;
         self.open()?;
@@ -160,8 +168,12 @@ impl FileBench<'_> {
         let action = plan.payment_file_kind.borrower_action();
         if action == BorrowerAction::Repay {
             progress.step("disburse", borrowers.count);
-            let disbursements =
-                self.generate_file(FileKind::DisbursementCsv, "pay-out", all, FILE_DISBURSEMENT_DAY)?;
+            let disbursements = self.generate_file(
+                GeneratedPaymentFileKind::DisbursementCsv,
+                "pay-out",
+                all,
+                FILE_DISBURSEMENT_DAY,
+            )?;
             report.warm_up_transfers = self.process_at_low_priority(&disbursements)?.progress.taken;
             self.close(FIRST_DUE_DAY - 1)?;
         }
@@ -255,7 +267,7 @@ impl FileBench<'_> {
         self.close(FILE_DISBURSEMENT_DAY - 1)
     }
 
-    /// Closes business days, chunk by chunk, up to and including `through`.
+    /// Closes business days up to and including `through`, given in days since 1 March.
     fn close(&self, through: u64) -> LoadResult<()> {
         let through = BusinessDate::new(day_from_march_offset(through).number());
         while self
@@ -269,6 +281,7 @@ impl FileBench<'_> {
         Ok(())
     }
 
+    /// Configures the fixed-rate single transfers whose latency is measured with and without a payment file.
     fn online_load<'a>(&'a self, stop_flag: Option<&'a AtomicBool>, first_command: u64) -> LoadConfig<'a> {
         LoadConfig {
             command_stream: &self.transfer_workload,
@@ -287,7 +300,7 @@ impl FileBench<'_> {
     /// Generates a file with the items of a range of borrowers.
     fn generate_file(
         &self,
-        kind: FileKind,
+        kind: GeneratedPaymentFileKind,
         name: &'static str,
         numbers: Range<u64>,
         day_offset: u64,
@@ -313,12 +326,12 @@ impl FileBench<'_> {
         }
     }
 
-    /// Processes a file, from reading it to its last outcome.
-    fn process_at_low_priority(&self, generated: &GeneratedFile) -> LoadResult<FileResult> {
+    /// Validates and executes a payment file at low scheduling priority.
+    fn process_at_low_priority(&self, generated: &GeneratedFile) -> LoadResult<ProcessedPaymentFile> {
         run_at_low_priority(|| self.process_file(generated))
     }
 
-    fn process_file(&self, generated: &GeneratedFile) -> LoadResult<FileResult> {
+    fn process_file(&self, generated: &GeneratedFile) -> LoadResult<ProcessedPaymentFile> {
         let GeneratedFile { kind, name, path, day_offset, .. } = generated;
         let (rules_toml, store_dir) = (&kind.payment_file_rules_text(), &self.directory.join("file-store"));
         let file = FileSubmission {
@@ -332,7 +345,7 @@ impl FileBench<'_> {
     }
 }
 
-/// Returns the number after the last single transfer of a run.
+/// Returns the first batch number that a finished load did not send.
 fn next_unsent_batch(result: &DriveResult) -> u64 {
     result.sent_batches.iter().map(|sent| sent.end).max().unwrap_or(0)
 }
@@ -366,7 +379,7 @@ fn payment_file_item(borrowers: Borrowers, action: BorrowerAction, borrower_numb
 }
 
 fn write_file(
-    kind: FileKind,
+    kind: GeneratedPaymentFileKind,
     path: &Path,
     borrowers: Borrowers,
     numbers: Range<u64>,
@@ -378,7 +391,7 @@ fn write_file(
             .map(move |borrower_number| payment_file_item(borrowers, kind.borrower_action(), borrower_number))
     };
     match kind {
-        FileKind::DisbursementCsv => {
+        GeneratedPaymentFileKind::DisbursementCsv => {
             writeln!(out, "id,credit_account,loan_id,amount,periods,daily_rate")?;
             for PaymentFileItem { borrower_number, account, loan, amount, periods, daily_rate_bps } in
                 lines(numbers)
@@ -386,13 +399,13 @@ fn write_file(
                 writeln!(out, "P-{borrower_number},{account},{loan},{amount},{periods},0.0{daily_rate_bps}")?;
             }
         }
-        FileKind::CollectionCsv => {
+        GeneratedPaymentFileKind::CollectionCsv => {
             writeln!(out, "id,debit_account,loan_id,amount")?;
             for PaymentFileItem { borrower_number, account, loan, amount, .. } in lines(numbers) {
                 writeln!(out, "C-{borrower_number},{account},{loan},{amount}")?;
             }
         }
-        FileKind::DisbursementPain001 | FileKind::CollectionPain008 => {
+        GeneratedPaymentFileKind::DisbursementPain001 | GeneratedPaymentFileKind::CollectionPain008 => {
             write_iso20022_pain_message(&mut out, kind, lines, numbers, on)?;
         }
     }
@@ -403,12 +416,12 @@ fn write_file(
 
 fn write_iso20022_pain_message<I: Iterator<Item = PaymentFileItem>>(
     out: &mut impl Write,
-    kind: FileKind,
+    kind: GeneratedPaymentFileKind,
     lines: impl Fn(Range<u64>) -> I,
     numbers: Range<u64>,
     on: u64,
 ) -> io::Result<()> {
-    let is_debit = kind == FileKind::CollectionPain008;
+    let is_debit = kind == GeneratedPaymentFileKind::CollectionPain008;
     let (name, body) = if is_debit {
         ("pain.008.001.08", "CstmrDrctDbtInitn")
     } else {
@@ -468,10 +481,10 @@ mod tests {
     #[test]
     fn small_payment_files_of_every_kind_pass_verification() {
         for payment_file_kind in [
-            FileKind::DisbursementCsv,
-            FileKind::DisbursementPain001,
-            FileKind::CollectionCsv,
-            FileKind::CollectionPain008,
+            GeneratedPaymentFileKind::DisbursementCsv,
+            GeneratedPaymentFileKind::DisbursementPain001,
+            GeneratedPaymentFileKind::CollectionCsv,
+            GeneratedPaymentFileKind::CollectionPain008,
         ] {
             let data_dir = tempfile::Builder::new().prefix("fen-bench-").tempdir_in(".").unwrap();
             let data = Some(data_dir.path().to_owned());
@@ -483,7 +496,7 @@ mod tests {
                 duration_max: seconds_max,
                 ..BenchmarkPlan::for_scenario(Scenario::PaymentFile)
             };
-            let host = RunHost { fen_binary: Path::new("fen"), external_cluster: None };
+            let host = RunEnvironment { fen_binary: Path::new("fen"), external_cluster: None };
             let report = run(&plan, host, &NoProgress).unwrap();
             assert_eq!(report.verification_errors, Vec::<String>::new(), "{payment_file_kind:?}");
             assert!(report.verified && report.measured_transfers == 400, "{payment_file_kind:?}");

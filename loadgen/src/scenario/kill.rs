@@ -6,7 +6,7 @@
 //! proves that each was applied once.
 
 use super::{BenchmarkPlan, Scenario};
-use crate::ProgressWatch;
+use crate::ProgressObserver;
 use crate::drive::{DriveResult, LoadConfig, drive_load};
 use crate::error::{LoadError, LoadResult};
 use crate::report::RunReport;
@@ -20,9 +20,10 @@ use std::time::{Duration, Instant};
 /// The first shard's group; group 0 is the cluster directory.
 const FIRST_SHARD_GROUP: u32 = 1;
 
-/// Tracks the gaps between responses, and signals when enough have arrived.
+/// Tracks the longest gap between responses, and signals when half of the load is complete so that a node can
+/// be killed.
 pub(super) struct ResponseGapTracker<'a> {
-    progress: &'a dyn ProgressWatch,
+    progress: &'a dyn ProgressObserver,
     start: Instant,
     /// The time of the last response, in microseconds since the start.
     last_response_us: AtomicU64,
@@ -35,7 +36,7 @@ pub(super) struct ResponseGapTracker<'a> {
 
 impl<'a> ResponseGapTracker<'a> {
     /// Creates a tracker whose receiver is signalled once `halfway_count` items are done.
-    pub(super) fn new(halfway_count: u64, progress: &'a dyn ProgressWatch) -> (Self, Receiver<()>) {
+    pub(super) fn new(halfway_count: u64, progress: &'a dyn ProgressObserver) -> (Self, Receiver<()>) {
         let (reached, receiver) = channel();
         let tracker = Self {
             progress,
@@ -53,7 +54,7 @@ impl<'a> ResponseGapTracker<'a> {
         u64::try_from(self.start.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
-    /// Starts measuring gaps from now on.
+    /// Resets the longest gap between responses to zero.
     pub(super) fn reset_longest_response_gap(&self) {
         self.longest_gap_us.store(0, Ordering::Relaxed);
     }
@@ -74,7 +75,7 @@ impl<'a> ResponseGapTracker<'a> {
     }
 }
 
-impl ProgressWatch for ResponseGapTracker<'_> {
+impl ProgressObserver for ResponseGapTracker<'_> {
     fn step(&self, name: &'static str, total: u64) {
         self.progress.step(name, total);
     }
@@ -100,7 +101,7 @@ pub(super) fn kill_mid_load(
     cluster: &ClusterTarget,
     load: &LoadConfig<'_>,
     report: &mut RunReport,
-    progress: &dyn ProgressWatch,
+    progress: &dyn ProgressObserver,
 ) -> LoadResult<DriveResult> {
     let (tracker, halfway) = ResponseGapTracker::new(plan.transfers / 2, progress);
     let result = std::thread::scope(|scope| {

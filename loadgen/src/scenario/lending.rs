@@ -3,8 +3,8 @@
 //! Each borrower has a deposit account and one loan ([`crate::loans`]). `disburse` disburses all loans on one
 //! day. `repay` has every borrower pay the first instalment on its due date. `day-end` spreads the loans over
 //! thirty due dates, has one borrower in a hundred spend the money, and closes half of April with background
-//! transfers running; with `all_due`, every loan falls due on one day, and it closes that day and its eve.
-//! `shenzhen` combines all of this into a full month ([`super::city`]).
+//! transfers running; with `--all-due`, every loan falls due on one day, and it closes that day and the day
+//! before. `shenzhen` combines all of this into a full month ([`super::city`]).
 
 pub(crate) mod runner;
 
@@ -22,7 +22,7 @@ use crate::report::{DayEnd, RunReport, rate_per_second, round_to_tenth};
 use crate::target::Target;
 use crate::timing::ResponseTimings;
 use crate::workload::{AccountDistribution, IdScheme, RecordFields, TransferMix, Workload};
-use crate::{NoProgress, ProgressWatch};
+use crate::{NoProgress, ProgressObserver};
 use fen_book::loan::day_end::DayEndReply;
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
@@ -30,7 +30,8 @@ use fen_ledger::{BusinessDate, LoanCommand, LoanReply};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-/// The day of March on which all loans are disbursed, unless they are spread out. They fall due on 15 April.
+/// The date on which all loans are disbursed, in days since 1 March, unless they are spread over the month.
+/// They fall due on 15 April.
 const DISBURSEMENT_DAY: u64 = 14;
 
 /// Number of April days whose day-end is timed.
@@ -39,19 +40,19 @@ const TIMED_DAY_END_COUNT: u64 = 15;
 /// Background customer transfers per second during day-end.
 pub(super) const BACKGROUND_TRANSFERS_PER_SECOND: u64 = 1_000;
 
-/// Number of accounts used by background transfers. The same number of employer and shop accounts follows
-/// them.
+/// Number of accounts used by background transfers, and also the number of employer and shop accounts, which
+/// are numbered after them.
 const CUSTOMER_COUNT: u64 = 1_000;
 
-/// The context of a loan scenario run.
+/// Runs the steps of a loan scenario, such as disbursement and day-end, against a deployment.
 pub(super) struct LendingRun<'a> {
     pub(super) plan: &'a BenchmarkPlan,
     pub(super) deployment: &'a Deployment,
     pub(super) borrowers: Borrowers,
-    pub(super) progress: &'a dyn ProgressWatch,
+    pub(super) progress: &'a dyn ProgressObserver,
 }
 
-/// The expected state, accumulated from the responses.
+/// The loan totals and account balances that a loan scenario must end with, accumulated from the responses.
 pub(super) struct ExpectedLendingState {
     loan_totals: ExpectedLoanTotals,
     /// The expected state of the background customer transfers.
@@ -114,12 +115,12 @@ impl LendingRun<'_> {
         }
     }
 
-    /// Sends a command stream and adds the responses to the tally.
+    /// Sends a command stream and adds its accepted operations to the expected state.
     pub(super) fn send(
         &self,
         commands: &BorrowerCommands,
-        tally: &mut ExpectedLendingState,
-        progress: &dyn ProgressWatch,
+        expected_state: &mut ExpectedLendingState,
+        progress: &dyn ProgressObserver,
     ) -> LoadResult<DriveResult> {
         let load = LoadConfig {
             command_stream: commands,
@@ -134,7 +135,7 @@ impl LendingRun<'_> {
             issues_reads: false,
         };
         let result = drive_load(self.deployment.target(), &load, progress)?;
-        tally.loan_totals.add_commands(commands, &result.rejections);
+        expected_state.loan_totals.add_commands(commands, &result.rejections);
         Ok(result)
     }
 
@@ -147,15 +148,16 @@ impl LendingRun<'_> {
     pub(super) fn with_background_transfers<T>(
         &self,
         rate: u64,
-        tally: &mut ExpectedLendingState,
+        expected_state: &mut ExpectedLendingState,
         work: impl FnOnce(&mut ExpectedLendingState) -> LoadResult<T>,
     ) -> LoadResult<(T, DriveResult)> {
-        let (stream, first) = (tally.background_balances.workload(), tally.next_background_transfer);
+        let (stream, first) =
+            (expected_state.background_balances.workload(), expected_state.next_background_transfer);
         let (output, background) =
-            with_background_load(self.deployment.target(), (&stream, first), rate, || work(tally))?;
+            with_background_load(self.deployment.target(), (&stream, first), rate, || work(expected_state))?;
         for batch in background.sent_batch_numbers() {
-            tally.background_balances.add_batch(batch, &background.rejections);
-            tally.next_background_transfer = tally.next_background_transfer.max(batch + 1);
+            expected_state.background_balances.add_batch(batch, &background.rejections);
+            expected_state.next_background_transfer = expected_state.next_background_transfer.max(batch + 1);
         }
         Ok((output, background))
     }
@@ -164,7 +166,7 @@ impl LendingRun<'_> {
     /// and closes March.
     pub(super) fn simulate_march_disbursements(
         &self,
-        tally: &mut ExpectedLendingState,
+        expected_state: &mut ExpectedLendingState,
         report: &mut RunReport,
     ) -> LoadResult<()> {
         let before = self.deployment.resource_usage().resident_bytes;
@@ -178,13 +180,13 @@ impl LendingRun<'_> {
                     march_day,
                     selection,
                 ),
-                tally,
+                expected_state,
                 self.progress,
             )?;
             report.warm_up_transfers += disbursements.created_transfer_count;
             self.send(
                 &self.build_commands(BorrowerAction::SpendLoan, march_day, selection),
-                tally,
+                expected_state,
                 &NoProgress,
             )?;
         }
@@ -195,7 +197,7 @@ impl LendingRun<'_> {
 
     fn measure_disbursements(
         &self,
-        tally: &mut ExpectedLendingState,
+        expected_state: &mut ExpectedLendingState,
         report: &mut RunReport,
     ) -> LoadResult<()> {
         self.advance_to_business_date(DISBURSEMENT_DAY)?;
@@ -206,15 +208,16 @@ impl LendingRun<'_> {
             DISBURSEMENT_DAY,
             BorrowerRange::all(&self.borrowers),
         );
-        self.measure_commands(&commands, tally, report, before)
+        self.measure_commands(&commands, expected_state, report, before)
     }
 
-    /// Sends a command stream and reports its cost. The CPU time is counted from one quiet state to the next, so that it
-    /// includes all work of the followers and the sealer for these commands, and none for earlier ones.
+    /// Sends a command stream and reports its cost. The CPU time is counted between two points at which the
+    /// ledger is idle, so that it includes all replication and journal sealing for these commands, and none
+    /// for earlier ones.
     fn measure_commands(
         &self,
         commands: &BorrowerCommands,
-        tally: &mut ExpectedLendingState,
+        expected_state: &mut ExpectedLendingState,
         report: &mut RunReport,
         resident_before: u64,
     ) -> LoadResult<()> {
@@ -222,7 +225,7 @@ impl LendingRun<'_> {
             || wait_for_background_work(u32::from(self.plan.replicas), || self.deployment.resource_usage());
         wait();
         let meter = CpuMeter::start(self.deployment);
-        let result = self.send(commands, tally, self.progress)?;
+        let result = self.send(commands, expected_state, self.progress)?;
         let at_last_response = self.deployment.resource_usage();
         fill_report(report, &result, &meter, self.deployment);
         self.measure_memory(report, resident_before);
@@ -234,26 +237,36 @@ impl LendingRun<'_> {
         Ok(())
     }
 
-    fn measure_repayments(&self, tally: &mut ExpectedLendingState, report: &mut RunReport) -> LoadResult<()> {
+    fn measure_repayments(
+        &self,
+        expected_state: &mut ExpectedLendingState,
+        report: &mut RunReport,
+    ) -> LoadResult<()> {
         self.advance_to_business_date(DISBURSEMENT_DAY)?;
         let before = self.deployment.resource_usage().resident_bytes;
         self.progress.step("disburse", self.plan.loans);
         let all = BorrowerRange::all(&self.borrowers);
         let disbursements =
             self.build_commands(BorrowerAction::Disburse { earlier_loan_count: 0 }, DISBURSEMENT_DAY, all);
-        report.warm_up_transfers = self.send(&disbursements, tally, self.progress)?.created_transfer_count;
+        report.warm_up_transfers =
+            self.send(&disbursements, expected_state, self.progress)?.created_transfer_count;
         self.progress.step("day-ends", 1);
         let due_on = DISBURSEMENT_DAY + 31;
         self.close(due_on - 1)?;
         self.progress.step("repay", self.plan.loans);
-        self.measure_commands(&self.build_commands(BorrowerAction::Repay, due_on, all), tally, report, before)
+        self.measure_commands(
+            &self.build_commands(BorrowerAction::Repay, due_on, all),
+            expected_state,
+            report,
+            before,
+        )
     }
 
-    /// Disburses all loans on one day, has the insolvent borrowers spend them, and advances to the eve of
+    /// Disburses all loans on one day, has the insolvent borrowers spend them, and advances to the day before
     /// their due date.
     fn disburse_for_one_due_date(
         &self,
-        tally: &mut ExpectedLendingState,
+        expected_state: &mut ExpectedLendingState,
         report: &mut RunReport,
     ) -> LoadResult<()> {
         self.advance_to_business_date(DISBURSEMENT_DAY)?;
@@ -262,28 +275,37 @@ impl LendingRun<'_> {
         let commands =
             |action| self.build_commands(action, DISBURSEMENT_DAY, BorrowerRange::all(&self.borrowers));
         report.warm_up_transfers = self
-            .send(&commands(BorrowerAction::Disburse { earlier_loan_count: 0 }), tally, self.progress)?
+            .send(
+                &commands(BorrowerAction::Disburse { earlier_loan_count: 0 }),
+                expected_state,
+                self.progress,
+            )?
             .created_transfer_count;
-        self.send(&commands(BorrowerAction::SpendLoan), tally, &NoProgress)?;
+        self.send(&commands(BorrowerAction::SpendLoan), expected_state, &NoProgress)?;
         self.close(DISBURSEMENT_DAY + DISBURSEMENT_SPREAD_DAYS - 1)?;
         self.measure_memory(report, before);
         Ok(())
     }
 
-    fn close_days(&self, tally: &mut ExpectedLendingState, report: &mut RunReport) -> LoadResult<()> {
+    /// Runs the `day-end` scenario: disburses the loans, then times April's day-ends with background transfers running.
+    fn close_days(
+        &self,
+        expected_state: &mut ExpectedLendingState,
+        report: &mut RunReport,
+    ) -> LoadResult<()> {
         // Closing the April `days` collects the loans that were disbursed on the first `collected_days` days of March.
         let (days, collected_days) = if self.plan.all_loans_due_same_day {
-            self.disburse_for_one_due_date(tally, report)?;
+            self.disburse_for_one_due_date(expected_state, report)?;
             // One day-end makes the instalments due, and the next collects them.
             (DISBURSEMENT_DAY..=DISBURSEMENT_DAY + 1, DISBURSEMENT_SPREAD_DAYS)
         } else {
-            self.simulate_march_disbursements(tally, report)?;
+            self.simulate_march_disbursements(expected_state, report)?;
             (1..=TIMED_DAY_END_COUNT, TIMED_DAY_END_COUNT)
         };
         self.progress.step("day-ends", days.end() + 1 - days.start());
         let meter = CpuMeter::start(self.deployment);
         let (closed, background) =
-            self.with_background_transfers(BACKGROUND_TRANSFERS_PER_SECOND, tally, |_| {
+            self.with_background_transfers(BACKGROUND_TRANSFERS_PER_SECOND, expected_state, |_| {
                 let close = |april_day| {
                     let closed = self.close(DISBURSEMENT_SPREAD_DAYS + april_day);
                     self.progress.done(1);
@@ -293,7 +315,7 @@ impl LendingRun<'_> {
             })?;
         (report.cpu_seconds, report.cpu_client_seconds) =
             meter.total_and_client_seconds(self.deployment, &background);
-        tally.record_collected_instalments(collected_days);
+        expected_state.record_collected_instalments(collected_days);
         summarize_day_ends(report, &closed);
         report.latency_ms = Some(background.timing.latency_percentiles());
         report.rejections_by_status = background.rejections.counts_by_status();
@@ -320,8 +342,9 @@ impl LendingRun<'_> {
 }
 
 impl ExpectedLendingState {
-    /// Records that `days` days of April are closed. Day-end makes the day's final collection attempt, so
-    /// instalments due on the last closed day are included.
+    /// Adds the instalments that day-end collected on the first `days` days of April to the expected totals.
+    /// Day-end makes the day's final collection attempt, so instalments due on the last closed day are
+    /// included.
     pub(super) fn record_collected_instalments(&mut self, days: u64) {
         (0..days).for_each(|march_day| self.loan_totals.add_collected_instalments(march_day));
     }
@@ -387,7 +410,7 @@ pub(crate) fn business_date(march_day: u64) -> BusinessDate {
     BusinessDate::new(day_from_march_offset(march_day).number())
 }
 
-/// Measures CPU time from a starting point.
+/// Measures the CPU time that the ledger and the clients use from a starting point.
 pub(super) struct CpuMeter {
     ledger_cpu_at_start: Duration,
     client_cpu_at_start: Duration,
@@ -455,7 +478,7 @@ pub(super) fn summarize_day_ends(report: &mut RunReport, closed: &[DayEndStats])
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::deployment::RunHost;
+    use crate::deployment::RunEnvironment;
     use crate::scenario::Scenario;
     use crate::scenario::lending::runner::run_loan_scenario;
     use std::path::Path;
@@ -472,7 +495,7 @@ mod tests {
         };
         let report = run_loan_scenario(
             &plan,
-            RunHost { fen_binary: Path::new("fen"), external_cluster: None },
+            RunEnvironment { fen_binary: Path::new("fen"), external_cluster: None },
             &NoProgress,
         )
         .unwrap();
@@ -491,7 +514,7 @@ mod tests {
                 data_dir: data,
                 ..BenchmarkPlan::for_scenario(scenario)
             };
-            let host = RunHost { fen_binary: Path::new("fen"), external_cluster: None };
+            let host = RunEnvironment { fen_binary: Path::new("fen"), external_cluster: None };
             let report = run_loan_scenario(&plan, host, &NoProgress).unwrap();
             assert_eq!(report.verification_errors, Vec::<String>::new(), "{scenario:?}");
             assert!(report.verified && report.measured_transfers > 0, "{scenario:?}");

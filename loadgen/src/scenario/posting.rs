@@ -1,10 +1,10 @@
 //! The transfer scenarios: large batches, single transfers, and pending transfers with concurrent reads.
 
-use super::{BenchmarkPlan, Scenario, finalize_report, kill, measure_disk};
-use crate::ProgressWatch;
+use super::{BenchmarkPlan, Scenario, finalize_report, kill, stop_and_measure_disk};
+use crate::ProgressObserver;
 use crate::check::ExpectedLedger;
 use crate::clients;
-use crate::deployment::{Deployment, RunHost};
+use crate::deployment::{Deployment, RunEnvironment};
 use crate::drive::{DriveResult, LoadConfig, drive_load, open_accounts};
 use crate::error::LoadResult;
 use crate::measure::{loopback_bytes, process_cpu, ratio_or_zero, to_f64, wait_for_background_work};
@@ -13,15 +13,15 @@ use crate::plan::BalanceRule;
 use crate::report::{RunReport, rate_per_second, round_to_tenth};
 use crate::workload::Workload;
 
-/// Runs a scenario from an empty ledger through to verification.
+/// Runs a transfer scenario from an empty ledger through to verification.
 ///
 /// # Errors
 /// Returns an error if the data directory, the ledger or the cluster fails. Mismatches between the ledger and
 /// the acknowledged results are listed in the report instead.
 pub(super) fn run(
     plan: &BenchmarkPlan,
-    host: RunHost<'_>,
-    progress: &dyn ProgressWatch,
+    host: RunEnvironment<'_>,
+    progress: &dyn ProgressObserver,
 ) -> LoadResult<RunReport> {
     plan.validate()?;
     let site = Deployment::open(plan, host)?;
@@ -62,7 +62,7 @@ pub(super) fn run(
             kill::kill_mid_load(plan, &mut processes, cluster, &load, &mut report, progress)?
         }
         (site, _) if plan.client_processes > 1 => {
-            clients::drive_with_processes(host.fen_binary, site, plan, &load, progress)?
+            clients::drive_with_client_processes(host.fen_binary, site, plan, &load, progress)?
         }
         (site, _) => drive_load(site.target(), &load, progress)?,
     };
@@ -90,10 +90,11 @@ pub(super) fn run(
         if site.data_dir().is_some() { expected } else { expected.allow_other_clients_transfers() };
     report.verification_errors = expected.find_mismatches(site.target())?;
     finalize_report(&mut report);
-    measure_disk(&mut report, site, expected.created());
+    stop_and_measure_disk(&mut report, site, expected.created());
     Ok(report)
 }
 
+/// Returns the plan's load configuration with an empty command range, which the caller must set.
 fn load<'a>(plan: &BenchmarkPlan, workload: &'a Workload) -> LoadConfig<'a> {
     LoadConfig {
         command_stream: workload,
@@ -163,7 +164,7 @@ mod tests {
                 data_dir: Some(data_dir.path().to_owned()),
                 ..BenchmarkPlan::for_scenario(scenario)
             };
-            let host = RunHost { fen_binary: Path::new("fen"), external_cluster: None };
+            let host = RunEnvironment { fen_binary: Path::new("fen"), external_cluster: None };
             let report = crate::scenario::run(&plan, host, &NoProgress).unwrap();
             assert_eq!(report.verification_errors, Vec::<String>::new());
             assert!(report.verified && report.measured_transfers > 0 && report.disk_bytes > 0);

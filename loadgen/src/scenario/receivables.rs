@@ -1,14 +1,15 @@
-//! The receivables scenario: claims are confirmed, then shares of them are transferred as fast as possible.
+//! The receivables scenario: receivables are confirmed, then parts of them are assigned between suppliers as
+//! fast as possible.
 
-use super::{BenchmarkPlan, finalize_report, measure_disk, posting};
-use crate::deployment::{Deployment, RunHost};
+use super::{BenchmarkPlan, finalize_report, posting, stop_and_measure_disk};
+use crate::deployment::{Deployment, RunEnvironment};
 use crate::drive::{LoadConfig, drive_load, open_accounts};
 use crate::error::{LoadError, LoadResult};
 use crate::measure::process_cpu;
 use crate::receivables::{AssignmentStream, ExpectedHoldings};
 use crate::report::RunReport;
 use crate::stream::CommandStream;
-use crate::{NoProgress, ProgressWatch};
+use crate::{NoProgress, ProgressObserver};
 
 /// Runs the scenario from an empty ledger through to verification.
 ///
@@ -17,8 +18,8 @@ use crate::{NoProgress, ProgressWatch};
 /// the acknowledged results are listed in the report instead.
 pub(super) fn run(
     plan: &BenchmarkPlan,
-    host: RunHost<'_>,
-    progress: &dyn ProgressWatch,
+    host: RunEnvironment<'_>,
+    progress: &dyn ProgressObserver,
 ) -> LoadResult<RunReport> {
     plan.validate()?;
     let site = Deployment::open(plan, host)?;
@@ -75,6 +76,6 @@ pub(super) fn run(
     site.target().audit(&mut report.verification_errors)?;
     report.verification_errors.extend(expected.find_mismatches(site.target())?);
     finalize_report(&mut report);
-    measure_disk(&mut report, site, warm_up.created_transfer_count + result.created_transfer_count);
+    stop_and_measure_disk(&mut report, site, warm_up.created_transfer_count + result.created_transfer_count);
     Ok(report)
 }

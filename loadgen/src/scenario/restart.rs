@@ -11,10 +11,10 @@ use crate::check::ExpectedLedger;
 use crate::drive::{LoadConfig, drive_load, open_accounts};
 use crate::error::{LoadError, LoadResult};
 use crate::measure::read_resident_memory;
-use crate::rejections::RejectionCounts;
+use crate::rejections::RejectionsByBatch;
 use crate::report::{RunReport, rate_per_second};
 use crate::run_dir::RunDir;
-use crate::{NoProgress, ProgressWatch};
+use crate::{NoProgress, ProgressObserver};
 use fen_ledger::Ledger;
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -24,16 +24,16 @@ use std::time::{Duration, Instant};
 
 const SETUP_DESCRIPTION: &str = "client and ledger in one process, which is killed with SIGKILL; a new process reopens the data directory";
 
-/// The role of a child process in this scenario.
+/// The role of a child process in the restart scenario.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RestartRole {
     /// Sends batches until it is killed.
     SendLoad,
-    /// Opens the directory and serves one query.
+    /// Reopens the killed process's data directory and serves one query.
     Reopen,
 }
 
-/// Builds the command that runs `program` in one role of the plan on a directory.
+/// Builds the command that starts `program` as a child process of the restart scenario, with the plan's parameters.
 fn build_role_command(program: &Path, plan: &BenchmarkPlan, part: RestartRole, data_dir: &Path) -> Command {
     let part = match part {
         RestartRole::SendLoad => "load",
@@ -64,7 +64,7 @@ fn build_role_command(program: &Path, plan: &BenchmarkPlan, part: RestartRole, d
     command
 }
 
-/// Runs one role, in a process that `run` started.
+/// The entry point of the restart scenario's child processes: sends load until it is killed, or reopens the ledger.
 ///
 /// # Errors
 /// Returns an error if the ledger fails.
@@ -78,7 +78,7 @@ pub fn run_role(part: RestartRole, plan: &BenchmarkPlan, data_dir: &Path) -> Loa
 /// Writes the numbers of acknowledged batches to standard output.
 struct StdoutAckWriter;
 
-impl ProgressWatch for StdoutAckWriter {
+impl ProgressObserver for StdoutAckWriter {
     fn step(&self, _name: &'static str, _total: u64) {}
     fn done(&self, _count: u64) {}
 
@@ -155,12 +155,12 @@ impl Drop for RoleProcess {
     }
 }
 
-/// The acknowledgements read from the pipe.
+/// The batches that the load process reported as acknowledged before it was killed.
 struct AcknowledgedBatches {
     batches: BTreeSet<u64>,
     /// Time from the first acknowledgement to the kill.
     elapsed: Duration,
-    /// Transfers acknowledged in that time.
+    /// The number of transfers acknowledged during `elapsed`.
     acknowledged_transfers: u64,
 }
 
@@ -168,7 +168,7 @@ struct AcknowledgedBatches {
 fn load_and_kill(
     plan: &BenchmarkPlan,
     mut process: RoleProcess,
-    progress: &dyn ProgressWatch,
+    progress: &dyn ProgressObserver,
 ) -> LoadResult<AcknowledgedBatches> {
     let mut batches = BTreeSet::new();
     let mut first = None;
@@ -191,7 +191,7 @@ fn load_and_kill(
     Ok(AcknowledgedBatches { batches, elapsed, acknowledged_transfers })
 }
 
-/// Runs the scenario.
+/// Runs the restart scenario on an embedded ledger: kills it under load, times its reopening and verifies it.
 ///
 /// # Errors
 /// Returns an error if the data directory, a process or the ledger fails. Acknowledged batches that are
@@ -199,7 +199,7 @@ fn load_and_kill(
 pub(super) fn run(
     plan: &BenchmarkPlan,
     program: &Path,
-    progress: &dyn ProgressWatch,
+    progress: &dyn ProgressObserver,
 ) -> LoadResult<RunReport> {
     plan.validate()?;
     let data_dir = RunDir::open(plan.data_dir.as_deref())?;
@@ -245,12 +245,12 @@ fn build_expected_state(
     ledger: &Ledger,
 ) -> LoadResult<ExpectedLedger> {
     let workload = plan.workload();
-    let (mut expected, rejections) = (ExpectedLedger::new(workload), RejectionCounts::default());
+    let (mut expected, rejections) = (ExpectedLedger::new(workload), RejectionsByBatch::default());
     let in_flight_max = u64::from(plan.clients) * u64::from(plan.in_flight + 1);
     let end = acknowledged.last().map_or(0, |last| last + 1) + in_flight_max;
     for batch in 0..end {
         let is_committed = acknowledged.contains(&batch)
-            || ledger.lookup_transfers(&[workload.first_id(batch)])?[0].is_some();
+            || ledger.lookup_transfers(&[workload.first_transfer_id(batch)])?[0].is_some();
         if is_committed {
             expected.add_batch(batch, &rejections);
         }

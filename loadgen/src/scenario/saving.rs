@@ -11,9 +11,9 @@ use super::lending::{
     BACKGROUND_TRANSFERS_PER_SECOND, CpuMeter, DayEndStats, add_time_series_to_report, background_workload,
     close_days, with_background_load,
 };
-use super::{BenchmarkPlan, finalize_report, measure_disk};
+use super::{BenchmarkPlan, finalize_report, stop_and_measure_disk};
 use crate::check::{self, truncate_errors};
-use crate::deployment::{Deployment, RunHost};
+use crate::deployment::{Deployment, RunEnvironment};
 use crate::drive::{LoadConfig, drive_load, open_account_batches, open_accounts};
 use crate::error::{LoadError, LoadResult};
 use crate::measure::{ratio_or_zero, to_f64};
@@ -21,7 +21,7 @@ use crate::report::{Phase, RunReport, rate_per_second, round_to_tenth};
 use crate::stream::{CommandStream, RejectedEvent, collect_rejections};
 use crate::target::Target;
 use crate::workload::{CNY_LEDGER, WorkloadRng, account_id, build_account};
-use crate::{NoProgress, ProgressWatch};
+use crate::{NoProgress, ProgressObserver};
 use fen_book::agreement::command::{
     AGREEMENT_OPERATIONS_MAX, AgreementAction, AgreementCommand, AgreementOrder,
 };
@@ -35,7 +35,7 @@ use fen_ledger::{
 use fen_terms::Day;
 use std::time::{Duration, Instant};
 
-/// The product id of all accounts.
+/// The id of the deposit product that all savings accounts use.
 const PRODUCT_ID: u128 = 201;
 
 /// The first saver's account number, above all other accounts.
@@ -44,10 +44,10 @@ const FIRST_SAVER_ACCOUNT_NUMBER: u64 = 1 << 38;
 /// At 3.65 % per 365-day year, one day's interest is a ten-thousandth of the balance.
 const ANNUAL_RATE_PERCENT: &str = "3.65";
 
-/// The days of the quarter on which a saver's first and second deposit earn interest.
+/// The number of days in the quarter for which a saver's first and second deposit earn interest.
 const INTEREST_DAYS_BY_DEPOSIT: [u64; 2] = [90, 45];
 
-/// The holders of the interest-bearing accounts.
+/// The generated savings customers. Each one's account and deposits are derived from the saver's number.
 #[derive(Clone, Copy)]
 struct Savers {
     seed: u64,
@@ -87,11 +87,11 @@ impl Savers {
     }
 }
 
-/// One step that is applied to every saver in turn.
+/// The commands for one setup step of all savers: opening their deposit agreements, or making one deposit each.
 #[derive(Clone, Copy)]
 struct SaverCommands {
     savers: Savers,
-    /// Which deposit is made, or `None` for opening the deposit agreement.
+    /// 0 for the first deposit, 1 for the second, or `None` for opening the deposit agreement.
     deposit_index: Option<usize>,
 }
 
@@ -156,7 +156,7 @@ fn parse_business_date(text: &str) -> BusinessDate {
     BusinessDate::new(parse_day(text).number())
 }
 
-/// Returns the product of all accounts, with rate changes effective from the given dates.
+/// Returns the savers' deposit product. Each rate change is a pair of an effective date and an annual percentage.
 fn deposit_product(changes: &[(&str, &str)]) -> DepositProduct {
     let simple = |rate: &str| DepositTerms::simple(AnnualRate::parse(rate).expect("a rate"));
     let change = |(on, rate): &(&str, &str)| RateChange { on: parse_day(on), tiers: simple(rate).tiers };
@@ -174,7 +174,7 @@ fn deposit_product(changes: &[(&str, &str)]) -> DepositProduct {
     }
 }
 
-/// Applies the product terms and returns how long that took.
+/// Creates or updates the deposit product with these rate changes, and returns how long that took.
 fn put_product(target: &dyn Target, changes: &[(&str, &str)]) -> LoadResult<Duration> {
     let body = AgreementCommand::PutProduct(Box::new(deposit_product(changes))).encode();
     let started = Instant::now();
@@ -198,8 +198,8 @@ fn put_product(target: &dyn Target, changes: &[(&str, &str)]) -> LoadResult<Dura
 /// the acknowledged results are listed in the report instead.
 pub(super) fn run(
     plan: &BenchmarkPlan,
-    host: RunHost<'_>,
-    progress: &dyn ProgressWatch,
+    host: RunEnvironment<'_>,
+    progress: &dyn ProgressObserver,
 ) -> LoadResult<RunReport> {
     plan.validate()?;
     if host.external_cluster.is_some() {
@@ -238,13 +238,13 @@ pub(super) fn run(
     report.phases = build_report_phases(savers.count, &closed, &ordinary_day, rate_rise_time + rate_cut_time);
 
     progress.step("check", savers.count);
-    let mut tally = check::ExpectedLedger::new(stream);
-    background.sent_batch_numbers().for_each(|batch| tally.add_batch(batch, &background.rejections));
-    report.verification_errors = tally.check_accounts(target)?;
+    let mut expected_state = check::ExpectedLedger::new(stream);
+    background.sent_batch_numbers().for_each(|batch| expected_state.add_batch(batch, &background.rejections));
+    report.verification_errors = expected_state.check_accounts(target)?;
     report.verification_errors.extend(find_balance_mismatches(target, savers, progress)?);
     target.audit(&mut report.verification_errors)?;
     finalize_report(&mut report);
-    measure_disk(&mut report, site, savers.count);
+    stop_and_measure_disk(&mut report, site, savers.count);
     Ok(report)
 }
 
@@ -276,7 +276,7 @@ fn run_until_quarter_end(
     plan: &BenchmarkPlan,
     site: &Deployment,
     savers: Savers,
-    progress: &dyn ProgressWatch,
+    progress: &dyn ProgressObserver,
 ) -> LoadResult<()> {
     let target = site.target();
     open_accounts(target, &background_workload(plan), &NoProgress)?;
@@ -321,7 +321,7 @@ fn run_until_quarter_end(
 fn find_balance_mismatches(
     target: &dyn Target,
     savers: Savers,
-    progress: &dyn ProgressWatch,
+    progress: &dyn ProgressObserver,
 ) -> LoadResult<Vec<String>> {
     let mut errors = Vec::new();
     for from in (0..savers.count).step_by(EVENTS_MAX) {
@@ -356,7 +356,7 @@ mod tests {
             data_dir: data,
             ..BenchmarkPlan::for_scenario(Scenario::InterestPosting)
         };
-        let host = RunHost { fen_binary: Path::new("fen"), external_cluster: None };
+        let host = RunEnvironment { fen_binary: Path::new("fen"), external_cluster: None };
         let report = run(&plan, host, &NoProgress).unwrap();
         assert_eq!(report.verification_errors, Vec::<String>::new());
         assert!(

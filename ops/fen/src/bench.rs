@@ -14,13 +14,13 @@ use crate::progress;
 use clap::{Args, ValueEnum};
 use fen_api::Client;
 use fen_loadgen::clients::ClientTask;
-use fen_loadgen::deployment::{ExternalCluster, RunHost};
+use fen_loadgen::deployment::{ExternalCluster, RunEnvironment};
 use fen_loadgen::plan::{BalanceRule, LedgerHosting};
-use fen_loadgen::scenario::files::FileKind;
+use fen_loadgen::scenario::files::GeneratedPaymentFileKind;
 use fen_loadgen::scenario::restart::{self, RestartRole};
 use fen_loadgen::scenario::{self, BenchmarkPlan, Scenario};
 use fen_loadgen::workload::{AccountDistribution, IdScheme, RecordFields};
-use fen_loadgen::{LoadError, ProgressWatch, RunReport, clients, compare, html};
+use fen_loadgen::{LoadError, ProgressObserver, RunReport, clients, compare, html};
 use indicatif::ProgressBar;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -321,10 +321,10 @@ impl Arguments {
             rejected_percent: self.rejected,
             commands_per_second: rate,
             payment_file_kind: match self.kind {
-                PaymentFileKind::Csv => FileKind::DisbursementCsv,
-                PaymentFileKind::CreditTransfer => FileKind::DisbursementPain001,
-                PaymentFileKind::Collection => FileKind::CollectionCsv,
-                PaymentFileKind::DirectDebit => FileKind::CollectionPain008,
+                PaymentFileKind::Csv => GeneratedPaymentFileKind::DisbursementCsv,
+                PaymentFileKind::CreditTransfer => GeneratedPaymentFileKind::DisbursementPain001,
+                PaymentFileKind::Collection => GeneratedPaymentFileKind::CollectionCsv,
+                PaymentFileKind::DirectDebit => GeneratedPaymentFileKind::CollectionPain008,
             },
             duration_max: self.seconds.map(Duration::from_secs),
             seed: self.seed,
@@ -350,7 +350,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             .with_help("fen bench compare FIRST.json SECOND.json"));
     }
     if arguments.part == Some(BenchProcessRole::Client) {
-        return clients::run_client(&connect_for_task)
+        return clients::run_client_process(&connect_for_task)
             .map(|()| Exit::Success)
             .map_err(|error| load_error_to_failure(&error));
     }
@@ -381,7 +381,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let external_cluster =
         ExternalCluster { addresses: &arguments.endpoint, certificates, client_factory: &client };
     let external_cluster = (!arguments.endpoint.is_empty()).then_some(external_cluster);
-    let report = scenario::run(&plan, RunHost { fen_binary: &program, external_cluster }, &bar);
+    let report = scenario::run(&plan, RunEnvironment { fen_binary: &program, external_cluster }, &bar);
     bar.clear_progress_bar();
     let report = report.map_err(|error| load_error_to_failure(&error))?;
     write_html_report(arguments.report.as_deref(), || html::render_report_page(&report))?;
@@ -463,7 +463,7 @@ impl StepProgress {
     }
 }
 
-impl ProgressWatch for StepProgress {
+impl ProgressObserver for StepProgress {
     fn step(&self, name: &'static str, total: u64) {
         self.clear_progress_bar();
         *self.lock_progress_bar() = Some(progress::items_progress_bar(name, total));

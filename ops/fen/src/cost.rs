@@ -6,16 +6,18 @@ use crate::print::{self, Column};
 use clap::Args;
 use fen_loadgen::RunReport;
 use fen_loadgen::aging::AgingReport;
-use fen_loadgen::capacity::{Capacity, LinearShardCost, MeanMetric};
-use fen_loadgen::charts::format_axis_label;
+use fen_loadgen::capacity::{CapacityModel, LinearShardCost, MeanAndRange};
+use fen_loadgen::charts::format_compact_number;
 use fen_loadgen::cost::{
-    Cost, CostAtBankSize, EXCLUDED_COSTS, InputSensitivity, Prices, calculate_cost, costs_by_bank_size,
-    input_sensitivities,
+    CostAtBankSize, CostEstimate, EXCLUDED_COSTS, InputSensitivity, Prices, calculate_cost,
+    costs_by_bank_size, input_sensitivities,
 };
-use fen_loadgen::cost::{ExtraAccountResources, calculate_cost_with_load, read_prices, read_report};
+use fen_loadgen::cost::{
+    ExtraAccountResources, calculate_cost_with_extra_resources, read_prices, read_report,
+};
 use fen_loadgen::measure::to_f64;
 use fen_loadgen::scale::ScaleReport;
-use fen_loadgen::sizing::{Sizing, calculate_sizing};
+use fen_loadgen::sizing::{ResourcesForPaymentVolume, calculate_sizing};
 use serde::Serialize;
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -73,22 +75,22 @@ struct LendingCost {
     open_loans_per_account: f64,
     #[serde(rename = "per_account")]
     extra_resources_per_account: ExtraAccountResources,
-    cost: Cost,
+    cost: CostEstimate,
     #[serde(rename = "reference_yuan")]
     reference_yuan_per_account: f64,
 }
 
 #[derive(Serialize)]
 struct CostJson<'a> {
-    cost: &'a Cost,
+    cost: &'a CostEstimate,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[serde(rename = "with_loans")]
     cost_with_loans: Option<&'a LendingCost>,
-    capacity: &'a Capacity,
+    capacity: &'a CapacityModel,
     #[serde(rename = "scales")]
     costs_by_bank_size: &'a [CostAtBankSize],
     #[serde(rename = "room")]
-    sizing_plans: &'a [Sizing],
+    sizing_plans: &'a [ResourcesForPaymentVolume],
     prices: &'a Prices,
     assumptions: &'a [InputSensitivity],
     commit: &'a str,
@@ -108,13 +110,13 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         let adopted = ScaleReport::read(path).and_then(|report| report.set_cpu_factors(&mut prices.usage));
         adopted.map_err(|error| load_error_to_failure(&error))?;
     }
-    let capacity = Capacity::fit_to_reports(&reports).map_err(|error| load_error_to_failure(&error))?;
+    let capacity = CapacityModel::fit_to_reports(&reports).map_err(|error| load_error_to_failure(&error))?;
     let (cost, scales) = (calculate_cost(&capacity, &prices), costs_by_bank_size(&capacity, &prices));
     let with_loans = lending_cost(arguments, &capacity, &prices)?;
     let assumptions = input_sensitivities(&capacity, &prices);
     let payments: BTreeSet<u64> =
         PAYMENTS_PER_DAY.into_iter().chain(arguments.payments_per_day.iter().copied()).collect();
-    let plans: Vec<Sizing> =
+    let plans: Vec<ResourcesForPaymentVolume> =
         payments.into_iter().map(|payments| calculate_sizing(&capacity, &prices, to_f64(payments))).collect();
     let commit = reports.first().map_or("", |report| report.commit.as_str());
     if json {
@@ -146,7 +148,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 
 fn lending_cost(
     arguments: &Arguments,
-    capacity: &Capacity,
+    capacity: &CapacityModel,
     prices: &Prices,
 ) -> Result<Option<LendingCost>, Failure> {
     let Some(path) = &arguments.aging else { return Ok(None) };
@@ -154,7 +156,7 @@ fn lending_cost(
     let load = AgingReport::read(path)
         .and_then(|report| report.extra_resources_per_account(open_loans_per_account, &prices.usage));
     let extra_resources_per_account = load.map_err(|error| load_error_to_failure(&error))?;
-    let cost = calculate_cost_with_load(capacity, prices, &extra_resources_per_account);
+    let cost = calculate_cost_with_extra_resources(capacity, prices, &extra_resources_per_account);
     Ok(Some(LendingCost {
         open_loans_per_account,
         extra_resources_per_account,
@@ -169,8 +171,8 @@ fn format_lending_cost(prices: &Prices, lending: &LendingCost) -> String {
         format!("\nWith microloans: {} yuan per account and year", format_yuan(cost.yuan_per_account_year)),
         format!(
             "{} accounts with {} open loans, {} years of history, {:.0} % of transfers between shards",
-            format_axis_label(usage.accounts),
-            format_axis_label(usage.accounts * lending.open_loans_per_account),
+            format_compact_number(usage.accounts),
+            format_compact_number(usage.accounts * lending.open_loans_per_account),
             usage.retention_years,
             usage.cross_shard_share * 100.0
         ),
@@ -203,7 +205,7 @@ fn format_yuan(value: f64) -> String {
     if value >= 0.1 { format!("{value:.2}") } else { format!("{value:.4}") }
 }
 
-fn format_summary(prices: &Prices, cost: &Cost, commit: &str) -> String {
+fn format_summary(prices: &Prices, cost: &CostEstimate, commit: &str) -> String {
     let mut out = format!(
         "The core ledger's hardware: {} yuan per account and year\n  nodes {}, additional disk {}, \
          network {}\n\n",
@@ -245,7 +247,7 @@ fn format_summary(prices: &Prices, cost: &Cost, commit: &str) -> String {
 }
 
 /// Formats the capacity model, one line per metric.
-fn format_capacity_model(capacity: &Capacity) -> String {
+fn format_capacity_model(capacity: &CapacityModel) -> String {
     let (shards_min, shards_max) = capacity.shard_count_range;
     let mut out = format!(
         "\nResource usage per replica, from {} runs with {shards_min} to {shards_max} shards and {} \
@@ -256,14 +258,14 @@ fn format_capacity_model(capacity: &Capacity) -> String {
         let deviation = format!("{:.0} %", line.fit_error_max * 100.0);
         vec![
             name.to_owned(),
-            format_axis_label(line.fixed_cost * unit),
-            format_axis_label(line.cost_per_shard * unit),
+            format_compact_number(line.fixed_cost * unit),
+            format_compact_number(line.cost_per_shard * unit),
             deviation,
         ]
     };
-    let mean = |name: &str, mean: MeanMetric| {
-        let range = format!("{} to {}", format_axis_label(mean.min), format_axis_label(mean.max));
-        vec![name.to_owned(), format_axis_label(mean.mean), "-".to_owned(), range]
+    let mean = |name: &str, mean: MeanAndRange| {
+        let range = format!("{} to {}", format_compact_number(mean.min), format_compact_number(mean.max));
+        vec![name.to_owned(), format_compact_number(mean.mean), "-".to_owned(), range]
     };
     let rows = [
         line("CPU us per transfer", capacity.cpu_per_transfer, 1e6),
@@ -295,10 +297,10 @@ fn format_bottlenecks_by_bank_size(scales: &[CostAtBankSize]) -> String {
     ];
     let rows = scales.iter().map(|scale| {
         vec![
-            format_axis_label(scale.accounts),
-            format_axis_label(scale.nodes),
-            format_axis_label(scale.nodes_per_million),
-            format_axis_label(scale.shards),
+            format_compact_number(scale.accounts),
+            format_compact_number(scale.nodes),
+            format_compact_number(scale.nodes_per_million),
+            format_compact_number(scale.shards),
             format!("{}, needs {:.2} nodes", scale.bottleneck_resource, scale.nodes_for_bottleneck),
             format_yuan(scale.yuan_per_account_year),
         ]
@@ -317,7 +319,7 @@ fn format_days_and_end_date(days: f64) -> [String; 2] {
 }
 
 /// Formats the resources that each daily payment volume requires, and how long the nodes' own disks last.
-fn format_capacity_plan(plans: &[Sizing]) -> String {
+fn format_capacity_plan(plans: &[ResourcesForPaymentVolume]) -> String {
     let columns = [
         Column::Number("payments per day"),
         Column::Number("processors"),
@@ -336,7 +338,7 @@ fn format_capacity_plan(plans: &[Sizing]) -> String {
             plan.nodes,
         ];
         values
-            .map(format_axis_label)
+            .map(format_compact_number)
             .into_iter()
             .chain(format_days_and_end_date(plan.days_until_disk_full))
             .collect()
@@ -349,7 +351,7 @@ fn format_assumptions(assumptions: &[InputSensitivity]) -> String {
     let rows = assumptions.iter().map(|assumption| {
         vec![
             assumption.name.to_owned(),
-            format_axis_label(assumption.value),
+            format_compact_number(assumption.value),
             format_yuan(assumption.cost_if_doubled),
         ]
     });

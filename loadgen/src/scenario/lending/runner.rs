@@ -1,12 +1,12 @@
 //! Sets up a lending scenario and runs the one that the plan names.
 
 use super::{ExpectedLendingState, LendingRun, background_workload};
-use crate::deployment::{Deployment, RunHost};
+use crate::deployment::{Deployment, RunEnvironment};
 use crate::error::{LoadError, LoadResult};
 use crate::loans::{Borrowers, ExpectedLoanTotals};
 use crate::report::RunReport;
-use crate::scenario::{BenchmarkPlan, Scenario, city, finalize_report, measure_disk};
-use crate::{ProgressWatch, check};
+use crate::scenario::{BenchmarkPlan, Scenario, city, finalize_report, stop_and_measure_disk};
+use crate::{ProgressObserver, check};
 
 /// Runs a loan scenario from an empty ledger through to verification.
 ///
@@ -15,8 +15,8 @@ use crate::{ProgressWatch, check};
 /// the acknowledged results are listed in the report instead.
 pub(in crate::scenario) fn run_loan_scenario(
     plan: &BenchmarkPlan,
-    host: RunHost<'_>,
-    progress: &dyn ProgressWatch,
+    host: RunEnvironment<'_>,
+    progress: &dyn ProgressObserver,
 ) -> LoadResult<RunReport> {
     plan.validate()?;
     if host.external_cluster.is_some() {
@@ -34,17 +34,17 @@ pub(in crate::scenario) fn run_loan_scenario(
         auto_debit,
     };
     let lending = LendingRun { plan, deployment: &site, borrowers, progress };
-    let mut tally = ExpectedLendingState {
+    let mut expected_state = ExpectedLendingState {
         loan_totals: ExpectedLoanTotals::new(borrowers),
         background_balances: check::ExpectedLedger::new(background_workload(plan)),
         next_background_transfer: 0,
     };
     lending.open()?;
     match plan.scenario {
-        Scenario::Disburse => lending.measure_disbursements(&mut tally, &mut report)?,
-        Scenario::Repay => lending.measure_repayments(&mut tally, &mut report)?,
-        Scenario::DayEnd => lending.close_days(&mut tally, &mut report)?,
-        Scenario::CityMonth => city::run_month(&lending, &mut tally, &mut report)?,
+        Scenario::Disburse => lending.measure_disbursements(&mut expected_state, &mut report)?,
+        Scenario::Repay => lending.measure_repayments(&mut expected_state, &mut report)?,
+        Scenario::DayEnd => lending.close_days(&mut expected_state, &mut report)?,
+        Scenario::CityMonth => city::run_month(&lending, &mut expected_state, &mut report)?,
         Scenario::Transfers
         | Scenario::SingleTransfers
         | Scenario::Mixed
@@ -56,9 +56,9 @@ pub(in crate::scenario) fn run_loan_scenario(
         | Scenario::Failover => unreachable!("not a loan scenario"),
     }
     progress.step("check", 1);
-    report.verification_errors = tally.background_balances.check_accounts(site.target())?;
-    report.verification_errors.extend(tally.loan_totals.find_mismatches(site.target())?);
+    report.verification_errors = expected_state.background_balances.check_accounts(site.target())?;
+    report.verification_errors.extend(expected_state.loan_totals.find_mismatches(site.target())?);
     finalize_report(&mut report);
-    measure_disk(&mut report, site, plan.loans);
+    stop_and_measure_disk(&mut report, site, plan.loans);
     Ok(report)
 }

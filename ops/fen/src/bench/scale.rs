@@ -3,7 +3,7 @@
 use super::{Arguments, StepProgress, load_error_to_failure, write_html_report};
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::{Args, ValueEnum};
-use fen_loadgen::scale::{self, CapMechanism, ScaleMethod, ScalePlan, ScaleWorkload};
+use fen_loadgen::scale::{self, CpuQuotaMechanism, ScaleMethod, ScalePlan, ScaleWorkload};
 use std::path::Path;
 use std::time::Duration;
 
@@ -119,9 +119,9 @@ fn build_scale_plan(arguments: &Arguments) -> ScalePlan {
             None | Some(ScaleMeasurementMethod::Both) => ScaleMethod::Both,
         },
         cpu_cap_mechanism: if options.cap == Some(CpuCapMethod::Pause) {
-            CapMechanism::PauseWithSigstop
+            CpuQuotaMechanism::PauseWithSigstop
         } else {
-            CapMechanism::Auto
+            CpuQuotaMechanism::Auto
         },
         accounts_per_shard: arguments.accounts.unwrap_or(defaults.accounts_per_shard),
         batch_size: arguments.batch.unwrap_or(defaults.batch_size),
