@@ -102,7 +102,7 @@ async fn shard_without_a_quorum_is_named() {
             assert!(head.contains("fen-shard: 1"), "{head}");
         });
         scope.spawn(|| {
-            // This command reads the cluster directory. Those that read a shard retry for two minutes.
+            // This command reads the cluster directory.
             let error = parse_error_object(&bank.fen("anna", &["proposals", "--json"]));
             assert_eq!(error["code"], "unavailable", "{error}");
         });
