@@ -74,7 +74,7 @@ impl<'a> EventPosition<'a> {
 /// Builds the events for one target.
 #[derive(Clone)]
 pub(crate) struct RelayEventBuilder {
-    /// The CloudEvents `source` attribute of the cluster.
+    /// The `source` attribute of the cluster's events.
     event_source: String,
     /// Whether each shard is a source of its own, so that `sequence` orders all events of a source.
     has_source_per_shard: bool,
