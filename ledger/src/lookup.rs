@@ -47,21 +47,28 @@ pub fn customer_of(id: AccountId) -> Option<u64> {
 }
 
 /// The index source for sealed records by reference.
-struct ReferenceIndexSource<'a>(&'a Journal);
+struct ReferenceIndexSource<'a> {
+    journal: &'a Journal,
+    pause_merge: &'a dyn Fn(),
+}
 
 impl IndexSource for ReferenceIndexSource<'_> {
     type Error = JournalError;
 
     fn unit_count(&self) -> Result<u32, JournalError> {
-        Ok(self.0.sealed_chunk_count())
+        Ok(self.journal.sealed_chunk_count())
     }
 
     fn unit_fingerprint(&self, unit: u32) -> Result<Option<UnitFingerprint>, JournalError> {
-        Ok(self.0.segment_hash(unit).map(|hash| *hash.bytes()))
+        Ok(self.journal.segment_hash(unit).map(|hash| *hash.bytes()))
     }
 
     fn entries(&self, unit: u32) -> Result<Vec<IndexEntry>, JournalError> {
-        self.0.external_references(unit)
+        self.journal.external_references(unit)
+    }
+
+    fn pause_merge(&self) {
+        (self.pause_merge)();
     }
 }
 
@@ -118,8 +125,26 @@ pub fn feed(
     lookup: &Lookup,
     should_continue: &dyn Fn() -> bool,
 ) -> Result<(), IndexUpdateError> {
+    feed_with_pauses(past, lookup, should_continue, &|| {})
+}
+
+/// Like [`feed`], but calls `pause_merge` about once for each millisecond of work on merging the index of references,
+/// unless that index is behind.
+///
+/// # Errors
+/// Returns an [`IndexUpdateError`]. The call can be retried after any error.
+pub fn feed_with_pauses(
+    past: &impl HistorySource,
+    lookup: &Lookup,
+    should_continue: &dyn Fn() -> bool,
+    pause_merge: &dyn Fn(),
+) -> Result<(), IndexUpdateError> {
     if let Some(journal) = past.journal() {
-        lookup.catch_up(IndexKind::ExternalReference, &ReferenceIndexSource(journal), should_continue)?;
+        lookup.catch_up(
+            IndexKind::ExternalReference,
+            &ReferenceIndexSource { journal, pause_merge },
+            should_continue,
+        )?;
     }
     lookup.catch_up(IndexKind::Customer, &CustomerIndexSource(past), should_continue)
 }

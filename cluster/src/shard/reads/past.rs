@@ -5,6 +5,7 @@
 //! thread runs the entire query.
 
 use super::{ReadReplicaChoice, ShardReader};
+use crate::cgroup::has_cpu_quota;
 use crate::error::ServeError;
 use crate::shard::proposer::Proposer;
 use fen_book::{Book, Timestamp};
@@ -119,6 +120,10 @@ impl ShardReader<'_> {
     }
 }
 
+/// The pause after each step of an index merge under a CPU quota. Without it, a merge uses up the quota and the kernel
+/// suspends the threads that serve payments too.
+const INDEX_MERGE_PAUSE: std::time::Duration = std::time::Duration::from_millis(250);
+
 impl Proposer {
     /// Adds new records from this replica's ledger to a secondary index while `should_continue` returns true.
     /// Returns the reason if the index is broken.
@@ -128,8 +133,16 @@ impl Proposer {
         should_continue: impl Fn() -> bool + Send + 'static,
     ) -> Result<Option<BrokenIndex>, ServeError> {
         let reader = ShardReader { proposer: self, replica_choice: ReadReplicaChoice::LocalReplica };
+        let may_sleep = self.executor().may_block_on_workers();
+        // Dropped with this future, which ends the pauses when the node stops.
+        let (_running, stopped) = crossbeam_channel::bounded::<()>(0);
         let task = reader.run_history_query(move |past| {
-            Ok(match lookup::feed(past, &index, &should_continue) {
+            let pause_merge = || {
+                if may_sleep && should_continue() && has_cpu_quota() {
+                    let _timeout_or_stop = stopped.recv_timeout(INDEX_MERGE_PAUSE);
+                }
+            };
+            Ok(match lookup::feed_with_pauses(past, &index, &should_continue, &pause_merge) {
                 Err(IndexUpdateError::Broken(broken)) => Some(broken),
                 // Unreadable records are retried later. Until then, searches scan the history directly.
                 Ok(()) | Err(IndexUpdateError::SourceReadFailed(_)) => None,

@@ -351,7 +351,13 @@ impl Lookup {
             bucket_count_log2: None,
             source_hash: name,
         };
-        let run = merge_runs(&old, run, |run| indexed.path(run))
+        let indexed_unit_count = indexed.runs.last().map_or(0, |run| run.last_unit + 1);
+        let pause = || {
+            if source.unit_count().is_ok_and(|count| count <= indexed_unit_count + 1) {
+                source.pause_merge();
+            }
+        };
+        let run = merge_runs(&old, run, |run| indexed.path(run), pause)
             .map_err(|(path, error)| file_error(&path, &error))?;
         let mut runs = Vec::clone(&indexed.runs);
         runs.splice(range, [run]);

@@ -95,6 +95,10 @@ pub trait IndexSource {
     /// # Errors
     /// Returns an error if the unit cannot be read.
     fn entries(&self, unit: u32) -> Result<Vec<IndexEntry>, Self::Error>;
+
+    /// Called about once for each millisecond of a merge's work, unless several units wait to be indexed. It may
+    /// sleep, to spread that work.
+    fn pause_merge(&self) {}
 }
 
 /// The index cannot serve queries and is being rebuilt.

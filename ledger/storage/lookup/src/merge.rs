@@ -6,6 +6,9 @@ use crate::run_file::{RunReader, RunWriter};
 use std::io;
 use std::path::{Path, PathBuf};
 
+/// The number of entries that are merged between two pauses.
+pub(crate) const ENTRIES_PER_PAUSE: usize = 16_384;
+
 /// A run's file and the error that it caused.
 pub(crate) type MergeError = (PathBuf, io::Error);
 
@@ -18,6 +21,7 @@ pub(crate) fn merge_runs(
     old: &[IndexRun],
     merged: IndexRun,
     path_of: impl Fn(&IndexRun) -> PathBuf,
+    pause: impl Fn(),
 ) -> Result<IndexRun, MergeError> {
     let mut sources = Vec::new();
     for run in old.iter().filter(|run| run.bucket_count() > 0) {
@@ -35,6 +39,7 @@ pub(crate) fn merge_runs(
     let path = path_of(&merged);
     let mut writer = RunWriter::create(&path, &merged).map_err(error_with_path(&path))?;
     let mut entries: Vec<HashedEntry> = Vec::new();
+    let mut entries_since_pause = 0;
     for bucket in 0..merged.bucket_count() {
         entries.clear();
         for (reader, first_offset, path) in &mut sources {
@@ -46,6 +51,11 @@ pub(crate) fn merge_runs(
         // A stable sort keeps the positions of equal hashes in ascending order.
         entries.sort_by_key(|(hash, _)| *hash);
         writer.push_bucket(&entries).map_err(error_with_path(&path))?;
+        entries_since_pause += entries.len();
+        if entries_since_pause >= ENTRIES_PER_PAUSE {
+            entries_since_pause = 0;
+            pause();
+        }
     }
     writer.finish().map_err(error_with_path(&path))?;
     Ok(merged)

@@ -269,3 +269,38 @@ fn index_resumes_after_a_crash_at_any_point() {
         assert_recovers(directory.path(), &units, 30, &format!("crash at snapshot {snapshot_index}"));
     }
 }
+
+/// Counts the pauses of merges.
+struct PauseCounter(TestIndexSource, std::cell::Cell<usize>);
+
+impl IndexSource for PauseCounter {
+    type Error = String;
+
+    fn unit_count(&self) -> Result<u32, String> {
+        self.0.unit_count()
+    }
+
+    fn unit_fingerprint(&self, unit: u32) -> Result<Option<UnitFingerprint>, String> {
+        self.0.unit_fingerprint(unit)
+    }
+
+    fn entries(&self, unit: u32) -> Result<Vec<IndexEntry>, String> {
+        self.0.entries(unit)
+    }
+
+    fn pause_merge(&self) {
+        self.1.set(self.1.get() + 1);
+    }
+}
+
+#[test]
+fn a_merge_pauses_unless_several_units_wait() {
+    // The first merge follows the eighth unit. Seven of those have entries, which is enough for two pauses.
+    let entries = u32::try_from(crate::merge::ENTRIES_PER_PAUSE / 3).unwrap();
+    for (unit_count, pause_count) in [(7, 0), (8, 2), (9, 2), (10, 0)] {
+        let directory = tempfile::tempdir().unwrap();
+        let source = PauseCounter(TestIndexSource::random(unit_count, entries, 1 << 30), 0.into());
+        Lookup::new(directory.path()).catch_up(TEST_INDEX_KIND, &source, &|| true).unwrap();
+        assert_eq!(source.1.get(), pause_count, "{unit_count} units");
+    }
+}
