@@ -16,6 +16,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 const TIMEOUT: Duration = Duration::from_mins(1);
+/// How long a leader tries to remove the forwarding record of a rejected creation.
+const RECORD_REMOVAL_TIMEOUT: Duration = Duration::from_millis(500);
 const CUSTOMERS: u128 = 24;
 
 fn disbursement(event: u128, loan: u128, borrower: u128) -> Value {
@@ -142,9 +144,20 @@ async fn orphaned_forwarding_records_do_not_block_an_id() {
 
     // A rejected creation removes its record, so the id does not depend on that shard afterwards.
     let loan = loans.next().unwrap();
-    let mut invalid = disbursement(1, loan, first);
-    invalid["product_id"] = json!("8");
-    assert_eq!(statuses(&cluster, "disburse", vec![invalid]).await, ["product_not_found"]);
+    // The removal may time out on a busy machine. It cannot have if the response came within that timeout.
+    let deadline = Instant::now() + TIMEOUT;
+    for event in 1_000_000..u128::MAX {
+        let (mut invalid, started_at) = (disbursement(event, loan, first), Instant::now());
+        invalid["product_id"] = json!("8");
+        assert_eq!(statuses(&cluster, "disburse", vec![invalid]).await, ["product_not_found"]);
+        if started_at.elapsed() < RECORD_REMOVAL_TIMEOUT {
+            break;
+        }
+        assert!(
+            Instant::now() < deadline,
+            "no rejection was faster than the timeout for removing its record"
+        );
+    }
     stop_shard(&cluster, 1).await;
     assert_eq!(statuses(&cluster, "disburse", vec![disbursement(2, loan, second)]).await, ["created"]);
 }

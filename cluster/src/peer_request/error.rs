@@ -35,7 +35,7 @@ pub enum PeerRequestError {
     InvalidReport {
         /// The path of the invalid field.
         field: String,
-        /// What is wrong with the field.
+        /// The validation error.
         reason: String,
     },
     /// The name of a caller or a file is not valid UTF-8.
