@@ -49,7 +49,7 @@ pub fn customer_of(id: AccountId) -> Option<u64> {
 /// The index source for sealed records by reference.
 struct ReferenceIndexSource<'a> {
     journal: &'a Journal,
-    pause_merge: &'a dyn Fn(),
+    pause_merge: &'a dyn Fn(usize),
 }
 
 impl IndexSource for ReferenceIndexSource<'_> {
@@ -67,8 +67,8 @@ impl IndexSource for ReferenceIndexSource<'_> {
         self.journal.external_references(unit)
     }
 
-    fn pause_merge(&self) {
-        (self.pause_merge)();
+    fn pause_merge(&self, waiting_unit_count: usize) {
+        (self.pause_merge)(waiting_unit_count);
     }
 }
 
@@ -125,11 +125,11 @@ pub fn feed(
     lookup: &Lookup,
     should_continue: &dyn Fn() -> bool,
 ) -> Result<(), IndexUpdateError> {
-    feed_with_pauses(past, lookup, should_continue, &|| {})
+    feed_with_pauses(past, lookup, should_continue, &|_waiting_segment_count| {})
 }
 
 /// Like [`feed`], but calls `pause_merge` about once for each millisecond of work on merging the index of references,
-/// unless that index is behind.
+/// with the number of sealed segments that wait to be indexed.
 ///
 /// # Errors
 /// Returns an [`IndexUpdateError`]. The call can be retried after any error.
@@ -137,7 +137,7 @@ pub fn feed_with_pauses(
     past: &impl HistorySource,
     lookup: &Lookup,
     should_continue: &dyn Fn() -> bool,
-    pause_merge: &dyn Fn(),
+    pause_merge: &dyn Fn(usize),
 ) -> Result<(), IndexUpdateError> {
     if let Some(journal) = past.journal() {
         lookup.catch_up(

@@ -353,8 +353,8 @@ impl Lookup {
         };
         let indexed_unit_count = indexed.runs.last().map_or(0, |run| run.last_unit + 1);
         let pause = || {
-            if source.unit_count().is_ok_and(|count| count <= indexed_unit_count + 1) {
-                source.pause_merge();
+            if let Ok(unit_count) = source.unit_count() {
+                source.pause_merge(unit_count.saturating_sub(indexed_unit_count) as usize);
             }
         };
         let run = merge_runs(&old, run, |run| indexed.path(run), pause)

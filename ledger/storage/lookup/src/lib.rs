@@ -96,9 +96,9 @@ pub trait IndexSource {
     /// Returns an error if the unit cannot be read.
     fn entries(&self, unit: u32) -> Result<Vec<IndexEntry>, Self::Error>;
 
-    /// Called about once for each millisecond of a merge's work, unless several units wait to be indexed. It may
-    /// sleep, to spread that work.
-    fn pause_merge(&self) {}
+    /// Called about once for each millisecond of a merge's work, with the number of units that wait to be indexed.
+    /// It may sleep, to spread that work.
+    fn pause_merge(&self, _waiting_unit_count: usize) {}
 }
 
 /// The index cannot serve queries and is being rebuilt.

@@ -270,10 +270,10 @@ fn index_resumes_after_a_crash_at_any_point() {
     }
 }
 
-/// Counts the pauses of merges.
-struct PauseCounter(TestIndexSource, std::cell::Cell<usize>);
+/// Records the number of waiting units at each pause of a merge.
+struct PauseRecorder(TestIndexSource, std::cell::RefCell<Vec<usize>>);
 
-impl IndexSource for PauseCounter {
+impl IndexSource for PauseRecorder {
     type Error = String;
 
     fn unit_count(&self) -> Result<u32, String> {
@@ -288,19 +288,19 @@ impl IndexSource for PauseCounter {
         self.0.entries(unit)
     }
 
-    fn pause_merge(&self) {
-        self.1.set(self.1.get() + 1);
+    fn pause_merge(&self, waiting_unit_count: usize) {
+        self.1.borrow_mut().push(waiting_unit_count);
     }
 }
 
 #[test]
-fn a_merge_pauses_unless_several_units_wait() {
+fn a_merge_pauses_and_reports_the_waiting_units() {
     // The first merge follows the eighth unit. Seven of those have entries, which is enough for two pauses.
     let entries = u32::try_from(crate::merge::ENTRIES_PER_PAUSE / 3).unwrap();
-    for (unit_count, pause_count) in [(7, 0), (8, 2), (9, 2), (10, 0)] {
+    for (unit_count, pauses) in [(7, vec![]), (8, vec![0, 0]), (9, vec![1, 1]), (12, vec![4, 4])] {
         let directory = tempfile::tempdir().unwrap();
-        let source = PauseCounter(TestIndexSource::random(unit_count, entries, 1 << 30), 0.into());
+        let source = PauseRecorder(TestIndexSource::random(unit_count, entries, 1 << 30), Vec::new().into());
         Lookup::new(directory.path()).catch_up(TEST_INDEX_KIND, &source, &|| true).unwrap();
-        assert_eq!(source.1.get(), pause_count, "{unit_count} units");
+        assert_eq!(source.1.take(), pauses, "{unit_count} units");
     }
 }
