@@ -94,7 +94,7 @@ pub fn run(plan: &AgingPlan, progress: &dyn ProgressObserver) -> LoadResult<Agin
         ..AgingReport::default()
     };
     let days = u64::from(plan.years) * DAYS_PER_YEAR;
-    progress.step("days without a restart", days);
+    progress.step("business days without a restart", days);
     let (mut bank, path) = (AgingBank::new(plan), directory.path().join("continuous"));
     let ledger = plan.open(&path)?;
     bank.open_accounts(&ledger)?;
@@ -115,7 +115,7 @@ pub fn run(plan: &AgingPlan, progress: &dyn ProgressObserver) -> LoadResult<Agin
         report.paired_restart_ratio = Some(compare_restart_times(plan, &path, young_path)?);
     }
 
-    progress.step("days with a restart each year", days);
+    progress.step("business days with a restart each year", days);
     let (mut bank, path) = (AgingBank::new(plan), directory.path().join("restarted"));
     let mut ledger = plan.open(&path)?;
     bank.open_accounts(&ledger)?;
@@ -160,7 +160,10 @@ fn compare_old_and_new_throughput(
     progress: &dyn ProgressObserver,
 ) -> LoadResult<f64> {
     let turns = DAYS_PER_YEAR / DAYS_PER_COMPARISON_ROUND;
-    progress.step("days in turns with a new ledger", DAYS_PER_YEAR + 2 * turns * DAYS_PER_COMPARISON_ROUND);
+    progress.step(
+        "business days, alternating between the aged ledger and a new one",
+        DAYS_PER_YEAR + 2 * turns * DAYS_PER_COMPARISON_ROUND,
+    );
     let run_days = |bank: &mut AgingBank, ledger: &Ledger, days: u64| -> LoadResult<(u64, Duration)> {
         let started = Instant::now();
         let operations = (0..days).map(|_| bank.run_day(ledger)).sum::<LoadResult<u64>>()?;

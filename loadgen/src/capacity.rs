@@ -152,7 +152,7 @@ impl ReplicaSample {
             || report.measured_transfers == 0
             || report.cpu_seconds <= 0.0
         {
-            let message = "the report is not of a verified run of a release build with a rate; \
+            let message = "the report must have the throughput of a verified run of a release build; \
                          make one with `fen bench transfers --accounts 1000000 --json`";
             return Err(LoadError::InvalidParameter(message.to_owned()));
         }

@@ -178,7 +178,8 @@ fn run_rounds(
     drop(cluster);
     let (mut outcome, expected) = (ChaosOutcome::default(), ExpectedLedger::new(workload));
     let rng = ChaosRng(config.seed);
-    let mut runner = ChaosRunner { shards: config.shards, processes, sandbox, expected, next_batch: 0, rng };
+    let mut runner =
+        ChaosRunner { shards: config.shards, processes, sandbox, expected, next_batch_number: 0, rng };
     let started = Instant::now();
     // Inject every kind of fault once, in an order determined by the seed, then repeat.
     let mut remaining_faults: Vec<ChaosFault> = Vec::new();
@@ -221,7 +222,7 @@ struct ChaosRunner {
     /// The expected balances according to all responses so far.
     expected: ExpectedLedger,
     /// The number of the next batch.
-    next_batch: u64,
+    next_batch_number: u64,
     rng: ChaosRng,
 }
 
@@ -234,13 +235,13 @@ impl ChaosRunner {
             command_stream: &workload,
             clients: 8,
             in_flight: 1,
-            first_command: self.next_batch,
-            end_command: u64::MAX / 2,
+            first_command_number: self.next_batch_number,
+            end_command_number: u64::MAX / 2,
             stride: 1,
             commands_per_second: None,
             duration_max: None,
             stop_flag: Some(&stop),
-            issues_reads: false,
+            sends_read_requests: false,
         };
         let monitor = OutageMonitor {
             start: Instant::now(),
@@ -270,8 +271,8 @@ impl ChaosRunner {
         for batch in load_result.sent_batch_numbers() {
             self.expected.add_batch(batch, &load_result.rejections);
         }
-        self.next_batch =
-            load_result.sent_batches.iter().map(|sent| sent.end).max().unwrap_or(self.next_batch);
+        self.next_batch_number =
+            load_result.sent_batches.iter().map(|sent| sent.end).max().unwrap_or(self.next_batch_number);
         Ok(Duration::from_micros(monitor.longest_gap_us.load(Ordering::Relaxed)))
     }
     /// Checks the ledger after a round and returns the problems found. Retries after bit rot, which is

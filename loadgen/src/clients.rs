@@ -36,7 +36,7 @@ pub struct ClientTask {
     pub certificates: Option<PathBuf>,
     workload: Workload,
     clients: u32,
-    reserved_connections: u32,
+    dedicated_connection_count: u32,
     #[serde(rename = "under_way")]
     in_flight_per_client: u32,
     #[serde(rename = "sent")]
@@ -45,7 +45,7 @@ pub struct ClientTask {
     commands_per_second: Option<u64>,
     seconds_max: Option<Duration>,
     #[serde(rename = "reads")]
-    issues_reads: bool,
+    sends_read_requests: bool,
 }
 
 /// The batches, rejections and timings that a client process reports to its supervisor when it finishes.
@@ -143,13 +143,17 @@ pub fn drive_with_client_processes(
         addresses: addresses.clone(),
         certificates: certificates.map(Path::to_path_buf),
         workload: plan.workload(),
-        reserved_connections: plan.reserved_connections(),
+        dedicated_connection_count: plan.dedicated_connection_count(),
         clients: load.clients,
         in_flight_per_client: load.in_flight,
-        batch_range: SentBatches { first: load.first_command + index, end: load.end_command, stride: count },
+        batch_range: SentBatches {
+            first: load.first_command_number + index,
+            end: load.end_command_number,
+            stride: count,
+        },
         commands_per_second: load.commands_per_second.map(|rate| rate.div_ceil(count)),
         seconds_max: load.duration_max,
-        issues_reads: load.issues_reads,
+        sends_read_requests: load.sends_read_requests,
     };
     let started = Instant::now();
     let mut merged = DriveResult::default();
@@ -245,23 +249,27 @@ pub fn run_client_process(client: &dyn Fn(&ClientTask) -> LoadResult<Client>) ->
     let task: ClientTask =
         serde_json::from_str(&line).map_err(|error| client_error(&format!("invalid task: {error}")))?;
     let cluster =
-        ClusterTarget::connect_with_reserved_connections(task.reserved_connections, &|| client(&task))?;
+        ClusterTarget::connect_with_reserved_connections(task.dedicated_connection_count, &|| client(&task))?;
     let load = LoadConfig {
         command_stream: &task.workload,
         clients: task.clients,
         in_flight: task.in_flight_per_client,
-        first_command: task.batch_range.first,
-        end_command: task.batch_range.end,
+        first_command_number: task.batch_range.first,
+        end_command_number: task.batch_range.end,
         stride: task.batch_range.stride,
         commands_per_second: task.commands_per_second,
         duration_max: task.seconds_max,
         stop_flag: None,
-        issues_reads: task.issues_reads,
+        sends_read_requests: task.sends_read_requests,
     };
     let load_result = if task.batch_range.first < task.batch_range.end {
         drive::drive_load(&cluster, &load, &ProgressReporter(Mutex::new((0, Instant::now()))))?
     } else {
-        drive::drive_load(&cluster, &LoadConfig { end_command: task.batch_range.first, ..load }, &NoProgress)?
+        drive::drive_load(
+            &cluster,
+            &LoadConfig { end_command_number: task.batch_range.first, ..load },
+            &NoProgress,
+        )?
     };
     write_message(&ClientMessage::FinalReport(Box::new(ClientReport::from_drive_result(&load_result))))
 }

@@ -55,8 +55,8 @@ fn metric_extractors() -> [(&'static str, MetricFn); 15] {
         ("network bytes per event", |report| report.network_bytes_per_record),
         ("memory MiB", |report| some_if_positive(crate::measure::to_f64(report.rss_bytes) / 1_048_576.0)),
         ("memory bytes per account", |report| some_if_positive(report.rss_bytes_per_account)),
-        ("gap ms", |report| report.failover_outage_ms),
-        ("ready ms", |report| report.startup_ms),
+        ("failover outage ms", |report| report.failover_outage_ms),
+        ("startup ms", |report| report.startup_ms),
         ("day-end ms", |report| report.day_end.map(|days| days.median_ms)),
     ]
 }
@@ -114,7 +114,11 @@ pub fn differing_parameters(first: &RunReport, second: &RunReport) -> Vec<(&'sta
             format!("{}, {}", second.id_scheme, second.account_distribution),
         ),
         ("filled fields", first.has_random_user_data.to_string(), second.has_random_user_data.to_string()),
-        ("all due", first.all_loans_due_same_day.to_string(), second.all_loans_due_same_day.to_string()),
+        (
+            "all loans due on one day",
+            first.all_loans_due_same_day.to_string(),
+            second.all_loans_due_same_day.to_string(),
+        ),
         (
             "connections",
             first.connections.unwrap_or(0).to_string(),
@@ -137,7 +141,8 @@ pub fn check_comparable(first: &RunReport, second: &RunReport) -> LoadResult<()>
         }
     }
     if rate_unit(first) != rate_unit(second) {
-        let message = format!("one report counts {}, the other {}", rate_unit(first), rate_unit(second));
+        let message =
+            format!("the reports have different units: {} and {}", rate_unit(first), rate_unit(second));
         return Err(LoadError::InvalidParameter(message));
     }
     Ok(())

@@ -422,7 +422,7 @@ pub fn input_sensitivities(capacity: &CapacityModel, prices: &Prices) -> Vec<Inp
         .collect()
 }
 
-fn read(path: &Path) -> LoadResult<String> {
+fn read_file(path: &Path) -> LoadResult<String> {
     std::fs::read_to_string(path).map_err(|error| LoadError::File { path: path.to_owned(), error })
 }
 
@@ -474,7 +474,7 @@ pub(crate) fn read_report_from_last_line<T: serde::de::DeserializeOwned>(
     path: &Path,
     command: &str,
 ) -> LoadResult<T> {
-    let text = read(path)?;
+    let text = read_file(path)?;
     let last = text.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default();
     serde_json::from_str(last).map_err(|error| {
         LoadError::InvalidParameter(format!(

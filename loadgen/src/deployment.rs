@@ -78,7 +78,7 @@ impl Deployment {
     pub fn open(plan: &BenchmarkPlan, host: RunEnvironment<'_>) -> LoadResult<Self> {
         if let Some(external) = host.external_cluster {
             let cluster = ClusterTarget::connect_with_reserved_connections(
-                plan.reserved_connections(),
+                plan.dedicated_connection_count(),
                 external.client_factory,
             )?;
             let (addresses, certificates) = (external.addresses.to_vec(), external.certificates);
@@ -102,9 +102,10 @@ impl Deployment {
             ip_assignment: NodeIpAssignment::Loopback,
         };
         let processes = LocalCluster::start(host.fen_binary, &layout.ensure_config_files(data_dir.path())?)?;
-        let cluster = ClusterTarget::connect_with_reserved_connections(plan.reserved_connections(), &|| {
-            Ok(processes.client()?)
-        })?;
+        let cluster =
+            ClusterTarget::connect_with_reserved_connections(plan.dedicated_connection_count(), &|| {
+                Ok(processes.client()?)
+            })?;
         cluster.block_on(processes.bootstrap(plan.shards))?;
         Ok(Self::LocalNodes { processes: Mutex::new(processes), cluster, data_dir, has_tls })
     }

@@ -39,9 +39,9 @@ pub struct LoadConfig<'a> {
     /// The number of commands that each client keeps in flight. Unlimited at a fixed rate.
     pub in_flight: u32,
     /// The number of the first command.
-    pub first_command: u64,
+    pub first_command_number: u64,
     /// The command number at which to stop (exclusive).
-    pub end_command: u64,
+    pub end_command_number: u64,
     /// The step between command numbers. Other processes send the numbers in between.
     pub stride: u64,
     /// Commands per second, or `None` for as many as possible.
@@ -51,7 +51,7 @@ pub struct LoadConfig<'a> {
     /// A flag that stops submission when set.
     pub stop_flag: Option<&'a AtomicBool>,
     /// Whether each client looks up accounts and reads a statement after every command.
-    pub issues_reads: bool,
+    pub sends_read_requests: bool,
 }
 
 /// A range of batches sent by one driver.
@@ -176,7 +176,7 @@ pub fn drive_load(
         target,
         config,
         progress,
-        next_command: AtomicU64::new(config.first_command),
+        next_command_number: AtomicU64::new(config.first_command_number),
         start: Instant::now(),
     };
     let mut total = DriveResult::default();
@@ -196,8 +196,12 @@ pub fn drive_load(
         Ok::<(), LoadError>(())
     })?;
     total.elapsed = drive.start.elapsed();
-    let end = drive.next_command.load(Ordering::Relaxed).min(config.end_command).max(config.first_command);
-    total.sent_batches = vec![SentBatches { first: config.first_command, end, stride: config.stride }];
+    let end = drive
+        .next_command_number
+        .load(Ordering::Relaxed)
+        .min(config.end_command_number)
+        .max(config.first_command_number);
+    total.sent_batches = vec![SentBatches { first: config.first_command_number, end, stride: config.stride }];
     Ok(total)
 }
 
@@ -213,7 +217,7 @@ struct LoadDriver<'a> {
     target: &'a dyn Target,
     config: &'a LoadConfig<'a>,
     progress: &'a dyn ProgressObserver,
-    next_command: AtomicU64,
+    next_command_number: AtomicU64,
     start: Instant,
 }
 
@@ -234,8 +238,8 @@ impl LoadDriver<'_> {
         if is_past_deadline || self.config.stop_flag.is_some_and(|stop| stop.load(Ordering::Relaxed)) {
             return None;
         }
-        let batch = self.next_command.fetch_add(self.config.stride, Ordering::Relaxed);
-        (batch < self.config.end_command).then_some(batch)
+        let batch = self.next_command_number.fetch_add(self.config.stride, Ordering::Relaxed);
+        (batch < self.config.end_command_number).then_some(batch)
     }
 
     /// Runs the clients with these numbers on the current thread.
@@ -277,7 +281,7 @@ impl LoadDriver<'_> {
             let Some(batch_number) = self.claim_next_batch_number() else { break };
             let started = self.start
                 + scheduled_send_offset(
-                    (batch_number - self.config.first_command) / self.config.stride,
+                    (batch_number - self.config.first_command_number) / self.config.stride,
                     rate,
                 );
             while let Some(first) = in_flight.front()
@@ -313,7 +317,7 @@ impl LoadDriver<'_> {
         result.created_transfer_count += created;
         self.progress.done(created);
         self.progress.batch_completed(batch);
-        if self.config.issues_reads {
+        if self.config.sends_read_requests {
             self.read(batch, &mut result.read_timing)?;
         }
         Ok(())

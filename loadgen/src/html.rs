@@ -114,7 +114,7 @@ fn render_summary(report: &RunReport) -> String {
         let errors: Vec<String> = report.verification_errors.iter().map(|error| escape_html(error)).collect();
         let items = errors.join("</li><li>");
         return format!(
-            "<p class=\"bad\">The check failed, so there is no rate.</p><ul><li>{items}</li></ul>\n"
+            "<p class=\"bad\">Verification failed, so no throughput is reported.</p><ul><li>{items}</li></ul>\n"
         );
     }
     let rate = match (report.transfers_per_second, report.startup_ms) {
@@ -146,8 +146,8 @@ fn time_series_charts(report: &RunReport) -> String {
         step_seconds,
     });
     format!(
-        "<h2>Transfers per second, in tenths of a second</h2>\n{rate}\
-         <h2>The longest latency in each tenth of a second</h2>\n{tail}"
+        "<h2>Transfers per second, in intervals of 100 ms</h2>\n{rate}\
+         <h2>Maximum latency in each interval of 100 ms</h2>\n{tail}"
     )
 }
 
@@ -158,9 +158,9 @@ fn render_phases(report: &RunReport) -> String {
         .iter()
         .map(|phase| (phase.name.as_str(), phase.per_second.map_or(0.0, to_f64)))
         .collect();
-    let mut table = "<h2>Done a second, part by part</h2>\n".to_owned();
+    let mut table = "<h2>Throughput by phase</h2>\n".to_owned();
     table += &bar_chart("Throughput by phase", "/s", &rates);
-    table += "<table><tr><th></th><th>done</th><th>seconds</th><th>a second</th><th>p50 ms</th><th>p99 ms</th></tr>\n";
+    table += "<table><tr><th></th><th>operations</th><th>seconds</th><th>per second</th><th>p50 ms</th><th>p99 ms</th></tr>\n";
     for phase in &report.phases {
         let latency = |percentile: fn(&Latency) -> f64| {
             phase.latency_ms.as_ref().map_or(String::new(), |latency| format!("{:.2}", percentile(latency)))

@@ -21,14 +21,14 @@ pub struct Machine {
     pub file_system: String,
 }
 
-fn read(path: &str) -> String {
+fn read_file_or_empty(path: &str) -> String {
     std::fs::read_to_string(path).unwrap_or_default()
 }
 
 impl Machine {
     /// Describes the current machine, with its data stored at the given path.
     pub fn detect(data_dir: &Path) -> Self {
-        let cpu_model = read("/proc/cpuinfo")
+        let cpu_model = read_file_or_empty("/proc/cpuinfo")
             .lines()
             .find(|line| line.starts_with("model name"))
             .and_then(|line| line.split_once(':'))
@@ -37,8 +37,8 @@ impl Machine {
         Self {
             cpu_model,
             cpu_count: u64::try_from(cpu_count).unwrap_or(1),
-            memory_bytes: parse_kb_field_as_bytes(&read("/proc/meminfo"), "MemTotal:"),
-            kernel: read("/proc/sys/kernel/osrelease").trim().to_owned(),
+            memory_bytes: parse_kb_field_as_bytes(&read_file_or_empty("/proc/meminfo"), "MemTotal:"),
+            kernel: read_file_or_empty("/proc/sys/kernel/osrelease").trim().to_owned(),
             file_system: file_system(data_dir).to_owned(),
         }
     }

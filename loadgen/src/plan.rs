@@ -244,8 +244,8 @@ impl BenchmarkPlan {
         self.replicas == 1 && self.hosting == LedgerHosting::Embedded
     }
 
-    /// Returns the number of connections that are each reserved for one client of a client process.
-    pub(crate) fn reserved_connections(&self) -> u32 {
+    /// Returns the number of dedicated connections in each client process: one per client, or 0 if they share.
+    pub(crate) fn dedicated_connection_count(&self) -> u32 {
         if self.has_connection_per_client { self.clients } else { 0 }
     }
 

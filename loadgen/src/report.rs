@@ -106,7 +106,7 @@ pub struct RunReport {
     /// Resident memory after the measured phase, before the checker allocates: the ledger, the clients'
     /// in-flight batches and the program.
     pub rss_bytes: u64,
-    /// Peak resident memory up to the end of the measured phase.
+    /// Peak resident memory of the ledger's processes, up to the end of the measured phase.
     pub rss_peak_bytes: u64,
     /// Resident memory before the first account was created.
     pub rss_empty_bytes: u64,
@@ -336,26 +336,26 @@ pub(crate) fn summary_rows(report: &RunReport) -> Vec<(&'static str, String)> {
             report.replayed_entries.map(|entries| format!("{} entries replayed", format_thousands(entries)));
         let replayed =
             replayed.unwrap_or_else(|| "measured from the last response before the kill".to_owned());
-        lines.push(("ready", format!("{ready:.0} ms from start to first response; {replayed}")));
+        lines.push(("startup", format!("{ready:.0} ms from start to first response; {replayed}")));
     }
     if let Some(gap) = report.failover_outage_ms {
-        lines.push(("gap", format!("{gap:.0} ms without a response after the leader was killed")));
+        lines.push(("outage", format!("{gap:.0} ms without a response after the leader was killed")));
     }
     lines.push(("disk", format_disk(report)));
     lines.push(("memory", format_memory(report)));
     if report.cpu_seconds > 0.0 {
         let (total, client) = (report.cpu_seconds, report.cpu_client_seconds);
-        lines.push(("processor", format!("{total:.2} s, including {client:.2} s in the clients")));
+        lines.push(("CPU time", format!("{total:.2} s, including {client:.2} s in the clients")));
     }
     if report.background_seconds > 0.0 {
         let (seconds, cpu) = (report.background_seconds, report.cpu_background_seconds);
         lines.push((
             "background",
-            format!("{cpu:.2} s of that in the {seconds:.2} s after the last response"),
+            format!("{cpu:.2} s of the CPU time was used in the {seconds:.2} s after the last response"),
         ));
     }
     for (status, count) in &report.rejections_by_status {
-        lines.push(("refused", format!("{} {status}", format_thousands(*count))));
+        lines.push(("rejected", format!("{} {status}", format_thousands(*count))));
     }
     lines.push(("machine", format_machine(&report.machine)));
     lines.push(("commit", format!("{} ({} build)", report.commit, report.build_profile)));
@@ -367,8 +367,11 @@ fn payment_file_summary_rows(file: &FileRun, report: &RunReport) -> Vec<(&'stati
     let baseline = file.idle_transfer_latency_ms;
     let slowdown = crate::measure::ratio_or_zero(concurrent.p99, baseline.p99);
     let check_seconds = file.validation_seconds;
-    let scope =
-        if report.replicas > 1 { "for the file alone" } else { "for the file and its loans in the ledger" };
+    let scope = if report.replicas > 1 {
+        "for the payment file only"
+    } else {
+        "for the file and its loans in the ledger"
+    };
     let rate = file
         .contended_items_per_second
         .map_or(String::new(), |rate| format!(" at {} items/s", format_thousands(rate)));
@@ -382,7 +385,7 @@ fn payment_file_summary_rows(file: &FileRun, report: &RunReport) -> Vec<(&'stati
             ),
         ),
         ("file memory", format!("{} peak increase, {scope}", format_size(file.memory_bytes))),
-        ("alone", format_latency(&baseline)),
+        ("baseline", format!("online transfers without a file: {}", format_latency(&baseline))),
         (
             "online",
             format!(
@@ -436,7 +439,7 @@ fn format_disk(report: &RunReport) -> String {
         .map(|(name, bytes)| format!("{name} {}", format_size(*bytes)))
         .collect();
     let bytes_per_item = report.disk_bytes_per_record;
-    let record = if report.loans > 0 { "a borrower" } else { "a transfer" };
+    let record = if report.loans > 0 { "per borrower" } else { "per transfer" };
     let text =
         format!("{} ({}); {bytes_per_item} bytes {record}", format_size(report.disk_bytes), parts.join(", "));
     let written = report.written_bytes_per_record.map_or(String::new(), |bytes| format!(", {bytes} written"));
@@ -471,11 +474,14 @@ impl fmt::Display for RunReport {
             if self.build_profile == "debug" {
                 writeln!(f, "  no rate     debug builds are not measured; build with --release")?;
             } else if self.build_profile == "quick" {
-                writeln!(f, "  slower      than an installed binary: built with the quick profile")?;
+                writeln!(
+                    f,
+                    "  warning     built with the quick profile, which is slower than a release build"
+                )?;
             }
             return Ok(());
         }
-        writeln!(f, "  NOT VERIFIED, so there is no rate:")?;
+        writeln!(f, "  NOT VERIFIED, so no throughput is reported:")?;
         self.verification_errors.iter().try_for_each(|error| writeln!(f, "    {error}"))
     }
 }

@@ -130,14 +130,14 @@ impl RecordFields {
 }
 
 /// Returns random values for the three user-data fields.
-fn user_data(random: &mut WorkloadRng) -> (u128, u64, u32) {
+fn random_user_data(random: &mut WorkloadRng) -> (u128, u64, u32) {
     let wide = (u128::from(random.next_u64()) << 64) | u128::from(random.next_u64());
     (wide, random.next_u64(), u32::try_from(random.next_u64() >> 32).unwrap_or(0))
 }
 
 /// Returns the account with random user data.
 pub(crate) fn account_with_random_user_data(account: Account, random: &mut WorkloadRng) -> Account {
-    let (user_data_128, user_data_64, user_data_32) = user_data(random);
+    let (user_data_128, user_data_64, user_data_32) = random_user_data(random);
     Account { user_data_128, user_data_64, user_data_32, ..account }
 }
 
@@ -147,7 +147,7 @@ pub(crate) fn transfer_with_random_user_data_and_code(
     transfer: Transfer,
     random: &mut WorkloadRng,
 ) -> Transfer {
-    let (user_data_128, user_data_64, user_data_32) = user_data(random);
+    let (user_data_128, user_data_64, user_data_32) = random_user_data(random);
     let code = u16::try_from(1 + random.next_below(u64::from(u16::MAX) - 1_000)).unwrap_or(1);
     let code = Code::new(if code < 9_000 { code } else { code + 1_000 });
     Transfer { user_data_128, user_data_64, user_data_32, code, ..transfer }
@@ -245,7 +245,7 @@ pub fn build_account(number: u64) -> Account {
 }
 
 /// Returns the zero-based shard of an account in a newly initialised cluster, where shards own equal slot ranges.
-pub(crate) fn initial_shard(account: AccountId, shards: u32) -> u32 {
+pub(crate) fn shard_index_in_new_cluster(account: AccountId, shards: u32) -> u32 {
     let Home::Slot(slot) = home(account) else { return 0 };
     // Shard k starts at slot 4,096 k / shards, rounded down.
     ((u32::from(slot.number()) + 1) * shards - 1) / u32::from(SLOTS)
@@ -262,7 +262,7 @@ pub struct CrossShardMix {
 
 impl CrossShardMix {
     fn shard_of_account(self, account: u64) -> u32 {
-        initial_shard(account_id(account), self.shards)
+        shard_index_in_new_cluster(account_id(account), self.shards)
     }
 
     /// Decides at random whether the transfer crosses shards, and returns the first account number from

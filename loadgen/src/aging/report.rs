@@ -148,7 +148,7 @@ impl fmt::Display for AgingReport {
             let [throughput, restart] = <[f64; 2]>::from(ratios).map(|ratio| (ratio - 1.0) * 100.0);
             writeln!(
                 f,
-                "Year {} in turns with year 2 of a new ledger: throughput {throughput:+.1} %, restart time {restart:+.1} %",
+                "Year {} against year 2 of a new ledger, in alternating runs: throughput {throughput:+.1} %, restart time {restart:+.1} %",
                 self.years.len() + 1
             )?;
         }

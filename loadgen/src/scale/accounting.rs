@@ -68,12 +68,16 @@ pub(super) fn measure_node_costs(
 ) -> LoadResult<(NodeCost, Option<NodeCost>)> {
     let (workload, rate) = (plan.workload, plan.shard_commands_per_second);
     if workload != ScaleWorkload::CrossShard {
-        let [low, high] =
-            sample_loads(plan, cluster, [(workload, plan.lower_accounting_rate()), (workload, rate)], send)?;
+        let [low, high] = measure_alternating_load_windows(
+            plan,
+            cluster,
+            [(workload, plan.lower_accounting_rate()), (workload, rate)],
+            send,
+        )?;
         return Ok((fit_node_cost(&low, &high), None));
     }
     let loads = [(ScaleWorkload::Transfers, rate), (workload, 0.0), (workload, rate)];
-    let [local, idle, cross_shard] = sample_loads(plan, cluster, loads, send)?;
+    let [local, idle, cross_shard] = measure_alternating_load_windows(plan, cluster, loads, send)?;
     Ok((fit_node_cost(&idle, &cross_shard), Some(fit_node_cost(&idle, &local))))
 }
 
@@ -81,7 +85,7 @@ pub(super) fn measure_node_costs(
 ///
 /// Sealing a journal segment is rare at these rates, and would be charged to whichever workload was running.
 /// If workloads are compared, a window that includes it is therefore repeated.
-fn sample_loads<const LOADS: usize>(
+fn measure_alternating_load_windows<const LOADS: usize>(
     plan: &ScalePlan,
     cluster: &ScaleCluster,
     loads: [(ScaleWorkload, f64); LOADS],
@@ -100,7 +104,7 @@ fn sample_loads<const LOADS: usize>(
             let index = if round % 2 == 0 { step } else { totals.len() - 1 - step };
             let (workload, rate) = (totals[index].workload, totals[index].rate);
             for repeats in 0..=repeats_max {
-                let window = meter_window(cluster, (workload, rate), plan.duration / rounds, send)?;
+                let window = measure_load_window(cluster, (workload, rate), plan.duration / rounds, send)?;
                 let is_discarded = window.has_sealed_segment && repeats < repeats_max;
                 if is_discarded {
                     counters::wait_until_sealed(cluster)?;
@@ -117,13 +121,13 @@ fn sample_loads<const LOADS: usize>(
 }
 
 /// Measures one window of a load, including the deferred work that follows it. At a rate of zero nothing is sent.
-fn meter_window(
+fn measure_load_window(
     cluster: &ScaleCluster,
     (workload, rate): (ScaleWorkload, f64),
     duration: Duration,
     send: &mut SendWorkloadFn<'_>,
 ) -> LoadResult<MeteredWindow> {
-    counters::meter_load(cluster, || {
+    counters::measure_duration_and_cpu(cluster, || {
         let result = if rate > 0.0 {
             send(workload, SendSchedule::at_rate(rate, duration, LATENCY_MAX))?
         } else {

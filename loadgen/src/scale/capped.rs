@@ -39,10 +39,11 @@ pub(super) fn measure_cpu_capped_rate(
     let quota =
         CpuQuota::apply(&cluster.processes.process_ids(), plan.cpu_quota_percent, plan.cpu_cap_mechanism)?;
     let (terms, mut trials) = (cluster.raft_terms()?, Vec::new());
-    while let Some(rate) = next_rate(plan.first_capped_rate(), &trials) {
+    while let Some(rate) = next_trial_rate(plan.first_capped_rate(), &trials) {
         wait_until_quiet(plan, cluster)?;
-        let window =
-            counters::meter_load(cluster, || send(SendSchedule::at_rate(rate, plan.duration, plan.p99_max)))?;
+        let window = counters::measure_duration_and_cpu(cluster, || {
+            send(SendSchedule::at_rate(rate, plan.duration, plan.p99_max))
+        })?;
         let p99_ms = window.result.timing.latency_percentiles().p99;
         trials.push(CappedTrial {
             commands_per_second: rate,
@@ -69,7 +70,7 @@ pub(super) fn measure_cpu_capped_rate(
 fn wait_until_quiet(plan: &ScalePlan, cluster: &ScaleCluster) -> LoadResult<()> {
     let share_max = f64::from(plan.cpu_quota_percent) / 100.0 * QUIET_QUOTA_FRACTION;
     for _poll in 0..QUIET_POLLS_MAX {
-        let window = counters::meter_load(cluster, || {
+        let window = counters::measure_duration_and_cpu(cluster, || {
             std::thread::sleep(QUIET_INTERVAL);
             Ok(ScheduledSendResult::default())
         })?;
@@ -81,7 +82,7 @@ fn wait_until_quiet(plan: &ScalePlan, cluster: &ScaleCluster) -> LoadResult<()> 
 }
 
 /// Returns the rate of the next trial, or `None` if the search is over.
-fn next_rate(first: f64, trials: &[CappedTrial]) -> Option<f64> {
+fn next_trial_rate(first: f64, trials: &[CappedTrial]) -> Option<f64> {
     let rates = |passed: bool| {
         trials.iter().filter(move |trial| trial.passed == passed).map(|trial| trial.commands_per_second)
     };
@@ -105,7 +106,7 @@ mod tests {
     /// Returns the highest rate that passes on a system with this capacity.
     fn search_highest_rate(capacity: f64) -> Option<f64> {
         let mut trials = Vec::new();
-        while let Some(rate) = next_rate(4.0, &trials) {
+        while let Some(rate) = next_trial_rate(4.0, &trials) {
             trials.push(CappedTrial {
                 commands_per_second: rate,
                 passed: rate <= capacity,

@@ -59,7 +59,7 @@ pub(super) struct MeteredWindow {
 }
 
 /// Runs a load and measures its duration and CPU time.
-pub(super) fn meter_load(
+pub(super) fn measure_duration_and_cpu(
     cluster: &ScaleCluster,
     load: impl FnOnce() -> LoadResult<ScheduledSendResult>,
 ) -> LoadResult<MeteredWindow> {
@@ -86,7 +86,7 @@ pub(super) fn wait_until_sealed(cluster: &ScaleCluster) -> LoadResult<()> {
         std::thread::sleep(INDEXING_INTERVAL);
         Ok(ScheduledSendResult::default())
     };
-    while meter_load(cluster, wait)?.has_sealed_segment {}
+    while measure_duration_and_cpu(cluster, wait)?.has_sealed_segment {}
     Ok(())
 }
 

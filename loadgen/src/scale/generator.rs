@@ -11,7 +11,7 @@ use crate::check::truncate_errors;
 use crate::error::LoadResult;
 use crate::target::Target as _;
 use crate::workload::{
-    AMOUNT_MAX, CNY_LEDGER, WorkloadRng, account_with_random_user_data, initial_shard,
+    AMOUNT_MAX, CNY_LEDGER, WorkloadRng, account_with_random_user_data, shard_index_in_new_cluster,
     transfer_with_random_user_data_and_code, uuid_v7,
 };
 use fen_book::CHUNK_RECORDS;
@@ -45,13 +45,14 @@ pub(super) struct ClusterLoadGenerator<'a> {
 }
 
 /// Returns `count` accounts for each shard. The upper half of an id identifies the customer.
-fn accounts_by_shard(shards: u16, count: usize) -> Vec<Vec<ExpectedAccountTotals>> {
+fn generate_accounts_per_shard(shards: u16, count: usize) -> Vec<Vec<ExpectedAccountTotals>> {
     let mut accounts = vec![Vec::new(); usize::from(shards)];
     let (mut missing, mut customer) = (count * accounts.len(), 0_u64);
     while missing > 0 {
         customer = customer.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let id = AccountId::new((u128::from(customer) << 64) | 1);
-        let shard = &mut accounts[usize::try_from(initial_shard(id, u32::from(shards))).unwrap_or(0)];
+        let shard =
+            &mut accounts[usize::try_from(shard_index_in_new_cluster(id, u32::from(shards))).unwrap_or(0)];
         if shard.len() < count {
             shard.push(ExpectedAccountTotals { id, debits: 0, credits: 0 });
             missing -= 1;
@@ -66,7 +67,7 @@ impl<'a> ClusterLoadGenerator<'a> {
         let count = usize::try_from(plan.accounts_per_shard).unwrap_or(0);
         let mut load = Self {
             cluster,
-            accounts: accounts_by_shard(cluster.size(), count),
+            accounts: generate_accounts_per_shard(cluster.size(), count),
             batch_size: plan.batch_size,
             rng: WorkloadRng::for_batch(plan.seed, 0),
             issued_id_count: 0,
@@ -212,7 +213,7 @@ mod tests {
 
     #[test]
     fn every_shard_gets_equally_many_accounts_from_its_slots() {
-        for (shard, accounts) in (0_u32..).zip(accounts_by_shard(24, 200)) {
+        for (shard, accounts) in (0_u32..).zip(generate_accounts_per_shard(24, 200)) {
             assert_eq!(accounts.len(), 200);
             for account in accounts {
                 let Home::Slot(slot) = home(account.id) else { panic!("not a customer account") };

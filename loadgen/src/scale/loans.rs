@@ -152,7 +152,7 @@ pub(super) fn send(
     let (disbursed, file_items) = (disbursed?, items * files.len() as u64);
     let accepted = execute_files(&files, validated?)?;
     if accepted < file_items {
-        *load.failures.entry("a rejection in a payment file".to_owned()).or_default() +=
+        *load.failures.entry("a rejected item in a payment file".to_owned()).or_default() +=
             file_items - accepted;
     }
     close_day(load)?;

@@ -71,7 +71,7 @@ impl ScaleCluster {
             |shard| groups.get(&shard).is_some_and(|group| group.leader == u64::from(shard));
         if !is_spread || !(1..=shards).all(leads_own_shard) {
             return Err(LoadError::ChildProcess(format!(
-                "the leaders of {node_count} shards could not be spread"
+                "the leaders of {node_count} shards could not be distributed evenly"
             )));
         }
         cluster.leader_clients =

@@ -136,7 +136,7 @@ pub(super) fn send(
                 let (client, command) = (client.clone(), command(shard, number));
                 tokio::time::sleep_until(due).await;
                 in_flight.spawn(async move {
-                    let (operations, failures) = Box::pin(execute(&client, command)).await?;
+                    let (operations, failures) = Box::pin(execute_shard_command(&client, command)).await?;
                     Ok((operations, failures, due.elapsed()))
                 });
             }
@@ -154,7 +154,7 @@ pub(super) fn send(
 
 /// Executes a command. Returns its number of operations and the statuses of those that failed. `exists` is a
 /// success, because it is the response to a retry.
-async fn execute(client: &Client, command: ShardCommand) -> LoadResult<(usize, Vec<String>)> {
+async fn execute_shard_command(client: &Client, command: ShardCommand) -> LoadResult<(usize, Vec<String>)> {
     fn count_and_failed_statuses<'a>(
         statuses: impl ExactSizeIterator<Item = &'a str>,
         successes: [&str; 2],

@@ -30,17 +30,19 @@ const CPU_BURST_SECONDS_MAX: f64 = 0.02;
 fn set_cpu_quota(version: CgroupVersion, cgroup: &Path, quota_us: Option<u32>) -> io::Result<()> {
     match (version, quota_us) {
         (CgroupVersion::V1, Some(quota)) => {
-            write(cgroup, "cpu.cfs_period_us", &CGROUP_PERIOD_US.to_string())?;
-            write(cgroup, "cpu.cfs_quota_us", &quota.to_string())
+            write_cgroup_file(cgroup, "cpu.cfs_period_us", &CGROUP_PERIOD_US.to_string())?;
+            write_cgroup_file(cgroup, "cpu.cfs_quota_us", &quota.to_string())
         }
-        (CgroupVersion::V1, None) => write(cgroup, "cpu.cfs_quota_us", "-1"),
-        (CgroupVersion::V2, Some(quota)) => write(cgroup, "cpu.max", &format!("{quota} {CGROUP_PERIOD_US}")),
-        (CgroupVersion::V2, None) => write(cgroup, "cpu.max", "max"),
+        (CgroupVersion::V1, None) => write_cgroup_file(cgroup, "cpu.cfs_quota_us", "-1"),
+        (CgroupVersion::V2, Some(quota)) => {
+            write_cgroup_file(cgroup, "cpu.max", &format!("{quota} {CGROUP_PERIOD_US}"))
+        }
+        (CgroupVersion::V2, None) => write_cgroup_file(cgroup, "cpu.max", "max"),
     }
 }
 
 /// Writes to a control file, which must exist.
-fn write(cgroup: &Path, file: &str, value: &str) -> io::Result<()> {
+fn write_cgroup_file(cgroup: &Path, file: &str, value: &str) -> io::Result<()> {
     std::fs::File::options().write(true).open(cgroup.join(file))?.write_all(value.as_bytes())
 }
 
@@ -78,7 +80,7 @@ impl CpuQuota {
             registry.cgroups.push(cgroup.clone());
             quota.cgroups.push((version, cgroup.clone()));
             set_cpu_quota(version, &cgroup, Some(CGROUP_PERIOD_US / 100 * percent))?;
-            write(&cgroup, "cgroup.procs", &process.to_string())?;
+            write_cgroup_file(&cgroup, "cgroup.procs", &process.to_string())?;
         }
         Ok(quota)
     }

@@ -61,7 +61,7 @@ struct DecisionDriver<'a> {
     service: &'a DecisionService<'a>,
     progress: &'a dyn ProgressObserver,
     application_range: Range<u64>,
-    next_application: AtomicU64,
+    next_application_number: AtomicU64,
     start: Instant,
 }
 
@@ -89,7 +89,7 @@ impl DecisionDriver<'_> {
         let mut reader = FeatureReader::new(decider.schema());
         let parse_context = ParseContext { policy: decider.policy(), decided_at: &|_| 0 };
         loop {
-            let case = self.next_application.fetch_add(1, Ordering::Relaxed);
+            let case = self.next_application_number.fetch_add(1, Ordering::Relaxed);
             let is_timed_out = self.plan.duration_max.is_some_and(|max| self.start.elapsed() >= max);
             if case >= self.application_range.end || is_timed_out {
                 results.client_cpu = thread_cpu();
@@ -153,14 +153,14 @@ pub(super) fn run(
     };
     let service = DecisionService::new(decider, Path::new(""), Some(recorder));
     let drive = |application_range: Range<u64>, progress: &dyn ProgressObserver| {
-        let (next_application, start) = (AtomicU64::new(application_range.start), Instant::now());
+        let (next_application_number, start) = (AtomicU64::new(application_range.start), Instant::now());
         let results = DecisionDriver {
             plan,
             applicants: &applicants,
             service: &service,
             progress,
             application_range,
-            next_application,
+            next_application_number,
             start,
         }
         .run();

@@ -156,7 +156,7 @@ struct GeneratedFile {
     kind: GeneratedPaymentFileKind,
     name: &'static str,
     path: PathBuf,
-    bytes: u64,
+    size_bytes: u64,
     day_offset: u64,
 }
 
@@ -224,7 +224,7 @@ impl PaymentFileBenchmark<'_> {
         report.rejections_by_status = concurrent.rejections.counts_by_status();
         report.payment_file = Some(FileRun {
             kind: plan.payment_file_kind.name().to_owned(),
-            bytes: timed.bytes,
+            bytes: timed.size_bytes,
             validation_seconds: timed_result.validation_time.as_secs_f64(),
             memory_bytes: client_memory.peak.saturating_sub(client_memory_before),
             rejected_items: timed_result.progress.refused + second.progress.refused,
@@ -282,18 +282,22 @@ impl PaymentFileBenchmark<'_> {
     }
 
     /// Configures the fixed-rate single transfers whose latency is measured with and without a payment file.
-    fn online_load<'a>(&'a self, stop_flag: Option<&'a AtomicBool>, first_command: u64) -> LoadConfig<'a> {
+    fn online_load<'a>(
+        &'a self,
+        stop_flag: Option<&'a AtomicBool>,
+        first_command_number: u64,
+    ) -> LoadConfig<'a> {
         LoadConfig {
             command_stream: &self.transfer_workload,
             clients: 1,
             in_flight: 1,
-            first_command,
-            end_command: u64::MAX,
+            first_command_number,
+            end_command_number: u64::MAX,
             stride: 1,
             commands_per_second: Some(self.plan.commands_per_second.unwrap_or(ONLINE_TRANSFERS_PER_SECOND)),
             duration_max: None,
             stop_flag,
-            issues_reads: false,
+            sends_read_requests: false,
         }
     }
 
@@ -307,9 +311,9 @@ impl PaymentFileBenchmark<'_> {
     ) -> LoadResult<GeneratedFile> {
         std::fs::create_dir_all(&self.directory).map_err(|error| file_error(&self.directory, error))?;
         let path = self.directory.join(name);
-        let bytes = write_file(kind, &path, self.borrowers, numbers, day_offset)
+        let size_bytes = write_file(kind, &path, self.borrowers, numbers, day_offset)
             .map_err(|error| file_error(&path, error))?;
-        Ok(GeneratedFile { kind, name, path, bytes, day_offset })
+        Ok(GeneratedFile { kind, name, path, size_bytes, day_offset })
     }
 
     /// Waits for the ledger to flush earlier writes.

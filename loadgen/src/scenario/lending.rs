@@ -58,7 +58,7 @@ pub(super) struct ExpectedLendingState {
     /// The expected state of the background customer transfers.
     background_balances: check::ExpectedLedger,
     /// The number of the next background transfer.
-    next_background_transfer: u64,
+    next_background_transfer_number: u64,
 }
 
 /// Returns the workload of background transfers.
@@ -126,13 +126,13 @@ impl LendingRun<'_> {
             command_stream: commands,
             clients: self.plan.clients,
             in_flight: self.plan.in_flight,
-            first_command: 0,
-            end_command: commands.batch_count(),
+            first_command_number: 0,
+            end_command_number: commands.batch_count(),
             stride: 1,
             commands_per_second: self.plan.commands_per_second,
             duration_max: None,
             stop_flag: None,
-            issues_reads: false,
+            sends_read_requests: false,
         };
         let result = drive_load(self.deployment.target(), &load, progress)?;
         expected_state.loan_totals.add_commands(commands, &result.rejections);
@@ -152,12 +152,13 @@ impl LendingRun<'_> {
         work: impl FnOnce(&mut ExpectedLendingState) -> LoadResult<T>,
     ) -> LoadResult<(T, DriveResult)> {
         let (stream, first) =
-            (expected_state.background_balances.workload(), expected_state.next_background_transfer);
+            (expected_state.background_balances.workload(), expected_state.next_background_transfer_number);
         let (output, background) =
             with_background_load(self.deployment.target(), (&stream, first), rate, || work(expected_state))?;
         for batch in background.sent_batch_numbers() {
             expected_state.background_balances.add_batch(batch, &background.rejections);
-            expected_state.next_background_transfer = expected_state.next_background_transfer.max(batch + 1);
+            expected_state.next_background_transfer_number =
+                expected_state.next_background_transfer_number.max(batch + 1);
         }
         Ok((output, background))
     }
@@ -353,7 +354,7 @@ impl ExpectedLendingState {
 /// Runs `work` while customers pay each other `rate` times per second, starting with payment number `first`.
 pub(super) fn with_background_load<T>(
     target: &dyn Target,
-    (command_stream, first_command): (&Workload, u64),
+    (command_stream, first_command_number): (&Workload, u64),
     rate: u64,
     work: impl FnOnce() -> LoadResult<T>,
 ) -> LoadResult<(T, DriveResult)> {
@@ -362,13 +363,13 @@ pub(super) fn with_background_load<T>(
         command_stream,
         clients: 1,
         in_flight: 1,
-        first_command,
-        end_command: u64::MAX,
+        first_command_number,
+        end_command_number: u64::MAX,
         stride: 1,
         commands_per_second: Some(rate),
         duration_max: None,
         stop_flag: Some(&stop),
-        issues_reads: false,
+        sends_read_requests: false,
     };
     std::thread::scope(|scope| {
         let background = scope.spawn(|| drive_load(target, &load, &NoProgress));

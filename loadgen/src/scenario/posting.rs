@@ -42,16 +42,20 @@ pub(super) fn run(
         report.rss_bytes_per_account = round_to_tenth(ratio_or_zero(to_f64(growth_bytes), records));
     }
     let duration_max = plan.fixed_duration().map(|duration| duration / 10).or(plan.duration_max);
-    let warm_up = LoadConfig { end_command: plan.warm_up_batches(), duration_max, ..load(plan, &workload) };
+    let warm_up = LoadConfig {
+        end_command_number: plan.warm_up_batches(),
+        duration_max,
+        ..base_load_config(plan, &workload)
+    };
     // The number of transfers in a run of fixed duration is not known in advance.
     let total = if plan.fixed_duration().is_some() { 0 } else { plan.transfers };
     progress.step("warm-up", total / 10);
     let warm_up = drive_load(site.target(), &warm_up, progress)?;
-    let first_command = warm_up.sent_batch_numbers().count() as u64;
+    let first_command_number = warm_up.sent_batch_numbers().count() as u64;
     let load = LoadConfig {
-        first_command,
-        end_command: first_command + plan.batch_count(),
-        ..load(plan, &workload)
+        first_command_number,
+        end_command_number: first_command_number + plan.batch_count(),
+        ..base_load_config(plan, &workload)
     };
 
     progress.step(plan.scenario.name(), total);
@@ -95,18 +99,18 @@ pub(super) fn run(
 }
 
 /// Returns the plan's load configuration with an empty command range, which the caller must set.
-fn load<'a>(plan: &BenchmarkPlan, workload: &'a Workload) -> LoadConfig<'a> {
+fn base_load_config<'a>(plan: &BenchmarkPlan, workload: &'a Workload) -> LoadConfig<'a> {
     LoadConfig {
         command_stream: workload,
         clients: plan.clients,
         in_flight: plan.in_flight,
-        first_command: 0,
-        end_command: 0,
+        first_command_number: 0,
+        end_command_number: 0,
         stride: 1,
         commands_per_second: plan.commands_per_second,
         duration_max: plan.duration_max,
         stop_flag: None,
-        issues_reads: plan.scenario == Scenario::Mixed,
+        sends_read_requests: plan.scenario == Scenario::Mixed,
     }
 }
 

@@ -41,24 +41,27 @@ pub(super) fn run(
         }
     }
 
-    let load = |first_command, end_command| LoadConfig {
+    let load = |first_command_number, end_command_number| LoadConfig {
         command_stream: &assignments,
         clients: plan.clients,
         in_flight: plan.in_flight,
-        first_command,
-        end_command,
+        first_command_number,
+        end_command_number,
         stride: 1,
         commands_per_second: plan.commands_per_second,
         duration_max: plan.duration_max,
         stop_flag: None,
-        issues_reads: false,
+        sends_read_requests: false,
     };
-    let first_command = plan.warm_up_batches();
-    let warm_up = drive_load(site.target(), &load(0, first_command), &NoProgress)?;
+    let first_command_number = plan.warm_up_batches();
+    let warm_up = drive_load(site.target(), &load(0, first_command_number), &NoProgress)?;
     progress.step(plan.scenario.name(), plan.transfers);
     let (before, client_before) = (site.resource_usage(), process_cpu());
-    let result =
-        drive_load(site.target(), &load(first_command, first_command + plan.batch_count()), progress)?;
+    let result = drive_load(
+        site.target(),
+        &load(first_command_number, first_command_number + plan.batch_count()),
+        progress,
+    )?;
     let usage = site.resource_usage();
     posting::fill_report(&mut report, &warm_up, &result);
     report.cpu_seconds = usage.cpu.saturating_sub(before.cpu).as_secs_f64();

@@ -34,7 +34,12 @@ pub enum RestartRole {
 }
 
 /// Builds the command that starts `program` as a child process of the restart scenario, with the plan's parameters.
-fn build_role_command(program: &Path, plan: &BenchmarkPlan, part: RestartRole, data_dir: &Path) -> Command {
+fn build_child_process_command(
+    program: &Path,
+    plan: &BenchmarkPlan,
+    part: RestartRole,
+    data_dir: &Path,
+) -> Command {
     let part = match part {
         RestartRole::SendLoad => "load",
         RestartRole::Reopen => "reopen",
@@ -96,13 +101,13 @@ fn send_batches_until_killed(plan: &BenchmarkPlan, data_dir: &Path) -> LoadResul
         command_stream: &plan.workload(),
         clients: plan.clients,
         in_flight: plan.in_flight,
-        first_command: 0,
-        end_command: plan.batch_count() * 2 + 64,
+        first_command_number: 0,
+        end_command_number: plan.batch_count() * 2 + 64,
         stride: 1,
         commands_per_second: None,
         duration_max: None,
         stop_flag: None,
-        issues_reads: false,
+        sends_read_requests: false,
     };
     drive_load(&ledger, &load, &StdoutAckWriter).map(|_| ())
 }
@@ -205,7 +210,12 @@ pub(super) fn run(
     let data_dir = RunDir::open(plan.data_dir.as_deref())?;
     let mut report = plan.initial_report(data_dir.path());
     SETUP_DESCRIPTION.clone_into(&mut report.setup_description);
-    let load = RoleProcess::start(build_role_command(program, plan, RestartRole::SendLoad, data_dir.path()))?;
+    let load = RoleProcess::start(build_child_process_command(
+        program,
+        plan,
+        RestartRole::SendLoad,
+        data_dir.path(),
+    ))?;
     let acknowledged = load_and_kill(plan, load, progress)?;
     report.measured_transfers =
         u64::try_from(acknowledged.batches.len()).unwrap_or(0) * u64::from(plan.batch_size);
@@ -214,7 +224,7 @@ pub(super) fn run(
     progress.step("restart", 1);
     let started = Instant::now();
     let mut reopened =
-        RoleProcess::start(build_role_command(program, plan, RestartRole::Reopen, data_dir.path()))?;
+        RoleProcess::start(build_child_process_command(program, plan, RestartRole::Reopen, data_dir.path()))?;
     let line = reopened.read_line()?.unwrap_or_default();
     report.startup_ms = Some(started.elapsed().as_secs_f64() * 1_000.0);
     let _status = reopened.child.wait();

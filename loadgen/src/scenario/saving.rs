@@ -45,7 +45,7 @@ const FIRST_SAVER_ACCOUNT_NUMBER: u64 = 1 << 38;
 const ANNUAL_RATE_PERCENT: &str = "3.65";
 
 /// The number of days in the quarter for which a saver's first and second deposit earn interest.
-const INTEREST_DAYS_BY_DEPOSIT: [u64; 2] = [90, 45];
+const INTEREST_DAYS_OF_FIRST_AND_SECOND_DEPOSIT: [u64; 2] = [90, 45];
 
 /// The generated savings customers. Each one's account and deposits are derived from the saver's number.
 #[derive(Clone, Copy)]
@@ -74,7 +74,10 @@ impl Savers {
     /// Returns a saver's interest for the quarter, rounded half up.
     fn quarter_interest(&self, number: u64) -> u64 {
         let [first, later] = self.deposit_amounts(number);
-        (first * INTEREST_DAYS_BY_DEPOSIT[0] + later * INTEREST_DAYS_BY_DEPOSIT[1] + 5_000) / 10_000
+        (first * INTEREST_DAYS_OF_FIRST_AND_SECOND_DEPOSIT[0]
+            + later * INTEREST_DAYS_OF_FIRST_AND_SECOND_DEPOSIT[1]
+            + 5_000)
+            / 10_000
     }
 
     fn account_batches(self) -> impl Iterator<Item = Vec<Account>> {
@@ -293,13 +296,13 @@ fn run_until_quarter_end(
             command_stream: &step,
             clients: plan.clients,
             in_flight: plan.in_flight,
-            first_command: 0,
-            end_command: savers.count.div_ceil(step.batch_size()),
+            first_command_number: 0,
+            end_command_number: savers.count.div_ceil(step.batch_size()),
             stride: 1,
             commands_per_second: None,
             duration_max: None,
             stop_flag: None,
-            issues_reads: false,
+            sends_read_requests: false,
         };
         progress.step(if deposit_index.is_some() { "savings" } else { "deposits" }, savers.count);
         let rejected = drive_load(target, &load, progress)?.rejections.counts_by_status();

@@ -37,7 +37,7 @@ pub(in crate::scenario) fn run_loan_scenario(
     let mut expected_state = ExpectedLendingState {
         loan_totals: ExpectedLoanTotals::new(borrowers),
         background_balances: check::ExpectedLedger::new(background_workload(plan)),
-        next_background_transfer: 0,
+        next_background_transfer_number: 0,
     };
     lending.open()?;
     match plan.scenario {
