@@ -60,7 +60,7 @@ impl Scope {
         *self == Self::default()
     }
 
-    /// Describes a role and its scope for display, such as `teller, in CNY, alone up to 500.00 CNY`.
+    /// Describes a role and its scope for display, such as `teller, in CNY, amount limit 500.00 CNY`.
     pub fn describe(&self, role: Role) -> String {
         let mut description = role.name().replace('_', " ");
         if !self.ledgers.is_empty() {
@@ -73,10 +73,10 @@ impl Scope {
         }
         let ledger = self.ledgers.first().copied().filter(|_| self.ledgers.len() == 1).unwrap_or(0);
         if let Some(up_to) = self.amount_limit {
-            description = description + ", alone up to " + &format_amount(ledger, up_to);
+            description = description + ", amount limit " + &format_amount(ledger, up_to);
         }
         if let Some(per_day) = self.daily_limit {
-            description = description + ", alone up to " + &format_amount(ledger, per_day) + " a day";
+            description = description + ", daily limit " + &format_amount(ledger, per_day);
         }
         description
     }

@@ -229,7 +229,7 @@ fn proposal_is_bound_to_content_expires_and_can_be_withdrawn() {
 fn access_commands_have_readable_descriptions() {
     let scope = Scope { ledgers: [156].into(), amount_limit: Some(5_000_000), ..Scope::default() };
     let description = grant("clerk-1", Role::Teller, scope).to_string();
-    assert_eq!(description, "person/clerk-1 becomes teller, in CNY, alone up to 50,000.00 CNY");
+    assert_eq!(description, "person/clerk-1 becomes teller, in CNY, amount limit 50,000.00 CNY");
     let revoke = |role| AccessCommand::Revoke { principal: principal("wu"), role }.to_string();
     assert_eq!(revoke(None), "person/wu has no role any more");
     assert_eq!(revoke(Some(Role::Teller)), "person/wu is no teller any more");

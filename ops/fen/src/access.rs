@@ -252,8 +252,17 @@ fn list_grants(arguments: &ListGrantsArguments, json: bool) -> Result<Exit, Fail
         "watched" => "watched: anything not granted is logged but allowed; `fen access close` enforces roles",
         _closed => "closed: anything not granted is rejected",
     };
-    let columns =
-        ["who", "role", "ledgers", "products", "alone up to", "a day", "since", "granted by", "released by"];
+    let columns = [
+        "who",
+        "role",
+        "ledgers",
+        "products",
+        "amount limit",
+        "daily limit",
+        "since",
+        "granted by",
+        "approved by",
+    ];
     let columns = columns.map(Column::Text);
     print_stdout(&format!(
         "{mode_description}\nyou are {you}\n{}",

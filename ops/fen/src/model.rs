@@ -131,7 +131,7 @@ fn format_model_summary(model: &Model, saved_path: Option<&Path>) -> String {
             (FeatureKind::Number, Some((low, high))) => format!("{low} to {high} in training"),
             (FeatureKind::Number, None) => "number".to_owned(),
         };
-        let missing = if feature.may_be_missing { "scored" } else { "refused" };
+        let missing = if feature.may_be_missing { "scored" } else { "rejected" };
         vec![feature.name.clone(), values, missing.to_owned()]
     });
     out += &print::render_table(&columns, rows);

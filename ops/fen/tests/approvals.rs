@@ -201,7 +201,7 @@ async fn proposals_show_their_reason_and_effects() {
     );
     let listing = bank.fen("wu", &["proposals"]);
     assert!(
-        listing.contains("roles of person/bo: teller -> teller, in CNY, alone up to 10.00 CNY"),
+        listing.contains("roles of person/bo: teller -> teller, in CNY, amount limit 10.00 CNY"),
         "{listing}"
     );
     // The console prompts for a reason once a proposal is pending.

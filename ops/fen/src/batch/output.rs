@@ -97,7 +97,7 @@ pub(super) fn format_files_table(entries: &[BatchEntry], now: Option<Timestamp>)
         Column::Text(text!("cli-common-state")),
         Column::Number(text!("cli-batch-items")),
         Column::Number(text!("cli-batch-done")),
-        Column::Number(text!("cli-common-refused")),
+        Column::Number(text!("cli-common-rejected")),
         Column::Number(text!("cli-batch-sum")),
         Column::Text(text!("cli-batch-by")),
     ];

@@ -145,7 +145,7 @@ impl MappedImportSummary<'_> {
             rows.push(line("same key", posted.duplicates, "not posted: another row has this key"));
         }
         if posted.rejected > 0 {
-            rows.push(line("refused", posted.rejected, "not posted: rejected by the ledger"));
+            rows.push(line("rejected", posted.rejected, "not posted: rejected by the ledger"));
         }
         if balance_counts.rows_without_balance < balance_counts.rows {
             rows.push(line(

@@ -11,6 +11,7 @@ cli-common-transfer = transfer
 cli-common-balance = balance
 cli-common-to-view-it = to view it
 cli-common-checking = checking
+cli-common-rejected = rejected
 cli-common-refused = refused
 cli-common-amount = amount
 cli-common-to = to

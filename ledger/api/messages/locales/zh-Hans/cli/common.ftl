@@ -11,6 +11,7 @@ cli-common-transfer = 转账号
 cli-common-balance = 余额
 cli-common-to-view-it = 查看
 cli-common-checking = 检查
+cli-common-rejected = 已拒绝
 cli-common-refused = 已拒绝
 cli-common-amount = 金额
 cli-common-to = 到
