@@ -1,16 +1,18 @@
 //! Decides when and on which thread a chunk is sealed.
 //!
 //! Sealing takes tens of milliseconds of CPU time and several MiB of buffers. A chunk that filled slowly may be delayed
-//! by half of its fill time, which is used in one of two ways:
+//! by three quarters of its fill time, which is used in one of two ways:
 //!
 //! - **Under a CPU quota**, as in a container, sealing is spread over the delay. A low thread priority does not help
-//!   there: a burst uses up the quota, and the kernel then suspends the threads that serve payments too.
+//!   there: a burst uses up the quota, and the kernel then suspends the threads that serve payments too. If the
+//!   load rises, pauses are skipped so that sealing keeps pace with the next chunk and needs no burst at the end.
 //! - **Otherwise** the chunk waits for one thread that all shards of the process share. That thread reuses its buffers,
 //!   whereas the allocator would fault in and keep a set for each shard's thread.
 //!
 //! A chunk that filled within a second, or that something waits for, is sealed at once on its shard's own thread.
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded, select};
+use fen_book::CHUNK_RECORDS;
 use std::sync::LazyLock;
 use std::time::Duration;
 
@@ -19,10 +21,13 @@ pub const SEALER_THREAD_NAME: &str = "fen-seal";
 
 /// Chunks that fill faster than this are not delayed.
 const DELAYED_FILL_TIME_MIN: Duration = Duration::from_secs(1);
-const DELAY_MAX: Duration = Duration::from_secs(8);
+const DELAY_MAX: Duration = Duration::from_secs(20);
 /// The number of pauses for a typical chunk: 32 while it is encoded, and the rest while it is hashed, written and
 /// indexed. A larger segment's further writes are not paced.
 const PAUSES_PER_CHUNK: u32 = 50;
+/// Sealing must advance by one pause for this many records in the next chunk, so that it ends when that is three
+/// quarters full.
+const NEXT_CHUNK_RECORDS_PER_PAUSE: usize = CHUNK_RECORDS * 3 / 4 / PAUSES_PER_CHUNK as usize;
 
 /// The approximate size of the buffers for sealing one chunk.
 const SEAL_BUFFER_BYTES: usize = 16 << 20;
@@ -43,7 +48,7 @@ static SHARED_THREAD: LazyLock<Sender<SealJob>> = LazyLock::new(|| {
 
 /// Returns how long the sealing of a chunk may be delayed, given the time that the chunk took to fill.
 pub(super) fn allowed_seal_delay(fill_time: Duration) -> Duration {
-    if fill_time < DELAYED_FILL_TIME_MIN { Duration::ZERO } else { (fill_time / 2).min(DELAY_MAX) }
+    if fill_time < DELAYED_FILL_TIME_MIN { Duration::ZERO } else { (fill_time * 3 / 4).min(DELAY_MAX) }
 }
 
 /// Runs `work` on the shared thread and returns its result. Returns `None` if that thread stays busy for `delay` or
@@ -75,10 +80,18 @@ impl SealingThrottle {
         Self { pause: delay / PAUSES_PER_CHUNK, pauses_left: PAUSES_PER_CHUNK }
     }
 
+    /// Returns the length of the next pause, which is zero if the next chunk fills faster than this one is sealed.
+    fn next_pause(&self, next_chunk_record_count: usize) -> Duration {
+        let pauses_done = (PAUSES_PER_CHUNK - self.pauses_left) as usize;
+        let is_behind = next_chunk_record_count / NEXT_CHUNK_RECORDS_PER_PAUSE > pauses_done;
+        if is_behind { Duration::ZERO } else { self.pause }
+    }
+
     /// Pauses once. A message on `hurry`, or the loss of its sender, ends all pauses for this chunk.
-    pub(super) fn pause(&mut self, hurry: &Receiver<()>) {
+    pub(super) fn pause(&mut self, hurry: &Receiver<()>, next_chunk_record_count: usize) {
         if self.pauses_left > 0 {
-            let is_hurried = hurry.recv_timeout(self.pause) != Err(RecvTimeoutError::Timeout);
+            let pause = self.next_pause(next_chunk_record_count);
+            let is_hurried = hurry.recv_timeout(pause) != Err(RecvTimeoutError::Timeout);
             self.pauses_left = if is_hurried { 0 } else { self.pauses_left - 1 };
         }
     }
@@ -89,9 +102,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_delay_is_half_the_fill_time_within_limits() {
+    fn the_delay_is_three_quarters_of_the_fill_time_within_limits() {
         let delay_ms = |fill_ms| allowed_seal_delay(Duration::from_millis(fill_ms)).as_millis();
-        assert_eq!([0, 999, 1_000, 10_000, 3_600_000].map(delay_ms), [0, 0, 500, 5_000, 8_000]);
+        assert_eq!([0, 999, 1_000, 10_000, 3_600_000].map(delay_ms), [0, 0, 750, 7_500, 20_000]);
+    }
+
+    #[test]
+    fn pauses_are_skipped_until_sealing_has_caught_up_with_the_next_chunk() {
+        let skipped_pause_count = |next_chunk_record_count| {
+            let mut throttle = SealingThrottle::spread_over(DELAY_MAX);
+            while throttle.pauses_left > 0 && throttle.next_pause(next_chunk_record_count).is_zero() {
+                throttle.pause(&crossbeam_channel::never(), next_chunk_record_count);
+            }
+            PAUSES_PER_CHUNK - throttle.pauses_left
+        };
+        let eighths = [0, 3, 6, 8].map(|eighths| skipped_pause_count(CHUNK_RECORDS * eighths / 8));
+        assert_eq!(eighths, [0, PAUSES_PER_CHUNK / 2, PAUSES_PER_CHUNK, PAUSES_PER_CHUNK]);
     }
 
     #[test]
@@ -99,7 +125,7 @@ mod tests {
         let (sender, hurry) = bounded(1);
         let pauses_left_after_one = || {
             let mut throttle = SealingThrottle::spread_over(DELAYED_FILL_TIME_MIN);
-            throttle.pause(&hurry);
+            throttle.pause(&hurry, 0);
             throttle.pauses_left
         };
         assert_eq!(pauses_left_after_one(), PAUSES_PER_CHUNK - 1);

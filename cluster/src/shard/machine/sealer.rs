@@ -13,7 +13,7 @@ use fen_store::journal::{Journal, JournalError};
 use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 use thiserror::Error;
 
@@ -39,6 +39,8 @@ pub(super) struct JournalChunkSealer {
     end_delay_signal: Sender<()>,
     /// The time at which the last chunk was full. `None` in a simulation, where sealing must not be delayed.
     last_chunk_filled_at: Option<Instant>,
+    /// The number of records in the chunk that is being filled, by which sealing is paced.
+    open_chunk_record_count: Arc<AtomicUsize>,
     /// Takes a chunk and the time by which its sealing may be delayed.
     sealing_worker: BackgroundWorker<(Arc<Chunk>, Duration)>,
     result_receiver: Receiver<Result<u32, SealError>>,
@@ -69,10 +71,18 @@ impl JournalChunkSealer {
             start_index_merger(executor, journal.clone(), first_uncheckpointed_chunk.clone(), done.clone())?;
         let (notify_sender, notify_receiver): (Sender<u32>, Receiver<u32>) = bounded(1);
         let (end_delay_signal, hurry_receiver) = bounded(1);
+        let open_chunk_record_count = Arc::new(AtomicUsize::new(0));
+        let next_chunk_record_count = open_chunk_record_count.clone();
         let work = move |(chunk, mut delay): (Arc<Chunk>, Duration)| {
             let number = chunk.number;
             let result = disk_space.retry_while_full(JournalError::is_full, || {
-                seal_within(std::mem::take(&mut delay), &hurry_receiver, &journal, &chunk)
+                seal_within(
+                    std::mem::take(&mut delay),
+                    &hurry_receiver,
+                    &next_chunk_record_count,
+                    &journal,
+                    &chunk,
+                )
             });
             let result = match result {
                 Some(result) => result.map(|()| number).map_err(SealError::Journal),
@@ -89,6 +99,7 @@ impl JournalChunkSealer {
             Self {
                 end_delay_signal,
                 last_chunk_filled_at: executor.may_block_on_workers().then(Instant::now),
+                open_chunk_record_count,
                 sealing_worker,
                 result_receiver,
                 unconsumed_results,
@@ -99,6 +110,11 @@ impl JournalChunkSealer {
             },
             notify_receiver,
         ))
+    }
+
+    /// Records how many records the chunk that is being filled has.
+    pub(super) fn set_open_chunk_record_count(&self, count: usize) {
+        self.open_chunk_record_count.store(count, Ordering::Relaxed);
     }
 
     /// Submits a chunk for sealing. Blocks while the queue is full, unless the disk is full.
@@ -197,6 +213,7 @@ fn start_index_merger(
 fn seal_within(
     delay: Duration,
     hurry: &Receiver<()>,
+    next_chunk_record_count: &AtomicUsize,
     journal: &Arc<Journal>,
     chunk: &Arc<Chunk>,
 ) -> Result<(), JournalError> {
@@ -205,7 +222,9 @@ fn seal_within(
     }
     if has_cpu_quota() {
         let mut throttle = SealingThrottle::spread_over(delay);
-        return seal(journal, chunk, &mut || throttle.pause(hurry));
+        return seal(journal, chunk, &mut || {
+            throttle.pause(hurry, next_chunk_record_count.load(Ordering::Relaxed))
+        });
     }
     let (shared_journal, shared_chunk) = (journal.clone(), chunk.clone());
     run_on_shared_thread(delay, hurry, move || seal(&shared_journal, &shared_chunk, &mut || {}))
