@@ -5,6 +5,8 @@
 
 #[path = "kept/commands.rs"]
 mod commands;
+#[path = "kept/cross_shard.rs"]
+mod cross_shard;
 #[path = "kept/customers.rs"]
 mod customers;
 #[path = "kept/loan_notes.rs"]
