@@ -97,6 +97,8 @@ struct SharedClientState {
     nodes: Mutex<NodePool>,
     batcher: Batcher,
     first_contact_timeout: FirstContactTimeout,
+    /// The time after which a call that needs an unavailable shard is no longer retried.
+    unavailable_shard_timeout: Option<Duration>,
     on_stale_response: Option<fn(Duration)>,
 }
 
@@ -143,6 +145,7 @@ impl Client {
             nodes,
             batcher,
             first_contact_timeout,
+            unavailable_shard_timeout: None,
             on_stale_response,
         };
         Self { shared: Arc::new(shared) }
@@ -188,6 +191,16 @@ impl Client {
     pub fn with_unreachable_timeout(mut self, timeout: Duration) -> Self {
         if let Some(shared) = Arc::get_mut(&mut self.shared) {
             shared.first_contact_timeout = FirstContactTimeout::with_timeout(timeout);
+        }
+        self
+    }
+
+    /// Sets a shorter timeout for the case that a node reports an unavailable shard. The attempt in progress is
+    /// completed, and a slow query keeps the full timeout. Must be called before the client is cloned.
+    #[must_use]
+    pub fn with_unavailable_shard_timeout(mut self, timeout: Duration) -> Self {
+        if let Some(shared) = Arc::get_mut(&mut self.shared) {
+            shared.unavailable_shard_timeout = Some(timeout);
         }
         self
     }

@@ -16,6 +16,8 @@ use std::time::Duration;
 
 /// Timeout for cluster requests, some of which scan every account or loan.
 const REQUEST_TIMEOUT: Duration = Duration::from_mins(2);
+/// The time after which such a request is no longer retried if its shard is unavailable. It allows for several elections.
+const UNAVAILABLE_SHARD_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The location of the ledger, for commands that require one.
 #[derive(Args, Clone, Debug)]
@@ -69,7 +71,12 @@ fn warn_stale_standby_data(age: Duration) {
 
 /// Connects to a cluster for potentially slow queries.
 pub(crate) fn connect_to_cluster(reach: &ClusterArgs) -> Result<Network, Failure> {
-    connect_with_timeout(reach, REQUEST_TIMEOUT)
+    let options = reach.options_with_timeout(REQUEST_TIMEOUT)?;
+    let connect = || {
+        let client = reach.connect(options.clone())?.with_stale_callback(warn_stale_standby_data);
+        Ok(client.with_unavailable_shard_timeout(UNAVAILABLE_SHARD_TIMEOUT))
+    };
+    Network::reach(1, connect).map_err(crate::connect::client_failure)
 }
 
 /// Connects to a cluster for a long job of many commands that must survive leader changes.

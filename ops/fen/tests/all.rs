@@ -49,6 +49,7 @@ mod schedule;
 mod screening;
 mod search;
 mod security;
+mod shard_down;
 mod statement;
 mod teller;
 mod tokens;

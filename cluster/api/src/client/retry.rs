@@ -134,7 +134,11 @@ impl Client {
                         .unwrap_or_else(|| (ErrorCode::Unavailable, "timed out".to_owned()))
                 }
             };
-            if Instant::now() + backoff >= deadline || self.shared.first_contact_timeout.is_timed_out(started)
+            let is_shard_timed_out = unavailable_shard.is_some()
+                && self.shared.unavailable_shard_timeout.is_some_and(|limit| started.elapsed() >= limit);
+            if Instant::now() + backoff >= deadline
+                || is_shard_timed_out
+                || self.shared.first_contact_timeout.is_timed_out(started)
             {
                 let last_error = Box::pin(self.diagnose_certificate_error()).await.unwrap_or(last_error);
                 let endpoints = self.with_node_pool(|nodes| nodes.addresses().join(", "));

@@ -1,0 +1,78 @@
+//! The `fen` commands of a teller while one shard is down. `cluster/tests/failure_isolation.rs` covers every
+//! operation and report through REST.
+
+use crate::fen::{stderr_text, stdout_text};
+use crate::nodes::Nodes;
+use serde_json::Value;
+use std::process::Output;
+
+const PRODUCT_FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/products/consumer-loan.toml");
+
+/// Commands about one customer, with placeholders for two accounts of one shard and a loan.
+const CUSTOMER_COMMANDS: [&str; 8] = [
+    "pay PAYER PAYEE 10.00",
+    "account PAYER",
+    "statement PAYER",
+    "customer PAYER",
+    "loan LOAN",
+    "loan repay LOAN 10.00",
+    "statement --loan LOAN",
+    "hold place PAYER 1.00 --reference 17",
+];
+
+fn run(nodes: &Nodes, command: &str) -> Output {
+    let line = format!("{command} --json --endpoint {}", nodes.endpoints(&[1, 2]).join(","));
+    nodes.run(&line.split(' ').collect::<Vec<_>>())
+}
+
+fn run_ok(nodes: &Nodes, command: &str) -> String {
+    let output = run(nodes, command);
+    assert!(output.status.success(), "{command}: {}{}", stdout_text(&output), stderr_text(&output));
+    stdout_text(&output)
+}
+
+/// Opens two accounts and a loan on a shard, and returns the commands about them.
+fn prepare_commands(nodes: &Nodes, shard: u32) -> Vec<String> {
+    let ids: Vec<String> = (1001..1021).map(|id: u32| id.to_string()).collect();
+    let located: Value =
+        serde_json::from_str(&run_ok(nodes, &format!("cluster locate {}", ids.join(" ")))).unwrap();
+    let on_shard = located["accounts"].as_array().unwrap().iter().filter(|account| account["shard"] == shard);
+    let accounts: Vec<&str> = on_shard.map(|account| account["account_id"].as_str().unwrap()).collect();
+    let (payer, payee, loan) = (accounts[0], accounts[1], shard.to_string());
+    for account in [payer, payee] {
+        run_ok(nodes, &format!("account open {account} --currency CNY"));
+    }
+    let terms = "--product 102 --annual-rate 12 --periods 12 --on 2026-09-01";
+    run_ok(nodes, &format!("loan disburse {payer} 30000.00 --loan {loan} {terms}"));
+    let fill =
+        |command: &&str| command.replace("PAYER", payer).replace("PAYEE", payee).replace("LOAN", &loan);
+    CUSTOMER_COMMANDS.iter().map(fill).collect()
+}
+
+#[test]
+fn only_commands_that_need_a_lost_shard_fail() {
+    let mut nodes = Nodes::new();
+    (1..=3).for_each(|node| nodes.add(node));
+    nodes.run_ok(&["cluster", "init", "node-1.toml", "node-2.toml", "node-3.toml"]);
+    run_ok(&nodes, "cluster rebalance --pause");
+    run_ok(&nodes, "cluster add-shard --nodes 3");
+    std::fs::copy(PRODUCT_FILE, nodes.directory().join("product.toml")).unwrap();
+    run_ok(&nodes, "product product.toml");
+    let (healthy, mut lost) = (prepare_commands(&nodes, 1), prepare_commands(&nodes, 2));
+    lost.extend(["trial-balance", "portfolio"].map(String::from));
+
+    nodes.kill(3);
+    let nodes = &nodes;
+    std::thread::scope(|scope| {
+        for command in &lost {
+            scope.spawn(move || {
+                let output = run(nodes, command);
+                let error = stdout_text(&output) + &stderr_text(&output);
+                assert!(!output.status.success() && error.contains("shard 2"), "{command}: {error}");
+            });
+        }
+        for command in &healthy {
+            run_ok(nodes, command);
+        }
+    });
+}
