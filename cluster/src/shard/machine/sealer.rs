@@ -223,7 +223,7 @@ fn seal_within(
     if has_cpu_quota() {
         let mut throttle = SealingThrottle::spread_over(delay);
         return seal(journal, chunk, &mut || {
-            throttle.pause(hurry, next_chunk_record_count.load(Ordering::Relaxed))
+            throttle.pause(hurry, next_chunk_record_count.load(Ordering::Relaxed));
         });
     }
     let (shared_journal, shared_chunk) = (journal.clone(), chunk.clone());

@@ -219,7 +219,7 @@ mod tests {
         let report = BatchOrder::Report { key: 7, progress, next: BatchNextStep::GoesOn };
         let entry = batches.take(&report, Timestamp::new(2_000_000_000)).entry.unwrap();
         let seconds = |seconds: u64| Some(Timestamp::new(seconds * 1_000_000_000));
-        assert_eq!(format_batch_state(&entry, seconds(3)), "at 20,000 of 50,000, 10000 a second");
+        assert_eq!(format_batch_state(&entry, seconds(3)), "at 20,000 of 50,000, 10000 per second");
         assert_eq!(format_batch_state(&entry, seconds(13)), "stopped at 20,000");
         assert_eq!(
             format_batch_state(&entry, None),
