@@ -97,7 +97,7 @@ struct SharedClientState {
     nodes: Mutex<NodePool>,
     batcher: Batcher,
     first_contact_timeout: FirstContactTimeout,
-    /// The time after which a call that needs an unavailable shard is no longer retried.
+    /// Timeout for retrying a call while its shard is unavailable.
     unavailable_shard_timeout: Option<Duration>,
     on_stale_response: Option<fn(Duration)>,
 }

@@ -7,16 +7,17 @@ use crate::errors::{open, open_existing};
 use crate::exit::Failure;
 use crate::print;
 use clap::Args;
-use fen_api::{ClientOptions, Network};
+use fen_api::{Client, ClientOptions, Network};
 use fen_connection::Connection;
 use fen_export::LedgerAddress;
+use std::convert::identity;
 use std::path::Path;
 use std::sync::{Arc, Once};
 use std::time::Duration;
 
 /// Timeout for cluster requests, some of which scan every account or loan.
 const REQUEST_TIMEOUT: Duration = Duration::from_mins(2);
-/// The time after which such a request is no longer retried if its shard is unavailable. It allows for several elections.
+/// Timeout for retrying such a request while its shard is unavailable. It allows for several elections.
 const UNAVAILABLE_SHARD_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The location of the ledger, for commands that require one.
@@ -37,7 +38,7 @@ pub(crate) enum LedgerLocation<'a> {
 
 /// Connects to a cluster with the given request timeout.
 pub(crate) fn connect_with_timeout(reach: &ClusterArgs, timeout: Duration) -> Result<Network, Failure> {
-    connect_with_options(reach, &reach.options_with_timeout(timeout)?)
+    connect_with_options(reach, &reach.options_with_timeout(timeout)?, identity)
 }
 
 /// Like [`connect_with_timeout`], but account lookups show one point in time across shards.
@@ -45,18 +46,19 @@ pub(crate) fn connect_with_snapshot_reads(
     reach: &ClusterArgs,
     timeout: Duration,
 ) -> Result<Network, Failure> {
-    let options = reach.options_with_timeout(timeout)?;
+    connect_with_options(reach, &reach.options_with_timeout(timeout)?, Client::with_snapshot_reads)
+}
+
+fn connect_with_options(
+    reach: &ClusterArgs,
+    options: &ClientOptions,
+    configure: fn(Client) -> Client,
+) -> Result<Network, Failure> {
     let connect = || {
         reach
             .connect(options.clone())
-            .map(|client| client.with_stale_callback(warn_stale_standby_data).with_snapshot_reads())
+            .map(|client| configure(client.with_stale_callback(warn_stale_standby_data)))
     };
-    Network::reach(1, connect).map_err(crate::connect::client_failure)
-}
-
-fn connect_with_options(reach: &ClusterArgs, options: &ClientOptions) -> Result<Network, Failure> {
-    let connect =
-        || reach.connect(options.clone()).map(|client| client.with_stale_callback(warn_stale_standby_data));
     Network::reach(1, connect).map_err(crate::connect::client_failure)
 }
 
@@ -71,17 +73,14 @@ fn warn_stale_standby_data(age: Duration) {
 
 /// Connects to a cluster for potentially slow queries.
 pub(crate) fn connect_to_cluster(reach: &ClusterArgs) -> Result<Network, Failure> {
-    let options = reach.options_with_timeout(REQUEST_TIMEOUT)?;
-    let connect = || {
-        let client = reach.connect(options.clone())?.with_stale_callback(warn_stale_standby_data);
-        Ok(client.with_unavailable_shard_timeout(UNAVAILABLE_SHARD_TIMEOUT))
-    };
-    Network::reach(1, connect).map_err(crate::connect::client_failure)
+    connect_with_options(reach, &reach.options_with_timeout(REQUEST_TIMEOUT)?, |client| {
+        client.with_unavailable_shard_timeout(UNAVAILABLE_SHARD_TIMEOUT)
+    })
 }
 
 /// Connects to a cluster for a long job of many commands that must survive leader changes.
 pub(crate) fn connect_for_long_job(reach: &ClusterArgs) -> Result<Network, Failure> {
-    connect_with_options(reach, &reach.options_for_long_job()?)
+    connect_with_options(reach, &reach.options_for_long_job()?, identity)
 }
 
 /// For commands whose ledger is optional, once one is specified.
