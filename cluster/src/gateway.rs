@@ -53,6 +53,7 @@ mod receivables;
 mod reports;
 mod rest;
 mod routed_reports;
+mod shard_parts;
 mod sites;
 mod snapshot_read;
 mod split_authorisation;

@@ -11,11 +11,12 @@
 //! The search ends as soon as every id is found or is certain to be unused. An object on a healthy shard is
 //! therefore found while its home shard is down.
 
+use super::shard_parts::positions_by_shard;
 use super::{CallContext, Gateway, malformed_response};
 use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::node::router::gather::require_all_shard_results;
-use crate::peer_request::{PeerRequest, ShardQuery};
+use crate::peer_request::ShardQuery;
 use crate::shard::id_entries::{self, BackfillStage, IdEntry, IdPresence, IdQueryPurpose, IdQueryResponse};
 use crate::shard::new_ids::{IdKind, IdWithOwner, OwningCustomer};
 use fen_book::EVENTS_MAX;
@@ -188,28 +189,21 @@ impl Gateway {
         kind: IdKind,
         wanted: &[Option<IdWithShardHint>],
     ) -> Vec<Option<OwningCustomer>> {
-        let mut positions_and_ids_by_shard: BTreeMap<GroupId, (Vec<usize>, Vec<u128>)> = BTreeMap::new();
-        for (position, wanted) in wanted.iter().enumerate() {
-            let Some((id, likely)) = *wanted else { continue };
-            let shard = likely.unwrap_or_else(|| directory.home_shard_of(id));
-            let (positions, ids) = positions_and_ids_by_shard.entry(shard).or_default();
-            positions.push(position);
-            ids.push(id);
-        }
-        let reads = positions_and_ids_by_shard.iter().map(|(group, (_, ids))| async move {
-            let replica = self.node_context.shard_router.proposer(*group)?;
-            let read = Box::pin(replica.serve(PeerRequest::StaleRead(build_locate_query(kind, ids))));
-            IdQueryResponse::decode(&tokio::time::timeout(LOCAL_REPLICA_TIMEOUT, read).await.ok()?.ok()?)
-        });
-        let responses = join_all(reads).await;
+        let likely_shard = |wanted: &Option<IdWithShardHint>| {
+            wanted.map(|(id, likely)| likely.unwrap_or_else(|| directory.home_shard_of(id)))
+        };
+        let shards: Vec<Option<GroupId>> = wanted.iter().map(likely_shard).collect();
+        let reads =
+            positions_by_shard(shards.iter().copied()).into_iter().map(|(group, positions)| async move {
+                let mut ids = Vec::with_capacity(positions.len());
+                ids.extend(positions.iter().filter_map(|position| Some(wanted[*position]?.0)));
+                let replica = self.node_context.shard_router.proposer(group)?;
+                let read = tokio::time::timeout(LOCAL_REPLICA_TIMEOUT, replica.find_local_owners(kind, ids));
+                Some(positions.into_iter().zip(read.await.ok()?.ok()?))
+            });
         let mut owners = vec![None; wanted.len()];
-        for ((positions, ids), response) in positions_and_ids_by_shard.values().zip(responses) {
-            let entries = response.map(|response| response.entries).unwrap_or_default();
-            for ((position, id), entry) in positions.iter().zip(ids).zip(entries) {
-                if entry.action_or_status == IdPresence::HasObject && entry.id_with_owner.id == *id {
-                    owners[*position] = Some(entry.id_with_owner.owner);
-                }
-            }
+        for (position, owner) in join_all(reads).await.into_iter().flatten().flatten() {
+            owners[position] = owner;
         }
         owners
     }

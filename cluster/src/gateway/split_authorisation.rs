@@ -8,6 +8,7 @@
 //! **Limit.** Each shard authorises its part again in log order. If the grants or the facts change in between,
 //! one shard can reject its part after another has executed its own.
 
+use super::shard_parts::encode_by_shard;
 use super::{CallContext, Gateway};
 use crate::command_subjects;
 use crate::compat_0_2_0_3::decode_denial;
@@ -28,7 +29,6 @@ use fen_book::reversal::reversed_payment_id;
 use fen_book::{Behaviour, Transfer, TransferFlags};
 use fen_raft::GroupId;
 use futures_util::future::join_all;
-use std::collections::BTreeMap;
 
 /// Returns whether a loan command contains a reversal, which may take held funds.
 fn reverses_loan_event(body: &[u8]) -> bool {
@@ -75,13 +75,8 @@ impl Gateway {
         encode: impl Fn(Vec<T>) -> Vec<u8>,
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        let mut by_shard: BTreeMap<GroupId, Vec<T>> = BTreeMap::new();
-        for (group, order) in orders {
-            by_shard.entry(group).or_default().push(order);
-        }
-        let bodies: Vec<(GroupId, Vec<u8>)> =
-            by_shard.into_iter().map(|(group, orders)| (group, encode(orders))).collect();
-        let parts = bodies.iter().map(|(group, body)| (*group, &body[..])).collect();
+        let parts = encode_by_shard(orders, encode);
+        let parts = parts.iter().map(|part| (part.group, &part.body[..])).collect();
         Box::pin(self.authorise_on_shards(kind_number, parts, call)).await
     }
 

@@ -7,6 +7,7 @@ mod rounds;
 pub(super) use merging::TransferMerger;
 pub(super) use rounds::BatchRounds;
 
+use super::shard_parts::{ShardPart, encode_by_shard};
 use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
 use crate::directory::batch_split::{self, SubBatchesByShard, UnroutedTransfers};
 use crate::directory::command_content::CommandContent;
@@ -25,7 +26,6 @@ use fen_net::NodeId;
 use fen_raft::GroupId;
 use futures_util::future::join_all;
 use prost::Message;
-use std::collections::BTreeMap;
 
 /// A request with at least this many operations is taken to be part of a batch job, which prefers a low cost to a low
 /// latency.
@@ -277,30 +277,22 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         let count = orders.len();
-        let mut parts: BTreeMap<GroupId, (Vec<usize>, Vec<T>)> = BTreeMap::new();
-        for (index, (group, order)) in orders.into_iter().enumerate() {
-            let part = parts.entry(group).or_default();
-            part.0.push(index);
-            part.1.push(order);
-        }
-        let bodies: Vec<(GroupId, Vec<usize>, Bytes)> = (parts.into_iter())
-            .map(|(group, (indices, orders))| (group, indices, Bytes::from(encode(orders))))
-            .collect();
-        let previews = bodies.iter().map(|(group, _, body)| (*group, &body[..])).collect();
+        let parts = encode_by_shard(orders, encode);
+        let previews = parts.iter().map(|part| (part.group, &part.body[..])).collect();
         self.authorise_sub_batches(kind_number, previews, call).await?;
-        let _round = if bodies.len() > 1 && count >= BATCH_JOB_OPERATIONS_MIN {
-            let bytes: usize = bodies.iter().map(|(_, _, body)| body.len()).sum();
-            Some(self.batching_rounds.join(bytes / bodies.len()).await)
+        let _round = if parts.len() > 1 && count >= BATCH_JOB_OPERATIONS_MIN {
+            let bytes: usize = parts.iter().map(|part| part.body.len()).sum();
+            Some(self.batching_rounds.join(bytes / parts.len()).await)
         } else {
             None
         };
-        let tasks = bodies.into_iter().map(|(group, indices, body)| async move {
-            let (response, _leader) = self.submit_to_shard(group, kind_number, body, call).await?;
-            Ok((indices, response))
+        let tasks = parts.into_iter().map(|ShardPart { group, positions, body }| async move {
+            let (response, _leader) = self.submit_to_shard(group, kind_number, body.into(), call).await?;
+            Ok((positions, response))
         });
         let responses: Vec<(Vec<usize>, Bytes)> =
             join_all(tasks).await.into_iter().collect::<Result<_, ServeError>>()?;
-        merge_responses(count, &responses, |part: wire::LoanReply| part.results)
+        merge_loan_results(count, &responses)
     }
 }
 
@@ -322,6 +314,22 @@ fn encode_unrouted_receipts(unroutable: &UnroutedTransfers) -> Bytes {
     Bytes::from(
         wire::Receipts { receipts: unroutable.event_statuses().map(receipt).collect() }.encode_to_vec(),
     )
+}
+
+/// Like [`merge_responses`] for loan results, with one decoding buffer for all parts.
+fn merge_loan_results(count: usize, parts: &[(Vec<usize>, Bytes)]) -> Result<Vec<wire::Result>, ServeError> {
+    let mut merged = vec![wire::Result::default(); count];
+    let largest = parts.iter().map(|(positions, _)| positions.len()).max().unwrap_or(0);
+    let mut part = wire::LoanReply { results: Vec::with_capacity(largest), day_end: None };
+    for (positions, response) in parts {
+        if part.merge(&response[..]).is_err() || part.results.len() != positions.len() {
+            return Err(malformed_response());
+        }
+        for (position, result) in positions.iter().zip(part.results.drain(..)) {
+            merged[*position] = result;
+        }
+    }
+    Ok(merged)
 }
 
 /// Merges the responses of the parts into the batch's order.

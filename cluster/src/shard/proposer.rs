@@ -7,6 +7,7 @@
 mod backlog;
 mod batcher;
 mod check;
+mod expected_commands;
 mod queue;
 
 use crate::clock::ProposalClock;

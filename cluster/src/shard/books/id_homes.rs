@@ -51,7 +51,7 @@ impl ShardLedger {
     }
 
     /// Returns the object if this shard serves it.
-    fn object_if_served(&self, kind: IdKind, id: u128) -> Option<IdWithOwner> {
+    pub(crate) fn object_if_served(&self, kind: IdKind, id: u128) -> Option<IdWithOwner> {
         let book = self.storage.book();
         let account = kind.account_of_object(book, id).filter(|account| book.accounts().serves(*account))?;
         let owner = OwningCustomer::from_account(account);

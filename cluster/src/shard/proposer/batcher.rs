@@ -1,13 +1,14 @@
 //! Packs queued commands into entry batches and proposes them.
 //!
 //! While a few entry batches are in flight, incoming commands queue up and go into the next one. A small
-//! entry batch also waits briefly for clients that [just got a response](BatchingDelay). A single client
+//! entry batch also waits briefly for clients that [just got a response](ExpectedCommands). A single client
 //! therefore never waits, and many clients share their round trips.
 //!
 //! A gateway divides a batch job's request among the shards, so concurrent requests reach a shard as many parts, a few
 //! milliseconds apart. If an entry batch holds only such large commands, it waits for the expected ones for as long as
 //! the previous commit took. That time grows when the CPUs are saturated, which is when larger entries matter.
 
+use super::expected_commands::{BatchStart, ExpectedCommands};
 use super::queue::CommandQueues;
 use super::{QueuedCommand, ResponseWaiter, backlog, disk_full_error};
 use crate::clock::ProposalClock;
@@ -18,7 +19,7 @@ use crate::shard::caller::{CALLER_BYTES_MAX, LoggedIdentity};
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::proposer_hints::ProposerHints;
 use bytes::Bytes;
-use fen_api::{BATCHING_DELAY_TIMEOUT, BatchingDelay};
+use fen_api::BATCHING_DELAY_TIMEOUT;
 use fen_net::NodeId;
 use fen_raft::{EntryBatch, ReplicationGroup};
 use fen_store::disk_space::DiskSpace;
@@ -50,7 +51,7 @@ pub(super) async fn run_batcher(
     let in_flight = Arc::new(Semaphore::new(ENTRY_BATCHES_MAX));
     // Locked while a small entry batch is in flight. It holds the time that the previous one took to commit.
     let small_slot = Arc::new(Mutex::new(Duration::ZERO));
-    let (mut carried_over, mut batching_delay): (Option<QueuedCommand>, _) = (None, BatchingDelay::default());
+    let (mut carried_over, mut predictor): (Option<QueuedCommand>, _) = (None, ExpectedCommands::default());
     loop {
         let first = match carried_over.take() {
             Some(queued) => queued,
@@ -84,14 +85,21 @@ pub(super) async fn run_batcher(
         let packer = EntryBatchPacker::default().with_compression(hints.allows_compression());
         let mut builder = BatchBuilder::from_first_command(first, packer);
         let mut small_permit = if builder.is_small() {
-            let is_first = small_slot.try_lock().is_ok();
+            let was_idle = small_slot.try_lock().is_ok();
             let last_commit = small_slot.clone().lock_owned().await;
-            let waiting = 1 + queue.len();
-            let expected = batching_delay.expected(if is_first { 0 } else { waiting });
+            let start = BatchStart {
+                queued_count: 1 + queue.len(),
+                was_idle,
+                is_large: builder.has_only_large_commands,
+            };
+            let expected = predictor.predict(start);
             carried_over = builder.fill_until_batch_ready(&mut queue, expected, *last_commit).await;
-            // Other shards hold up some of a batch job's requests, so any arrival makes the wait worthwhile.
-            let required = if builder.has_only_large_commands { expected.min(waiting + 1) } else { expected };
-            batching_delay.record_sent(builder.client_command_count, required);
+            predictor.record_sent(
+                start,
+                expected,
+                builder.client_command_count,
+                builder.has_only_large_commands,
+            );
             Some(last_commit)
         } else {
             carried_over = builder.fill_from_queue(&mut queue);

@@ -1,14 +1,39 @@
-//! Queries about the ids of loans, receivables and credit decisions. Each returns an
+//! Queries about the ids of loans, receivables and credit decisions. Those from other nodes return an
 //! [`IdQueryResponse`](crate::shard::id_entries::IdQueryResponse).
 
-use super::ShardReader;
+use super::{ReadReplicaChoice, ShardReader};
 use crate::error::ServeError;
 use crate::shard::id_entries::{self, BackfillStage, IdEntry, IdPresence, IdQueryPurpose};
-use crate::shard::new_ids::IdKind;
+use crate::shard::new_ids::{IdKind, OwningCustomer};
+use crate::shard::proposer::Proposer;
 use bytes::Bytes;
 
 /// The number of lookups whose CPU cache misses overlap.
 const IDS_PER_PREFETCH: usize = 32;
+
+impl Proposer {
+    /// Returns the owner of each object that this replica has. The replica may lag behind its leader.
+    pub(crate) async fn find_local_owners(
+        &self,
+        kind: IdKind,
+        ids: Vec<u128>,
+    ) -> Result<Vec<Option<OwningCustomer>>, ServeError> {
+        let reader = ShardReader { proposer: self, replica_choice: ReadReplicaChoice::LocalReplica };
+        let owners = reader.read_if_serving_accounts(Vec::new(), move |books, _| {
+            let (book, mut owners) = (books.shard().book(), Vec::with_capacity(ids.len()));
+            for ids in ids.chunks(IDS_PER_PREFETCH) {
+                if kind == IdKind::Loan {
+                    book.loans().prefetch_borrower_accounts(ids.iter().copied(), book.accounts());
+                }
+                owners.extend(
+                    ids.iter().map(|id| books.object_if_served(kind, *id).map(|object| object.owner)),
+                );
+            }
+            owners
+        });
+        owners.await
+    }
+}
 
 impl ShardReader<'_> {
     pub(super) async fn locate_ids(&self, query: Bytes) -> Result<Bytes, ServeError> {
