@@ -16,6 +16,7 @@ use crate::measure::{disk_bytes, ratio_or_zero, to_f64};
 use crate::plan::events_per_batch_max;
 pub use crate::plan::{BenchmarkPlan, Scenario};
 use crate::report::{RunReport, round_to_tenth};
+pub use lending::shard_comparison::{ShardComparison, ShardingCost, compare_shards};
 use std::collections::BTreeMap;
 use std::path::Path;
 

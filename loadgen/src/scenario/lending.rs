@@ -7,8 +7,9 @@
 //! before. `shenzhen` combines all of this into a full month ([`super::city`]).
 
 pub(crate) mod runner;
+pub(super) mod shard_comparison;
 
-use super::{BenchmarkPlan, events_per_batch_max};
+use super::{BenchmarkPlan, Scenario, events_per_batch_max};
 use crate::check;
 use crate::deployment::Deployment;
 use crate::drive::{DriveResult, LoadConfig, drive_load, open_account_batches, open_accounts};
@@ -33,6 +34,8 @@ use std::time::{Duration, Instant};
 /// The date on which all loans are disbursed, in days since 1 March, unless they are spread over the month.
 /// They fall due on 15 April.
 const DISBURSEMENT_DAY: u64 = 14;
+/// The date on which the first instalments of those loans are due, in days since 1 March.
+const FIRST_DUE_DAY: u64 = DISBURSEMENT_DAY + 31;
 
 /// Number of April days whose day-end is timed.
 const TIMED_DAY_END_COUNT: u64 = 15;
@@ -77,7 +80,33 @@ pub(super) fn background_workload(plan: &BenchmarkPlan) -> Workload {
     }
 }
 
-impl LendingRun<'_> {
+impl<'a> LendingRun<'a> {
+    fn new(plan: &'a BenchmarkPlan, deployment: &'a Deployment, progress: &'a dyn ProgressObserver) -> Self {
+        let borrowers = Borrowers {
+            seed: plan.seed,
+            number_offset: plan.account_number_offset(),
+            count: plan.loans,
+            auto_debit: matches!(plan.scenario, Scenario::DayEnd | Scenario::CityMonth),
+        };
+        Self { plan, deployment, borrowers, progress }
+    }
+
+    /// Returns the expected state before the first command.
+    fn initial_expected_state(&self) -> ExpectedLendingState {
+        ExpectedLendingState {
+            loan_totals: ExpectedLoanTotals::new(self.borrowers),
+            background_balances: check::ExpectedLedger::new(background_workload(self.plan)),
+            next_background_transfer_number: 0,
+        }
+    }
+
+    /// Compares the ledger with the expected state, and describes each difference.
+    fn find_mismatches(&self, expected_state: &ExpectedLendingState) -> LoadResult<Vec<String>> {
+        let mut mismatches = expected_state.background_balances.check_accounts(self.deployment.target())?;
+        mismatches.extend(expected_state.loan_totals.find_mismatches(self.deployment.target())?);
+        Ok(mismatches)
+    }
+
     /// Creates the product, the borrowers' accounts and all other accounts.
     fn open(&self) -> LoadResult<()> {
         let put = LoanCommand::PutProduct(Box::new(self.borrowers.loan_product()));
@@ -252,11 +281,10 @@ impl LendingRun<'_> {
         report.warm_up_transfers =
             self.send(&disbursements, expected_state, self.progress)?.created_transfer_count;
         self.progress.step("day-ends", 1);
-        let due_on = DISBURSEMENT_DAY + 31;
-        self.close(due_on - 1)?;
+        self.advance_to_business_date(FIRST_DUE_DAY)?;
         self.progress.step("repay", self.plan.loans);
         self.measure_commands(
-            &self.build_commands(BorrowerAction::Repay, due_on, all),
+            &self.build_commands(BorrowerAction::Repay, FIRST_DUE_DAY, all),
             expected_state,
             report,
             before,

@@ -7,6 +7,7 @@
 mod aging;
 mod overload;
 mod scale;
+mod shards;
 
 use crate::connect::ClusterArgs;
 use crate::exit::{Exit, Failure, print_stdout};
@@ -63,6 +64,7 @@ receivables  assign parts of the receivables on 1,000 buyers
 decisions    decide loans by a model of 1,200 features and 300 trees, and disburse each in the same call
 scale        the same load per shard on clusters of --nodes processes, one shard each; --accounts and --rate
              are per shard, and --duration is the time spent at each rate
+shards       the CPU time of disbursements and repayments on 1 shard and on --shards (8), with the same number of nodes
 overload     offer a leader three times its capacity, in commands of --batch transfers (100), for --duration (10)
 aging        years of a microloan bank with a constant open portfolio: memory, throughput and restart time per year
 compare      compare two reports
@@ -78,7 +80,7 @@ pub(crate) struct Arguments {
     /// With `compare`: two reports printed by --json.
     #[arg(value_name = "REPORT.json", num_args = 0..=2)]
     reports: Vec<PathBuf>,
-    /// Replicas, each a process on this machine [default: 1; failover 3].
+    /// Replicas, each a process on this machine [default: 1; failover and shards 3].
     #[arg(long)]
     replicas: Option<u16>,
     /// Run even a single replica as a server process, reached over TCP.
@@ -204,6 +206,7 @@ enum ScenarioName {
     Receivables,
     Decisions,
     Scale,
+    Shards,
     Aging,
     Overload,
     Compare,
@@ -250,7 +253,7 @@ impl Arguments {
             ScenarioName::Mixed => Ok(Scenario::Mixed),
             ScenarioName::Restart => Ok(Scenario::Restart),
             ScenarioName::Disburse => Ok(Scenario::Disburse),
-            ScenarioName::Repay => Ok(Scenario::Repay),
+            ScenarioName::Repay | ScenarioName::Shards => Ok(Scenario::Repay),
             ScenarioName::DayEnd => Ok(Scenario::DayEnd),
             ScenarioName::Interest => Ok(Scenario::InterestPosting),
             ScenarioName::Batch => Ok(Scenario::PaymentFile),
@@ -265,7 +268,10 @@ impl Arguments {
     }
 
     fn build_plan(&self) -> Result<BenchmarkPlan, Failure> {
-        let defaults = BenchmarkPlan::for_scenario(self.selected_scenario()?);
+        let mut defaults = BenchmarkPlan::for_scenario(self.selected_scenario()?);
+        if self.scenario == ScenarioName::Shards {
+            (defaults.replicas, defaults.shards) = (3, 8);
+        }
         if self.scale != scale::ScaleArgs::default() {
             let options = "--nodes, --workload, --method, --quota, --cap, --p99-ms and --priority";
             return Err(Failure::usage(format!("{options} apply only to `scale`")));
@@ -367,6 +373,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
     if arguments.scenario == ScenarioName::Overload {
         return overload::run(arguments, &program, json);
+    }
+    if arguments.scenario == ScenarioName::Shards {
+        return shards::run(arguments, &program, json);
     }
     let plan = arguments.build_plan()?;
     if let (Some(part), Some(data)) = (arguments.part, &arguments.data) {

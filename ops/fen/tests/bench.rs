@@ -172,6 +172,22 @@ fn scale_runs_are_verified_and_reported() {
 }
 
 #[test]
+fn shards_verifies_both_clusters() {
+    let output = run(
+        &["bench", "shards", "--shards", "2", "--replicas", "1", "--server", "--loans", "600", "--json"],
+        b"",
+    );
+    assert_eq!(code(&output), 0, "{}", stderr_text(&output));
+    let report: serde_json::Value = serde_json::from_slice(&output.stdout).expect("a JSON report");
+    assert_eq!(report["verified"], true, "{report}");
+    for operation in ["disbursement", "repayment"] {
+        let [one, two, ratio] = ["one_shard_cpu_us", "sharded_cpu_us", "ratio"]
+            .map(|name| report[operation][name].as_f64().expect(name));
+        assert!(one > 0.0 && (ratio - two / one).abs() < 1e-9, "{report}");
+    }
+}
+
+#[test]
 fn usage_errors_are_reported() {
     for (arguments, expected) in [
         (&["bench", "failover", "--replicas", "1"][..], "--replicas 3"),
@@ -194,6 +210,8 @@ fn usage_errors_are_reported() {
         (&["bench", "transfers", "--nodes", "3"], "only to `scale`"),
         (&["bench", "transfers", "--all-due"], "day-end"),
         (&["bench", "repay", "--duration", "5"], "--duration"),
+        (&["bench", "shards", "--shards", "1"], "at least 2"),
+        (&["bench", "shards", "--endpoint", "127.0.0.1:1"], "--endpoint"),
     ] {
         let output = run(arguments, b"");
         assert_eq!(code(&output), 2, "{arguments:?}");
