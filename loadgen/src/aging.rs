@@ -68,7 +68,7 @@ impl AgingPlan {
     /// Opens a ledger that checkpoints about every two weeks of business, or at the default threshold if that
     /// is sooner. Otherwise a small bank would go years without a checkpoint, and never evict a closed loan
     /// from memory.
-    fn open(&self, directory: &Path) -> LoadResult<Ledger> {
+    fn open_ledger(&self, directory: &Path) -> LoadResult<Ledger> {
         let defaults = Options::default();
         let checkpoint_bytes = (self.loans * 200).clamp(256 << 10, defaults.checkpoint_bytes);
         Ok(Ledger::open_with(directory, &Options { checkpoint_bytes, ..defaults })?)
@@ -80,7 +80,7 @@ impl AgingPlan {
 /// # Errors
 /// Returns an error if a parameter is out of range or a ledger fails. Verification failures are listed in the
 /// report instead.
-pub fn run(plan: &AgingPlan, progress: &dyn ProgressObserver) -> LoadResult<AgingReport> {
+pub fn run_aging_benchmark(plan: &AgingPlan, progress: &dyn ProgressObserver) -> LoadResult<AgingReport> {
     if !(1..=50).contains(&plan.years) || !(200..=100_000_000).contains(&plan.loans) {
         return Err(LoadError::InvalidParameter(
             "--years must be 1 to 50, and --loans 200 to 100000000".to_owned(),
@@ -96,7 +96,7 @@ pub fn run(plan: &AgingPlan, progress: &dyn ProgressObserver) -> LoadResult<Agin
     let days = u64::from(plan.years) * DAYS_PER_YEAR;
     progress.step("business days without a restart", days);
     let (mut bank, path) = (AgingBank::new(plan), directory.path().join("continuous"));
-    let ledger = plan.open(&path)?;
+    let ledger = plan.open_ledger(&path)?;
     bank.open_accounts(&ledger)?;
     report.resident_bytes_without_loans = read_resident_memory().current;
     for year in 1..=plan.years {
@@ -108,7 +108,7 @@ pub fn run(plan: &AgingPlan, progress: &dyn ProgressObserver) -> LoadResult<Agin
         report.paired_throughput_ratio =
             Some(compare_old_and_new_throughput(plan, (&mut bank, &ledger), young_path, progress)?);
     }
-    bank.verify(&ledger)?;
+    bank.verify_ledger(&ledger)?;
     report.problems = bank.problems;
     drop(ledger);
     if let Some(young_path) = &young_path {
@@ -117,7 +117,7 @@ pub fn run(plan: &AgingPlan, progress: &dyn ProgressObserver) -> LoadResult<Agin
 
     progress.step("business days with a restart each year", days);
     let (mut bank, path) = (AgingBank::new(plan), directory.path().join("restarted"));
-    let mut ledger = plan.open(&path)?;
+    let mut ledger = plan.open_ledger(&path)?;
     bank.open_accounts(&ledger)?;
     for year in &mut report.years {
         for _ in 0..DAYS_PER_YEAR {
@@ -128,7 +128,7 @@ pub fn run(plan: &AgingPlan, progress: &dyn ProgressObserver) -> LoadResult<Agin
         for _ in 0..RESTART_SAMPLES_PER_YEAR {
             drop(ledger);
             let started = Instant::now();
-            ledger = plan.open(&path)?;
+            ledger = plan.open_ledger(&path)?;
             ledger.business_date()?;
             restarts.push(started.elapsed());
         }
@@ -139,7 +139,7 @@ pub fn run(plan: &AgingPlan, progress: &dyn ProgressObserver) -> LoadResult<Agin
             year.closed_loans += product.closed + product.given_up.loans;
         }
     }
-    if bank.verify(&ledger)? != portfolio {
+    if bank.verify_ledger(&ledger)? != portfolio {
         bank.problems.push("the portfolios with and without restarts differ".to_owned());
     }
     report.problems.extend(bank.problems);
@@ -170,7 +170,7 @@ fn compare_old_and_new_throughput(
         progress.done(days);
         Ok((operations, started.elapsed()))
     };
-    let (mut new_bank, new_ledger) = (AgingBank::new(plan), plan.open(path)?);
+    let (mut new_bank, new_ledger) = (AgingBank::new(plan), plan.open_ledger(path)?);
     new_bank.open_accounts(&new_ledger)?;
     run_days(&mut new_bank, &new_ledger, DAYS_PER_YEAR)?;
     let mut totals = [(0, Duration::ZERO); 2];
@@ -183,7 +183,7 @@ fn compare_old_and_new_throughput(
             *total = (total.0 + operations, total.1 + time);
         }
     }
-    new_bank.verify(&new_ledger)?;
+    new_bank.verify_ledger(&new_ledger)?;
     old_bank.problems.append(&mut new_bank.problems);
     let [old, new] = totals.map(|(operations, time)| ratio_or_zero(to_f64(operations), time.as_secs_f64()));
     Ok(ratio_or_zero(old, new))
@@ -194,7 +194,7 @@ fn compare_old_and_new_throughput(
 fn compare_restart_times(plan: &AgingPlan, old_path: &Path, new_path: &Path) -> LoadResult<f64> {
     let restart_seconds = |path: &Path| -> LoadResult<f64> {
         let started = Instant::now();
-        let ledger = plan.open(path)?;
+        let ledger = plan.open_ledger(path)?;
         ledger.business_date()?;
         Ok(started.elapsed().as_secs_f64())
     };

@@ -264,7 +264,7 @@ pub(crate) mod tests {
 
     /// Builds a three-replica run that costs 1 us plus 0.1 us per shard, 100 MB plus 10 MB per shard, 150
     /// bytes per account and 50 bytes per transfer.
-    pub(crate) fn run(shards: u32, accounts: u64) -> RunReport {
+    pub(crate) fn sample_run_report(shards: u32, accounts: u64) -> RunReport {
         let measured_transfers = 1_000_000u64;
         let cpu = f64::from(shards).mul_add(0.1, 1.0);
         let memory = 100_000_000 + 10_000_000 * u64::from(shards) + 150 * accounts;
@@ -291,7 +291,12 @@ pub(crate) mod tests {
 
     #[test]
     fn fit_recovers_known_costs() {
-        let runs = [run(1, 10_000), run(2, 20_000), run(4, 1_000_000), run(8, 10_000)];
+        let runs = [
+            sample_run_report(1, 10_000),
+            sample_run_report(2, 20_000),
+            sample_run_report(4, 1_000_000),
+            sample_run_report(8, 10_000),
+        ];
         let model = CapacityModel::fit_to_reports(&runs).unwrap();
         let near = |actual: f64, true_value: f64| (actual / true_value - 1.0).abs() < 1e-6;
         assert!(
@@ -315,7 +320,7 @@ pub(crate) mod tests {
 
     #[test]
     fn single_run_yields_zero_slope() {
-        let model = CapacityModel::fit_to_reports(&[run(4, 10_000)]).unwrap();
+        let model = CapacityModel::fit_to_reports(&[sample_run_report(4, 10_000)]).unwrap();
         assert!(
             model.cpu_per_transfer.cost_per_shard.abs() < 1e-12 && model.cpu_per_transfer.fixed_cost > 1.3e-6
         );
@@ -325,7 +330,10 @@ pub(crate) mod tests {
     fn mixed_or_invalid_runs_are_rejected() {
         let other = RunReport { replicas: 1, ..run(1, 10) };
         assert!(
-            CapacityModel::fit_to_reports(&[run(1, 10), other]).unwrap_err().to_string().contains("replicas")
+            CapacityModel::fit_to_reports(&[sample_run_report(1, 10), other])
+                .unwrap_err()
+                .to_string()
+                .contains("replicas")
         );
         assert!(
             CapacityModel::fit_to_reports(&[RunReport::default()]).is_err()

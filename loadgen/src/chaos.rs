@@ -127,7 +127,11 @@ impl ProgressObserver for OutageMonitor {
 ///
 /// # Errors
 /// Returns an error if the data directory or a process fails, or if the cluster stops responding permanently.
-pub fn run(config: &ChaosConfig, program: &Path, report: &mut dyn FnMut(&str)) -> LoadResult<ChaosOutcome> {
+pub fn run_chaos_test(
+    config: &ChaosConfig,
+    program: &Path,
+    report: &mut dyn FnMut(&str),
+) -> LoadResult<ChaosOutcome> {
     let mut run_dir = RunDir::open(config.data_dir.as_deref())?;
     let result = run_rounds(config, program, run_dir.path(), report);
     if !result.as_ref().is_ok_and(|outcome| outcome.verification_errors.is_empty()) {

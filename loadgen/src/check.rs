@@ -80,7 +80,7 @@ impl ExpectedLedger {
     }
 
     /// Returns the number of transfers that the ledger must hold.
-    pub fn created(&self) -> u64 {
+    pub fn expected_transfer_count(&self) -> u64 {
         self.created_transfer_count
     }
 

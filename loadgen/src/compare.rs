@@ -12,7 +12,7 @@ use std::path::Path;
 ///
 /// # Errors
 /// Returns [`LoadError::File`] if the file contains no report.
-pub fn read(path: &Path) -> LoadResult<RunReport> {
+pub fn read_run_report(path: &Path) -> LoadResult<RunReport> {
     let fault = |error| LoadError::File { path: path.to_owned(), error };
     let text = std::fs::read_to_string(path).map_err(fault)?;
     let last = text.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or_default();

@@ -99,8 +99,8 @@ pub struct Usage {
     #[serde(alias = "cpu_overhead")]
     #[serde(rename = "processor_overhead")]
     pub cpu_overhead_factor: f64,
-    /// The fraction of transfers between customers on different shards. Postings to and from the bank's own
-    /// accounts never cross shards.
+    /// The fraction of all transfers that cross shards. The total includes postings to and from the bank's own
+    /// accounts, which never cross shards.
     pub cross_shard_share: f64,
     /// The CPU time of a cross-shard transfer, as a multiple of that of a transfer within one shard.
     pub cross_shard_cpu_factor: f64,

@@ -104,7 +104,7 @@ impl ApplicationGenerator {
     }
 
     /// Returns the id of loan application number `case`.
-    fn id(&self, case: u64) -> String {
+    fn application_id(&self, case: u64) -> String {
         format!("{}-{case}", self.account_offset >> 40)
     }
 
@@ -122,7 +122,7 @@ impl ApplicationGenerator {
         let profile = usize::try_from(case % APPLICANT_PROFILE_COUNT).unwrap_or_default();
         format!(
             "{{\"id\": \"{}\", \"account\": \"{}\", \"amount\": \"{}\", \"features\": {{{}}}}}",
-            self.id(case),
+            self.application_id(case),
             self.applicant_account_id(case),
             self.requested_amount(case),
             self.applicant_profiles[profile]
@@ -142,8 +142,10 @@ impl ApplicationGenerator {
         let cases: Vec<u64> = cases.collect();
         let mut mismatches = Vec::new();
         for chunk in cases.chunks(LOANS_PER_LOOKUP_MAX) {
-            let ids =
-                chunk.iter().map(|case| CreditApplication::derive_id(&self.id(*case), "loan")).collect();
+            let ids = chunk
+                .iter()
+                .map(|case| CreditApplication::derive_id(&self.application_id(*case), "loan"))
+                .collect();
             for (case, found) in chunk.iter().zip(target.connection().run_report(report_query::Loans(ids))?) {
                 let actual = found.map(|loan| (loan.account_id, loan.drawn.0));
                 if actual
@@ -154,7 +156,7 @@ impl ApplicationGenerator {
                 {
                     mismatches.push(format!(
                         "the loan for case {} does not match its approval: {actual:?}",
-                        self.id(*case)
+                        self.application_id(*case)
                     ));
                 }
             }

@@ -318,13 +318,13 @@ impl LoadDriver<'_> {
         self.progress.done(created);
         self.progress.batch_completed(batch);
         if self.config.sends_read_requests {
-            self.read(batch, &mut result.read_timing)?;
+            self.send_account_queries(batch, &mut result.read_timing)?;
         }
         Ok(())
     }
 
     /// Looks up the command's accounts and reads the last 100 entries of one of them.
-    fn read(&self, batch: u64, timing: &mut ResponseTimings) -> LoadResult<()> {
+    fn send_account_queries(&self, batch: u64, timing: &mut ResponseTimings) -> LoadResult<()> {
         let ids = self.config.command_stream.accounts_to_look_up(batch);
         let Some(first) = ids.first() else { return Ok(()) };
         let started = Instant::now();
@@ -339,7 +339,7 @@ impl LoadDriver<'_> {
             ..AccountFilter::default()
         };
         let started = Instant::now();
-        self.target.entries(&filter)?;
+        self.target.count_statement_entries(&filter)?;
         timing.record_response(self.start.elapsed(), started.elapsed(), 0);
         Ok(())
     }

@@ -3,7 +3,7 @@
 use crate::charts::{TimeSeriesChart, bar_chart, render_line_chart};
 use crate::compare;
 use crate::measure::to_f64;
-use crate::report::{RunReport, format_thousands, rate_unit, summary_rows, verification_summary};
+use crate::report::{RunReport, format_thousands, rate_unit, report_summary_rows, verification_summary};
 use crate::timing::{Latency, TIME_SERIES_INTERVAL, micros_to_millis};
 use std::fmt::Write as _;
 
@@ -53,7 +53,7 @@ pub fn render_report_page(report: &RunReport) -> String {
         page += &bar_chart("Disk after the run", "MiB", &parts);
     }
     page += "<h2>Figures</h2>\n<table>\n";
-    for (name, value) in summary_rows(report) {
+    for (name, value) in report_summary_rows(report) {
         let _infallible = writeln!(page, "<tr><td>{name}</td><td>{}</td></tr>", escape_html(&value));
     }
     page + "</table>\n</body></html>\n"

@@ -99,10 +99,13 @@ pub struct ProcessUsage {
 impl ProcessUsage {
     /// Returns the combined usage of these processes. A process that has exited counts as zero.
     pub fn read_for_processes(processes: &[u32]) -> Self {
-        processes.iter().map(|process| Self::read_for_process(*process)).fold(Self::default(), Self::plus)
+        processes
+            .iter()
+            .map(|process| Self::read_for_process(*process))
+            .fold(Self::default(), Self::combined_with)
     }
 
-    fn plus(self, other: Self) -> Self {
+    fn combined_with(self, other: Self) -> Self {
         Self {
             resident_bytes: self.resident_bytes + other.resident_bytes,
             resident_peak_bytes: self.resident_peak_bytes + other.resident_peak_bytes,

@@ -161,7 +161,7 @@ impl OutcomeCounts {
 type SendCommand = Box<dyn FnMut(Instant) -> Pin<Box<dyn Future<Output = CommandOutcome> + Send>>>;
 
 /// Connects to the leader without the Rust client, which would merge calls and retry them.
-async fn connect(address: &str, batch: u32) -> LoadResult<SendCommand> {
+async fn connect_to_leader_without_retries(address: &str, batch: u32) -> LoadResult<SendCommand> {
     let mut clients = Vec::new();
     for _ in 0..CONNECTION_COUNT {
         let client = LedgerClient::connect(format!("http://{address}")).await;
@@ -248,7 +248,7 @@ async fn offer_load(
 }
 
 /// Compares the ledger with the command outcomes of the capacity and overload phases, and audits all replicas.
-fn verify(
+fn verify_ledger_and_replicas(
     admin: &ClusterTarget,
     ids: &[AccountId],
     phases: [&OutcomeCounts; 2],
@@ -273,7 +273,7 @@ fn verify(
 ///
 /// # Errors
 /// Returns an error if a parameter is out of range, or if the data directory, a process or the cluster fails.
-pub fn run(
+pub fn run_overload_benchmark(
     plan: &OverloadPlan<'_>,
     program: &Path,
     progress: &dyn ProgressObserver,
@@ -302,7 +302,8 @@ pub fn run(
     let node =
         (0..processes.node_count()).map(|index| processes.node_details(index)).find(|node| node.0 == leader);
     let (_, process, _, address) = node.ok_or_else(|| LoadError::ChildProcess("no leader".to_owned()))?;
-    let mut send = admin.block_on(connect(&address.to_string(), plan.batch_size))?;
+    let mut send =
+        admin.block_on(connect_to_leader_without_retries(&address.to_string(), plan.batch_size))?;
     let peak_memory = || ProcessUsage::read_for_processes(process.as_slice()).resident_peak_bytes;
     let terms = || -> LoadResult<u64> {
         Ok(admin.block_on(admin.next_client().status())?.groups.iter().map(|group| group.term).sum())
@@ -312,7 +313,7 @@ pub fn run(
 
     let nodes: Vec<u32> =
         (0..processes.node_count()).filter_map(|index| processes.node_details(index).1).collect();
-    let separate_cpus = CpuAffinityGuard::assign(&nodes);
+    let separate_cpus = CpuAffinityGuard::divide_cpus_with_nodes(&nodes);
     let (mut closed, mut open) = (OutcomeCounts::default(), OutcomeCounts::default());
     let (mut memory_before, mut terms_before) = (0, 0);
     for round in 0..ROUNDS_PER_LOAD_MODE {
@@ -336,7 +337,7 @@ pub fn run(
     let (memory, elections) = (peak_memory(), terms()?.saturating_sub(terms_before));
 
     progress.step("verify", 1);
-    let verification_errors = verify(&admin, &ids, [&closed, &open], plan.batch_size)?;
+    let verification_errors = verify_ledger_and_replicas(&admin, &ids, [&closed, &open], plan.batch_size)?;
     if !verification_errors.is_empty() {
         return Ok(OverloadReport { verification_errors, ..OverloadReport::default() });
     }

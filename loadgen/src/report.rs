@@ -283,7 +283,7 @@ pub(crate) fn rate_unit(report: &RunReport) -> &'static str {
 }
 
 /// Returns a report's metrics as human-readable name and value pairs.
-pub(crate) fn summary_rows(report: &RunReport) -> Vec<(&'static str, String)> {
+pub(crate) fn report_summary_rows(report: &RunReport) -> Vec<(&'static str, String)> {
     let mut lines = vec![
         (
             "parameters",
@@ -466,7 +466,7 @@ pub(crate) fn format_machine(machine: &Machine) -> String {
 impl fmt::Display for RunReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}", self.scenario)?;
-        for (name, text) in summary_rows(self) {
+        for (name, text) in report_summary_rows(self) {
             writeln!(f, "  {name:<12}{text}")?;
         }
         if self.verified {

@@ -82,7 +82,7 @@ impl RunDir {
     }
 
     /// Preserves the directory after the run, so that the outcome can be investigated.
-    pub fn keep(&mut self) {
+    pub fn keep_after_run(&mut self) {
         if let Some(temporary) = &mut self.temp_dir_guard {
             temporary.disable_cleanup(true);
             TEMP_DIRS.lock().unwrap_or_else(PoisonError::into_inner).retain(|path| *path != self.path);
@@ -102,8 +102,8 @@ fn install_signal_handler() {
                 return;
             }
             // The lock is held until the exit, so that the run cannot create anything more.
-            let mut resources = crate::teardown::lock_registry();
-            resources.run();
+            let mut resources = crate::teardown::lock_teardown_registry();
+            resources.kill_processes_and_remove_cgroups();
             for path in TEMP_DIRS.lock().unwrap_or_else(PoisonError::into_inner).iter() {
                 let try_remove = |_: &usize| std::fs::remove_dir_all(path).is_ok() || !path.exists();
                 let _removal = (0..REMOVE_ATTEMPTS_MAX).find(try_remove);

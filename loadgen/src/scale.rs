@@ -8,6 +8,8 @@
 //! - **Capped** gives every node the same small CPU quota and searches for the highest rate within a p99 limit.
 //!   That rate is proportional to the number of nodes if Fen scales.
 //!
+//! The goals compare the smallest cluster with the largest. These two therefore run side by side, and take turns.
+//!
 //! **Invariants.** Every operation must succeed, every account must match the operations sent, every replica
 //! must pass the audit, and no group may hold an election. Otherwise the report contains no figures.
 //!
@@ -26,6 +28,7 @@ mod plan;
 mod quota;
 mod render;
 mod report;
+mod turns;
 
 pub use plan::{CpuQuotaMechanism, ScaleMethod, ScalePlan, ScaleWorkload};
 pub use report::{CappedTrial, CpuCappedRate, FixedRateWindow, NodeCost, ScaleGoal, ScaleReport, ScaleRun};
@@ -36,41 +39,74 @@ use crate::machine::Machine;
 use generator::ClusterLoadGenerator;
 use nodes::ScaleCluster;
 use std::path::Path;
+use turns::MeasurementTurns;
 
-/// Runs the plan on each cluster size in turn, with nodes started from `program`. Stops at the first size that
-/// fails verification.
+/// Runs the plan on each cluster size, with nodes started from `program`. Stops once a size has failed verification.
 ///
 /// # Errors
 /// Returns an error if a parameter is out of range, or if a data directory, a process or the cluster fails.
-pub fn run(plan: &ScalePlan, program: &Path, progress: &dyn ProgressObserver) -> LoadResult<ScaleReport> {
+pub fn run_scale_benchmark(
+    plan: &ScalePlan,
+    program: &Path,
+    progress: &dyn ProgressObserver,
+) -> LoadResult<ScaleReport> {
     plan.validate()?;
     let mut report = ScaleReport::from_plan(plan);
-    for &nodes in &plan.cluster_sizes {
+    for sizes in sizes_by_stage(&plan.cluster_sizes) {
         progress.step("start", 1);
-        let cluster = ScaleCluster::start(program, nodes, plan)?;
-        report.machine = Machine::detect(cluster.data_directory());
-        let (run, faults) = measure_cluster(plan, &cluster, progress)?;
-        report.runs.push(run);
-        report.verification_errors.extend(faults.iter().map(|fault| format!("{nodes} nodes: {fault}")));
-        if !faults.is_empty() {
+        let start = |nodes| ScaleCluster::start(program, nodes, plan);
+        let clusters = sizes.into_iter().map(start).collect::<LoadResult<Vec<_>>>()?;
+        report.machine = Machine::detect(clusters[0].data_directory());
+        for (run, errors) in measure_side_by_side(plan, &clusters, progress)? {
+            report
+                .verification_errors
+                .extend(errors.iter().map(|error| format!("{} nodes: {error}", run.nodes)));
+            report.runs.push(run);
+        }
+        if !report.verification_errors.is_empty() {
             break;
         }
     }
+    report.runs.sort_by_key(|run| run.nodes);
     report.verified = report.verification_errors.is_empty();
     goals::finalize_scale_report(plan, &mut report);
     Ok(report)
 }
 
+/// Returns the cluster sizes that run together: first the smallest and the largest, then each other size alone.
+/// `sizes` is in ascending order.
+fn sizes_by_stage(sizes: &[u16]) -> Vec<Vec<u16>> {
+    let [smallest, others @ .., largest] = sizes else { return vec![sizes.to_vec()] };
+    std::iter::once(vec![*smallest, *largest]).chain(others.iter().map(|size| vec![*size])).collect()
+}
+
+/// Measures and verifies the clusters, of which only one is under load at a time.
+fn measure_side_by_side(
+    plan: &ScalePlan,
+    clusters: &[ScaleCluster],
+    progress: &dyn ProgressObserver,
+) -> LoadResult<Vec<(ScaleRun, Vec<String>)>> {
+    let turns = &MeasurementTurns::default();
+    std::thread::scope(|scope| {
+        let measure = |cluster| scope.spawn(move || measure_cluster_size(plan, cluster, turns, progress));
+        let threads: Vec<_> = clusters.iter().map(measure).collect();
+        let results = threads.into_iter().map(std::thread::ScopedJoinHandle::join);
+        results.map(|result| result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
+    })
+}
+
 /// Measures one cluster and verifies it. Returns the measurements and the verification errors.
-fn measure_cluster(
+fn measure_cluster_size(
     plan: &ScalePlan,
     cluster: &ScaleCluster,
+    turns: &MeasurementTurns,
     progress: &dyn ProgressObserver,
 ) -> LoadResult<(ScaleRun, Vec<String>)> {
     let mut run = ScaleRun { nodes: cluster.size(), shards: cluster.size(), ..ScaleRun::default() };
+    let setup_turn = turns.wait_for_turn();
     let terms = cluster.raft_terms()?;
     progress.step("accounts", 1);
-    let mut load = ClusterLoadGenerator::open(plan, cluster)?;
+    let mut load = ClusterLoadGenerator::open_accounts(plan, cluster)?;
     // Skipped in a debug build, where it would take minutes and the measurements are meaningless.
     if !cfg!(debug_assertions) {
         load.fill_first_journal_segment()?;
@@ -82,7 +118,7 @@ fn measure_cluster(
         ScaleWorkload::CrossShard if plan.uses_bulk_priority => {
             load.send_transfers(workload, schedule.allowing_bulk_priority_delay())
         }
-        ScaleWorkload::Loans => loans::send(&mut load, schedule),
+        ScaleWorkload::Loans => loans::run_loan_workload_window(&mut load, schedule),
         ScaleWorkload::Transfers | ScaleWorkload::CrossShard | ScaleWorkload::HotMerchant => {
             load.send_transfers(workload, schedule)
         }
@@ -93,22 +129,36 @@ fn measure_cluster(
         pace::SendSchedule::at_rate(plan.shard_commands_per_second, plan.duration / 8, plan.p99_max),
     )?;
     counters::wait_until_sealed(cluster)?;
+    drop(setup_turn);
     if plan.method != ScaleMethod::RateUnderCpuQuota {
         progress.step("accounting", 1);
-        let (cost, local_cost) = accounting::measure_node_costs(plan, cluster, &mut send)?;
+        let (cost, local_cost) = accounting::measure_node_costs(plan, cluster, turns, &mut send)?;
         (run.cost_per_operation, run.cost_per_local_transfer) = (Some(cost), local_cost);
     }
     if plan.method != ScaleMethod::UsagePerOperation {
         progress.step("capped", 1);
-        run.rate_under_cpu_quota = Some(capped::measure_cpu_capped_rate(plan, cluster, &mut |schedule| {
-            send(plan.workload, schedule)
-        })?);
+        run.rate_under_cpu_quota =
+            Some(capped::measure_cpu_capped_rate(plan, cluster, turns, &mut |schedule| {
+                send(plan.workload, schedule)
+            })?);
     }
+    let _verification_turn = turns.wait_for_turn();
     let terms_after = cluster.raft_terms()?;
     let elections = terms.iter().filter(|(group, term)| terms_after.get(group) != Some(term));
     let mut faults: Vec<String> =
         elections.map(|(group, _)| format!("group {group} held an election during the run")).collect();
     progress.step("check", 1);
-    faults.extend(load.verify()?);
+    faults.extend(load.verify_balances_and_replicas()?);
     Ok((run, faults))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_smallest_and_the_largest_cluster_run_together() {
+        assert_eq!(sizes_by_stage(&[3, 6, 12, 24]), [vec![3, 24], vec![6], vec![12]]);
+        assert_eq!(sizes_by_stage(&[6]), [vec![6]]);
+    }
 }

@@ -25,7 +25,7 @@ use std::path::Path;
 /// # Errors
 /// Returns an error if the data directory, the ledger, a process or the cluster fails. Mismatches between the
 /// ledger and the acknowledged results are listed in the report instead.
-pub fn run(
+pub fn run_scenario(
     plan: &BenchmarkPlan,
     host: RunEnvironment<'_>,
     progress: &dyn crate::ProgressObserver,
@@ -37,24 +37,24 @@ pub fn run(
         return Err(LoadError::InvalidParameter(message.to_owned()));
     }
     if plan.scenario == Scenario::PaymentFile {
-        return files::run(plan, host, progress);
+        return files::run_payment_file_scenario(plan, host, progress);
     }
     if plan.scenario == Scenario::Receivables {
-        return receivables::run(plan, host, progress);
+        return receivables::run_receivables_scenario(plan, host, progress);
     }
     if plan.scenario == Scenario::LoanDecisions {
-        return decisions::run(plan, host, progress);
+        return decisions::run_decision_scenario(plan, host, progress);
     }
     if plan.scenario == Scenario::InterestPosting {
-        return saving::run(plan, host, progress);
+        return saving::run_interest_scenario(plan, host, progress);
     }
     if plan.scenario.has_loans() {
         return lending::runner::run_loan_scenario(plan, host, progress);
     }
     if plan.scenario == Scenario::Restart && plan.is_embedded() {
-        return restart::run(plan, host.fen_binary, progress);
+        return restart::run_restart_scenario(plan, host.fen_binary, progress);
     }
-    posting::run(plan, host, progress)
+    posting::run_transfer_scenario(plan, host, progress)
 }
 
 /// Sets the report's verification result. A run that fails verification reports no throughput.

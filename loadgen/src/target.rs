@@ -126,7 +126,7 @@ pub trait Target: Sync {
     ///
     /// # Errors
     /// Returns an error if the ledger or the cluster fails.
-    fn loan(&self, command: &LoanCommand) -> LoadResult<LoanReply> {
+    fn execute_loan_command(&self, command: &LoanCommand) -> LoadResult<LoanReply> {
         match self.submit(Body::Loans(command.encode()))?.wait()? {
             Reply::Loans(reply) => Ok(reply),
             Reply::Accounts(_)
@@ -163,7 +163,7 @@ pub trait Target: Sync {
     ///
     /// # Errors
     /// Returns an error if the ledger or the cluster fails.
-    fn entries(&self, filter: &AccountFilter) -> LoadResult<usize> {
+    fn count_statement_entries(&self, filter: &AccountFilter) -> LoadResult<usize> {
         Ok(self.connection().account_transfers(*filter)?.len())
     }
 }

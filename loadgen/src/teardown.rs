@@ -24,7 +24,7 @@ pub(crate) struct TeardownRegistry {
 }
 
 /// Locks the process-wide list of node processes and cgroups to clean up.
-pub(crate) fn lock_registry() -> MutexGuard<'static, TeardownRegistry> {
+pub(crate) fn lock_teardown_registry() -> MutexGuard<'static, TeardownRegistry> {
     TEARDOWN_REGISTRY.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -37,7 +37,7 @@ pub(crate) fn send_signal(process: u32, signal: Signal) {
 
 impl TeardownRegistry {
     /// Kills the processes, including paused ones, and removes the cgroups.
-    pub(crate) fn run(&mut self) {
+    pub(crate) fn kill_processes_and_remove_cgroups(&mut self) {
         for process in self.processes.drain(..) {
             send_signal(process, Signal::KILL);
         }

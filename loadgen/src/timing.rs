@@ -116,7 +116,7 @@ impl ResponseTimings {
     }
 
     /// Returns the throughput and maximum latency of each 100 ms interval, in order.
-    pub fn slices(&self) -> &[TimeSeriesPoint] {
+    pub fn time_series_points(&self) -> &[TimeSeriesPoint] {
         &self.time_series
     }
 

@@ -18,7 +18,7 @@ pub const CNY_LEDGER: LedgerCode = LedgerCode::new(156);
 /// The largest amount of a transfer, in minor units.
 pub const AMOUNT_MAX: u64 = 10_000;
 
-const DEFAULT_CODE: Code = Code::new(1);
+const ACCOUNT_AND_TRANSFER_CODE: Code = Code::new(1);
 
 /// A small fixed random number generator (xorshift64*), so that a workload is the same on every machine.
 #[derive(Clone, Debug)]
@@ -218,7 +218,7 @@ impl GeneratedTransfer {
             credit_account_id: account_id(self.credit_account),
             amount: Amount::new(u128::from(self.amount)),
             ledger: CNY_LEDGER,
-            code: DEFAULT_CODE,
+            code: ACCOUNT_AND_TRANSFER_CODE,
             ..Transfer::default()
         };
         match self.kind {
@@ -241,7 +241,12 @@ pub fn account_id(number: u64) -> AccountId {
 
 /// Returns the account record for `number`.
 pub fn build_account(number: u64) -> Account {
-    Account { id: account_id(number), ledger: CNY_LEDGER, code: DEFAULT_CODE, ..Account::default() }
+    Account {
+        id: account_id(number),
+        ledger: CNY_LEDGER,
+        code: ACCOUNT_AND_TRANSFER_CODE,
+        ..Account::default()
+    }
 }
 
 /// Returns the zero-based shard of an account in a newly initialised cluster, where shards own equal slot ranges.
@@ -420,7 +425,7 @@ pub(crate) fn uuid_v7(sequence: u64, machine: u64) -> u128 {
 }
 
 impl BatchTransfers {
-    fn id(&mut self) -> TransferId {
+    fn next_transfer_id(&mut self) -> TransferId {
         let id = match self.workload.id_scheme {
             IdScheme::Time => {
                 let sequence =
@@ -493,7 +498,7 @@ impl Iterator for BatchTransfers {
         if self.position == self.workload.batch_size {
             return None;
         }
-        let id = self.id();
+        let id = self.next_transfer_id();
         let next_transfer = self.next_transfer();
         self.previous_transfer = Some(next_transfer);
         self.position += 1;
@@ -548,7 +553,7 @@ mod tests {
                 user_data_128: 0,
                 user_data_64: 0,
                 user_data_32: 0,
-                code: DEFAULT_CODE,
+                code: ACCOUNT_AND_TRANSFER_CODE,
                 ..*filled
             };
             assert_eq!(cleared, *zero);

@@ -26,11 +26,11 @@ const TERM_DAYS_MAX: u64 = 367;
 const WRITTEN_OFF_ONE_IN: u64 = 100;
 const WRITTEN_OFF_AFTER_DAYS: u64 = 45;
 /// The first simulated business date, 5 January 2026, in days since 1970-01-01.
-const FIRST_DAY: i32 = 20_458;
+const FIRST_BUSINESS_DATE: i32 = 20_458;
 const BATCH_SIZE: usize = 1_024;
 const PRODUCT_ID: u128 = 101;
 const CNY_LEDGER: LedgerCode = LedgerCode::new(156);
-const DEFAULT_CODE: Code = Code::new(1);
+const ACCOUNT_AND_TRANSFER_CODE: Code = Code::new(1);
 const CASH_ACCOUNT_ID: AccountId = AccountId::new(1);
 
 /// The kind of record that a generated id identifies. It is encoded in the id, so that ids of different kinds
@@ -55,7 +55,7 @@ pub(super) struct AgingBank {
 }
 
 fn business_date_of_day(day: u64) -> BusinessDate {
-    BusinessDate::new(FIRST_DAY.saturating_add(i32::try_from(day).unwrap_or(i32::MAX)))
+    BusinessDate::new(FIRST_BUSINESS_DATE.saturating_add(i32::try_from(day).unwrap_or(i32::MAX)))
 }
 
 impl AgingBank {
@@ -81,7 +81,7 @@ impl AgingBank {
     }
 
     /// Returns the id of loan `number`, or of an operation on it. Ids ascend with `day`, unless they are random.
-    fn id(&self, role: GeneratedIdKind, day: u64, number: u64) -> u128 {
+    fn generate_id(&self, role: GeneratedIdKind, day: u64, number: u64) -> u128 {
         let id = u128::from(day + 1) << 64 | (role as u128) << 56 | u128::from(number);
         if self.has_random_ids { u128::from(hash_of(id)) << 88 | id } else { id }
     }
@@ -95,8 +95,12 @@ impl AgingBank {
     /// Registers the product, and opens the borrowers' accounts with enough money for all interest.
     pub(super) fn open_accounts(&mut self, ledger: &Ledger) -> LoadResult<()> {
         let failed = |error: &dyn std::fmt::Display| LoadError::AccountCreation(error.to_string());
-        let cash =
-            Account { id: CASH_ACCOUNT_ID, ledger: CNY_LEDGER, code: DEFAULT_CODE, ..Account::default() };
+        let cash = Account {
+            id: CASH_ACCOUNT_ID,
+            ledger: CNY_LEDGER,
+            code: ACCOUNT_AND_TRANSFER_CODE,
+            ..Account::default()
+        };
         ledger.create_accounts(&[cash])?.all_created().map_err(|error| failed(&error))?;
         for first in (0..self.borrowers).step_by(BATCH_SIZE) {
             let (mut accounts, mut deposits) = (Vec::new(), Vec::new());
@@ -109,7 +113,7 @@ impl AgingBank {
                     credit_account_id: id,
                     amount: Amount::new(1_000_000_000),
                     ledger: CNY_LEDGER,
-                    code: DEFAULT_CODE,
+                    code: ACCOUNT_AND_TRANSFER_CODE,
                     ..Transfer::default()
                 });
             }
@@ -141,15 +145,20 @@ impl AgingBank {
             ..Opening::default()
         };
         LoanOrder {
-            id: self.id(GeneratedIdKind::Disbursement, day, number),
-            loan_id: self.id(GeneratedIdKind::Loan, day, number),
+            id: self.generate_id(GeneratedIdKind::Disbursement, day, number),
+            loan_id: self.generate_id(GeneratedIdKind::Loan, day, number),
             effective_on: business_date_of_day(day),
             act: LoanAction::Disburse(Box::new(opening)),
         }
     }
 
     /// Submits loan operations, and records a problem if any returns a status other than `expected`.
-    fn send(&mut self, ledger: &Ledger, orders: &[LoanOrder], expected: LoanStatus) -> LoadResult<()> {
+    fn submit_loan_operations(
+        &mut self,
+        ledger: &Ledger,
+        orders: &[LoanOrder],
+        expected: LoanStatus,
+    ) -> LoadResult<()> {
         for batch in orders.chunks(BATCH_SIZE) {
             let reply = ledger.loans(&LoanCommand::Orders(batch.to_vec()))?;
             let outcomes = if let LoanReply::Orders(outcomes) = reply { outcomes } else { Vec::new() };
@@ -174,8 +183,8 @@ impl AgingBank {
             let numbers = self.first_loan_number_of_day(opened)..self.first_loan_number_of_day(opened + 1);
             for number in numbers.filter(|number| number % WRITTEN_OFF_ONE_IN == 7) {
                 let (id, loan_id) = (
-                    self.id(GeneratedIdKind::WriteOff, day, number),
-                    self.id(GeneratedIdKind::Loan, opened, number),
+                    self.generate_id(GeneratedIdKind::WriteOff, day, number),
+                    self.generate_id(GeneratedIdKind::Loan, opened, number),
                 );
                 orders.push(LoanOrder {
                     id,
@@ -187,7 +196,7 @@ impl AgingBank {
                 operations += 1;
             }
         }
-        self.send(ledger, &orders, LoanStatus::Created)?;
+        self.submit_loan_operations(ledger, &orders, LoanStatus::Created)?;
         self.closed_day_count += 1;
         while let LoanReply::DayEnd(reply) =
             ledger.loans(&LoanCommand::DayEnd { through: business_date_of_day(day), loans_max: 0 })?
@@ -205,13 +214,13 @@ impl AgingBank {
     }
 
     /// Checks the ledger against what was sent, and returns its portfolio.
-    pub(super) fn verify(&mut self, ledger: &Ledger) -> LoadResult<Portfolio> {
+    pub(super) fn verify_ledger(&mut self, ledger: &Ledger) -> LoadResult<Portfolio> {
         let first_day =
             (0..self.closed_day_count).find(|day| self.first_loan_number_of_day(day + 1) > 0).unwrap_or(0);
         let first = self.build_disbursement(first_day, 0);
         let is_known = ledger.lookup_loans(&[first.loan_id])?.iter().all(Option::is_some);
         self.record_problem_unless(is_known, || "the first loan is not found".to_owned());
-        self.send(ledger, &[first], LoanStatus::Exists)?;
+        self.submit_loan_operations(ledger, &[first], LoanStatus::Exists)?;
         self.problems.extend(ledger.audit()?.faults.into_iter().take(10));
         let portfolio = ledger.portfolio()?;
         let recent = self.disbursed_loans

@@ -61,7 +61,7 @@ pub fn reexec_in_namespaces() -> Result<(), SandboxError> {
         return Ok(());
     }
     let mut probe = Command::new("unshare");
-    run_tool(probe.args(UNSHARE_ARGS).args(["ip", "link", "add", "fen0", "type", "bridge"]))
+    run_external_program(probe.args(UNSHARE_ARGS).args(["ip", "link", "add", "fen0", "type", "bridge"]))
         .map_err(SandboxError::NamespacesUnavailable)?;
     let executable = std::env::current_exe().map_err(SandboxError::Exec)?;
     let exec_error = Command::new("unshare")
@@ -74,7 +74,7 @@ pub fn reexec_in_namespaces() -> Result<(), SandboxError> {
 }
 
 /// Runs a tool. On failure, its standard error becomes the error message.
-fn run_tool(command: &mut Command) -> LoadResult<()> {
+fn run_external_program(command: &mut Command) -> LoadResult<()> {
     let name = command.get_program().display().to_string();
     let output = command.stdin(Stdio::null()).output();
     let output = output.map_err(|error| LoadError::ChildProcess(format!("{name}: {error}")))?;
@@ -85,7 +85,7 @@ fn run_tool(command: &mut Command) -> LoadResult<()> {
 }
 
 fn run_ip_command(args: &[&str]) -> LoadResult<()> {
-    run_tool(Command::new("ip").args(args))
+    run_external_program(Command::new("ip").args(args))
 }
 
 /// Keeps a node's network namespace alive while the node is not running.
@@ -119,9 +119,9 @@ impl NodeNetwork {
     }
 
     /// Runs a program, given with its arguments, in this network namespace.
-    fn run(&self, command: &[&str]) -> LoadResult<()> {
+    fn run_in_namespace(&self, command: &[&str]) -> LoadResult<()> {
         let prefix = self.command_prefix();
-        run_tool(Command::new(&prefix[0]).args(&prefix[1..]).args(command))
+        run_external_program(Command::new(&prefix[0]).args(&prefix[1..]).args(command))
     }
 }
 
@@ -169,7 +169,7 @@ impl Sandbox {
             network.run(&["ip", "link", "set", "lo", "up"])?;
             networks.push(network);
         }
-        run_tool(Command::new("mount").args([
+        run_external_program(Command::new("mount").args([
             "-t",
             "tmpfs",
             "-o",
@@ -233,5 +233,9 @@ impl Sandbox {
 }
 
 fn resize_small_disk(size: &str) -> LoadResult<()> {
-    run_tool(Command::new("mount").args(["-o", &format!("remount,{size}"), SMALL_DISK_MOUNT_POINT]))
+    run_external_program(Command::new("mount").args([
+        "-o",
+        &format!("remount,{size}"),
+        SMALL_DISK_MOUNT_POINT,
+    ]))
 }

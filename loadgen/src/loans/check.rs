@@ -153,7 +153,7 @@ impl ExpectedLoanTotals {
     }
 
     /// Returns the interest paid, in fen.
-    pub fn interest(&self) -> u128 {
+    pub fn total_interest_paid(&self) -> u128 {
         self.interest_paid
     }
 }

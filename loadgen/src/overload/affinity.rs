@@ -15,7 +15,7 @@ pub(super) struct CpuAffinityGuard {
 
 impl CpuAffinityGuard {
     /// Divides this process's CPUs between itself and the node processes. Returns `None` if that is not possible.
-    pub(super) fn assign(nodes: &[u32]) -> Option<Self> {
+    pub(super) fn divide_cpus_with_nodes(nodes: &[u32]) -> Option<Self> {
         let status = std::fs::read_to_string("/proc/self/status").ok()?;
         let original_cpus =
             parse_cpu_list(status.lines().find_map(|line| line.strip_prefix("Cpus_allowed_list:"))?)?;

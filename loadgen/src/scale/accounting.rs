@@ -12,6 +12,7 @@ use super::nodes::ScaleCluster;
 use super::pace::{ScheduledSendResult, SendSchedule};
 use super::plan::{ScalePlan, ScaleWorkload};
 use super::report::{FixedRateWindow, NodeCost};
+use super::turns::MeasurementTurns;
 use crate::error::LoadResult;
 use crate::measure::{ratio_or_zero, to_f64};
 use crate::timing::ResponseTimings;
@@ -64,6 +65,7 @@ struct UsageTotalsAtRate {
 pub(super) fn measure_node_costs(
     plan: &ScalePlan,
     cluster: &ScaleCluster,
+    turns: &MeasurementTurns,
     send: &mut SendWorkloadFn<'_>,
 ) -> LoadResult<(NodeCost, Option<NodeCost>)> {
     let (workload, rate) = (plan.workload, plan.shard_commands_per_second);
@@ -71,13 +73,14 @@ pub(super) fn measure_node_costs(
         let [low, high] = measure_alternating_load_windows(
             plan,
             cluster,
+            turns,
             [(workload, plan.lower_accounting_rate()), (workload, rate)],
             send,
         )?;
         return Ok((fit_node_cost(&low, &high), None));
     }
     let loads = [(ScaleWorkload::Transfers, rate), (workload, 0.0), (workload, rate)];
-    let [local, idle, cross_shard] = measure_alternating_load_windows(plan, cluster, loads, send)?;
+    let [local, idle, cross_shard] = measure_alternating_load_windows(plan, cluster, turns, loads, send)?;
     Ok((fit_node_cost(&idle, &cross_shard), Some(fit_node_cost(&idle, &local))))
 }
 
@@ -88,6 +91,7 @@ pub(super) fn measure_node_costs(
 fn measure_alternating_load_windows<const LOADS: usize>(
     plan: &ScalePlan,
     cluster: &ScaleCluster,
+    turns: &MeasurementTurns,
     loads: [(ScaleWorkload, f64); LOADS],
     send: &mut SendWorkloadFn<'_>,
 ) -> LoadResult<[UsagePerSecondAtRate; LOADS]> {
@@ -95,10 +99,11 @@ fn measure_alternating_load_windows<const LOADS: usize>(
     let rounds = windows_per_rate(plan);
     let repeats_max =
         if loads.iter().any(|(workload, _)| *workload != plan.workload) { WINDOW_REPEATS_MAX } else { 0 };
-    // A scrape probes every shard, so it stays outside the interval in which CPU time is measured. Its
-    // messages are the same in all windows and cancel out.
-    let mut before = counters::scrape_node_counters(cluster)?;
     for round in 0..rounds {
+        let _turn = turns.wait_for_turn();
+        // A scrape probes every shard, so it stays outside the interval in which CPU time is measured. Its
+        // messages are the same in all windows and cancel out.
+        let mut before = counters::scrape_node_counters(cluster)?;
         for step in 0..totals.len() {
             // Every other round is in reverse order, which cancels a steady drift.
             let index = if round % 2 == 0 { step } else { totals.len() - 1 - step };

@@ -10,6 +10,7 @@ use super::pace::{ScheduledSendResult, SendSchedule};
 use super::plan::ScalePlan;
 use super::quota::CpuQuota;
 use super::report::{CappedTrial, CpuCappedRate};
+use super::turns::MeasurementTurns;
 use crate::error::LoadResult;
 use crate::measure::{ratio_or_zero, to_f64};
 use std::time::Duration;
@@ -34,12 +35,14 @@ const QUIET_QUOTA_FRACTION: f64 = 0.6;
 pub(super) fn measure_cpu_capped_rate(
     plan: &ScalePlan,
     cluster: &ScaleCluster,
+    turns: &MeasurementTurns,
     send: &mut dyn FnMut(SendSchedule) -> LoadResult<ScheduledSendResult>,
 ) -> LoadResult<CpuCappedRate> {
     let quota =
         CpuQuota::apply(&cluster.processes.process_ids(), plan.cpu_quota_percent, plan.cpu_cap_mechanism)?;
     let (terms, mut trials) = (cluster.raft_terms()?, Vec::new());
     while let Some(rate) = next_trial_rate(plan.first_capped_rate(), &trials) {
+        let _turn = turns.wait_for_turn();
         wait_until_quiet(plan, cluster)?;
         let window = counters::measure_duration_and_cpu(cluster, || {
             send(SendSchedule::at_rate(rate, plan.duration, plan.p99_max))

@@ -95,7 +95,7 @@ pub(super) fn scrape_node_counters(cluster: &ScaleCluster) -> LoadResult<Vec<[f6
     let node = |index| {
         let address = cluster.processes.node_details(index).3;
         let error = |reason: String| LoadError::ChildProcess(format!("metrics of node {address}: {reason}"));
-        let page = metrics_page(address).map_err(|reason| error(reason.to_string()))?;
+        let page = fetch_metrics_page(address).map_err(|reason| error(reason.to_string()))?;
         let mut values = [0.0; 3];
         for (value, name) in values.iter_mut().zip(COUNTER_METRIC_NAMES) {
             *value = parse_metric_value(&page, name).ok_or_else(|| error(format!("{name} is missing")))?;
@@ -105,7 +105,7 @@ pub(super) fn scrape_node_counters(cluster: &ScaleCluster) -> LoadResult<Vec<[f6
     (0..cluster.processes.node_count()).map(node).collect()
 }
 
-fn metrics_page(address: SocketAddr) -> io::Result<String> {
+fn fetch_metrics_page(address: SocketAddr) -> io::Result<String> {
     let mut stream = TcpStream::connect_timeout(&address, SCRAPE_TIMEOUT)?;
     stream.set_read_timeout(Some(SCRAPE_TIMEOUT))?;
     stream.write_all(

@@ -63,7 +63,7 @@ fn generate_accounts_per_shard(shards: u16, count: usize) -> Vec<Vec<ExpectedAcc
 
 impl<'a> ClusterLoadGenerator<'a> {
     /// Opens the accounts of every shard.
-    pub(super) fn open(plan: &ScalePlan, cluster: &'a ScaleCluster) -> LoadResult<Self> {
+    pub(super) fn open_accounts(plan: &ScalePlan, cluster: &'a ScaleCluster) -> LoadResult<Self> {
         let count = usize::try_from(plan.accounts_per_shard).unwrap_or(0);
         let mut load = Self {
             cluster,
@@ -75,7 +75,7 @@ impl<'a> ClusterLoadGenerator<'a> {
             failures: BTreeMap::new(),
         };
         for first in (0..count).step_by(EVENTS_MAX) {
-            load.send(SendSchedule::one_command_per_shard(), &mut |load, shard, _| {
+            load.send_scheduled_commands(SendSchedule::one_command_per_shard(), &mut |load, shard, _| {
                 let accounts = load.accounts[shard][first..].iter().take(EVENTS_MAX).map(|account| {
                     let plain = Account {
                         id: account.id,
@@ -92,12 +92,14 @@ impl<'a> ClusterLoadGenerator<'a> {
     }
 
     /// Sends the commands that `command` builds from a shard index and a command number, and records failures.
-    pub(super) fn send(
+    pub(super) fn send_scheduled_commands(
         &mut self,
         schedule: SendSchedule,
         command: &mut dyn FnMut(&mut Self, usize, u32) -> ShardCommand,
     ) -> LoadResult<ScheduledSendResult> {
-        let result = pace::send(self.cluster, schedule, &mut |shard, number| command(self, shard, number))?;
+        let result = pace::send_commands_on_schedule(self.cluster, schedule, &mut |shard, number| {
+            command(self, shard, number)
+        })?;
         for (status, count) in &result.failures {
             *self.failures.entry(status.clone()).or_default() += count;
         }
@@ -147,7 +149,7 @@ impl<'a> ClusterLoadGenerator<'a> {
     /// scrubber runs, as in production. Otherwise those costs would start in the middle of a measurement.
     pub(super) fn fill_first_journal_segment(&mut self) -> LoadResult<()> {
         for _ in 0..CHUNK_RECORDS.div_ceil(EVENTS_MAX) {
-            self.send(SendSchedule::one_command_per_shard(), &mut |load, shard, _| {
+            self.send_scheduled_commands(SendSchedule::one_command_per_shard(), &mut |load, shard, _| {
                 let transfers =
                     (0..EVENTS_MAX).map(|_| load.random_transfer(ScaleWorkload::Transfers, shard));
                 ShardCommand::CreateTransfers(transfers.collect())
@@ -162,7 +164,7 @@ impl<'a> ClusterLoadGenerator<'a> {
         workload: ScaleWorkload,
         schedule: SendSchedule,
     ) -> LoadResult<ScheduledSendResult> {
-        self.send(schedule, &mut |load, shard, _| {
+        self.send_scheduled_commands(schedule, &mut |load, shard, _| {
             ShardCommand::CreateTransfers(
                 (0..load.batch_size).map(|_| load.random_transfer(workload, shard)).collect(),
             )
@@ -171,7 +173,7 @@ impl<'a> ClusterLoadGenerator<'a> {
 
     /// Returns the failed operations, the accounts that differ from their expected balances, and the findings
     /// of the audit on all replicas.
-    pub(super) fn verify(&self) -> LoadResult<Vec<String>> {
+    pub(super) fn verify_balances_and_replicas(&self) -> LoadResult<Vec<String>> {
         let failures = self.failures.iter();
         let mut faults: Vec<String> =
             failures.map(|(status, count)| format!("{count} operations failed with {status}")).collect();

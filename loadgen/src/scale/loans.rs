@@ -106,10 +106,10 @@ fn new_loan(load: &mut ClusterLoadGenerator<'_>, shard: usize) -> TwoInstalmentL
 pub(super) fn prepare_loan_workload(load: &mut ClusterLoadGenerator<'_>) -> LoadResult<()> {
     let mut product = Borrowers { seed: 1, number_offset: 0, count: 0, auto_debit: true }.loan_product();
     product.terms.period = Some(Period { unit: PeriodUnit::Day, every: 1 });
-    load.cluster.admin_client.loan(&LoanCommand::PutProduct(Box::new(product)))?;
+    load.cluster.admin_client.execute_loan_command(&LoanCommand::PutProduct(Box::new(product)))?;
     let count = load.accounts[0].len();
     for first in (1..count).step_by(EVENTS_MAX) {
-        load.send(SendSchedule::one_command_per_shard(), &mut |load, shard, _| {
+        load.send_scheduled_commands(SendSchedule::one_command_per_shard(), &mut |load, shard, _| {
             let borrowers = (first..count).take(EVENTS_MAX);
             let funding = borrowers.map(|borrower| {
                 load.build_and_record_transfer((shard, 0), (shard, borrower), OPENING_BALANCE)
@@ -128,20 +128,20 @@ fn close_day(load: &mut ClusterLoadGenerator<'_>) -> LoadResult<()> {
 
 /// Runs one measurement window of the loan workload, over three business days. The scheduled commands are
 /// split equally among disbursements, repayments and look-ups, and only their latencies are recorded.
-pub(super) fn send(
+pub(super) fn run_loan_workload_window(
     load: &mut ClusterLoadGenerator<'_>,
     schedule: SendSchedule,
 ) -> LoadResult<ScheduledSendResult> {
     let mut batches: Vec<Vec<Vec<TwoInstalmentLoan>>> = vec![Vec::new(); load.accounts.len()];
     let first_day = schedule.with_commands_per_shard(schedule.commands_per_shard.div_ceil(3));
     let items = (u64::from(first_day.commands_per_shard) * u64::from(load.batch_size)).div_ceil(2);
-    let files = (0..load.accounts.len()).map(|shard| write_file(load, shard, items));
+    let files = (0..load.accounts.len()).map(|shard| write_disbursement_file(load, shard, items));
     let files = files.collect::<LoadResult<Vec<ShardPaymentFile>>>()?;
     let (disbursed, validated) = std::thread::scope(|scope| {
         // Validation is work for the clients, which share one CPU here. The nodes must not be idle meanwhile.
         let validation =
             scope.spawn(|| files.iter().map(ShardPaymentFile::validate).collect::<LoadResult<Vec<_>>>());
-        let disbursed = load.send(first_day, &mut |load, shard, _| {
+        let disbursed = load.send_scheduled_commands(first_day, &mut |load, shard, _| {
             let loans: Vec<TwoInstalmentLoan> = (0..load.batch_size).map(|_| new_loan(load, shard)).collect();
             let orders = loans.iter().map(|loan| loan.build_disbursement(load.today)).collect();
             batches[shard].push(loans);
@@ -150,14 +150,14 @@ pub(super) fn send(
         (disbursed, join_client_thread(validation))
     });
     let (disbursed, file_items) = (disbursed?, items * files.len() as u64);
-    let accepted = execute_files(&files, validated?)?;
+    let accepted = execute_payment_files(&files, validated?)?;
     if accepted < file_items {
         *load.failures.entry("a rejected item in a payment file".to_owned()).or_default() +=
             file_items - accepted;
     }
     close_day(load)?;
     let mut repayments = 0;
-    let mut result = load.send(
+    let mut result = load.send_scheduled_commands(
         schedule.with_commands_per_shard(2 * disbursed.commands_per_shard),
         &mut |load, shard, number| {
             let loans = &batches[shard][usize::try_from(number / 2).unwrap_or(0)];
@@ -200,17 +200,21 @@ impl ShardPaymentFile {
         FileSubmission { path, message_id, rules_toml, today: *today, store_dir }
     }
 
-    fn ledger(&self) -> ConnectedLedger<&dyn Connection> {
+    fn connected_ledger(&self) -> ConnectedLedger<&dyn Connection> {
         ConnectedLedger(&self.leader_connection)
     }
 
     fn validate(&self) -> LoadResult<BatchFile> {
-        self.submission().validate(&self.ledger())
+        self.submission().validate(&self.connected_ledger())
     }
 }
 
 /// Writes a file of `items` disbursements to the borrowers of a shard.
-fn write_file(load: &mut ClusterLoadGenerator<'_>, shard: usize, items: u64) -> LoadResult<ShardPaymentFile> {
+fn write_disbursement_file(
+    load: &mut ClusterLoadGenerator<'_>,
+    shard: usize,
+    items: u64,
+) -> LoadResult<ShardPaymentFile> {
     let mut text = "id,credit_account,loan_id,amount,periods,daily_rate\n".to_owned();
     for _ in 0..items {
         let TwoInstalmentLoan {
@@ -235,17 +239,22 @@ fn write_file(load: &mut ClusterLoadGenerator<'_>, shard: usize, items: u64) -> 
         ),
         today: day_from_march_offset(load.today),
         // A new client, because it may follow the file registry to the leader of the cluster directory.
-        leader_connection: Network::on(cluster.admin_client.runtime_handle(), cluster.connect(shard)?)
-            .with_sequential_commands(),
+        leader_connection: Network::on(
+            cluster.admin_client.runtime_handle(),
+            cluster.connect_to_shard_leader(shard)?,
+        )
+        .with_sequential_commands(),
     })
 }
 
 /// Executes the files concurrently, and returns the number of accepted items.
-fn execute_files(files: &[ShardPaymentFile], validated: Vec<BatchFile>) -> LoadResult<u64> {
+fn execute_payment_files(files: &[ShardPaymentFile], validated: Vec<BatchFile>) -> LoadResult<u64> {
     std::thread::scope(|scope| {
         let threads: Vec<_> = (files.iter().zip(validated))
             .map(|(file, validated)| {
-                scope.spawn(move || Ok(file.submission().execute(&file.ledger(), validated, &|_| ())?.taken))
+                scope.spawn(move || {
+                    Ok(file.submission().execute(&file.connected_ledger(), validated, &|_| ())?.taken)
+                })
             })
             .collect();
         threads.into_iter().map(join_client_thread).sum()

@@ -20,8 +20,8 @@ const START_TIMEOUT: Duration = Duration::from_mins(3);
 const CLIENT_OPTIONS: ClientOptions =
     ClientOptions { patience: Duration::from_mins(3), attempt: Duration::from_mins(1), security: None };
 
-/// A local cluster for the scale-out benchmark, in which each node leads one shard. Dropping it kills the
-/// nodes and removes their cgroups and temporary data.
+/// A local cluster for the scale-out benchmark, in which each node leads one shard. Dropping it removes its
+/// temporary data, and kills the nodes and removes the cgroups of all such clusters, so drop them together.
 pub(super) struct ScaleCluster {
     /// The client for day-end and verification.
     pub(super) admin_client: ClusterTarget,
@@ -52,7 +52,7 @@ impl ScaleCluster {
         let processes = LocalCluster::start_with_log_files(program, &files)?;
         let admin_client =
             ClusterTarget::connect(&|| Ok(Client::new(&processes.endpoints(), CLIENT_OPTIONS)?))?;
-        teardown::lock_registry().processes = processes.process_ids();
+        teardown::lock_teardown_registry().processes.extend(processes.process_ids());
         let mut cluster = Self {
             admin_client,
             leader_clients: Vec::new(),
@@ -74,13 +74,14 @@ impl ScaleCluster {
                 "the leaders of {node_count} shards could not be distributed evenly"
             )));
         }
-        cluster.leader_clients =
-            (0..usize::from(node_count)).map(|shard| cluster.connect(shard)).collect::<Result<_, _>>()?;
+        cluster.leader_clients = (0..usize::from(node_count))
+            .map(|shard| cluster.connect_to_shard_leader(shard))
+            .collect::<Result<_, _>>()?;
         Ok(cluster)
     }
 
     /// Returns a new client for a shard's leader.
-    pub(super) fn connect(&self, shard: usize) -> LoadResult<Client> {
+    pub(super) fn connect_to_shard_leader(&self, shard: usize) -> LoadResult<Client> {
         let address = self.processes.node_details(shard).3.to_string();
         let client = self.admin_client.block_on(async { Client::new(&[address], CLIENT_OPTIONS) })?;
         Ok(if self.uses_bulk_priority { client.with_bulk_priority() } else { client })
@@ -105,6 +106,6 @@ impl ScaleCluster {
 impl Drop for ScaleCluster {
     /// Runs before the fields are dropped, and so before the processes are reaped.
     fn drop(&mut self) {
-        teardown::lock_registry().run();
+        teardown::lock_teardown_registry().kill_processes_and_remove_cgroups();
     }
 }

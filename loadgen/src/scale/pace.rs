@@ -114,7 +114,7 @@ impl ScheduledSendResult {
 
 /// Sends the commands that `command` builds from a shard index and a command number. Returns when all have a
 /// response and the schedule has ended. Every shard gets the same number of commands.
-pub(super) fn send(
+pub(super) fn send_commands_on_schedule(
     cluster: &ScaleCluster,
     schedule: SendSchedule,
     command: &mut dyn FnMut(usize, u32) -> ShardCommand,

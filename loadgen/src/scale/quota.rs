@@ -66,14 +66,14 @@ impl CpuQuota {
         let ((stop, stopped), processes) = (channel(), processes.to_vec());
         let thread = std::thread::Builder::new()
             .name("cpu-quota".to_owned())
-            .spawn(move || pause_over_quota(&processes, f64::from(percent) / 100.0, &stopped))
+            .spawn(move || pause_processes_over_quota(&processes, f64::from(percent) / 100.0, &stopped))
             .map_err(|error| LoadError::ChildProcess(format!("cannot start a thread: {error}")))?;
         Ok(Self { cgroups: Vec::new(), pausing_thread: Some((stop, thread)) })
     }
 
     fn with_cgroups(processes: &[u32], percent: u32) -> io::Result<Self> {
         let (version, parent) = own_cpu_cgroup().ok_or(io::ErrorKind::NotFound)?;
-        let (mut quota, mut registry) = (Self::default(), teardown::lock_registry());
+        let (mut quota, mut registry) = (Self::default(), teardown::lock_teardown_registry());
         for process in processes {
             let cgroup = parent.join(format!("fen-bench-{}-{process}", std::process::id()));
             std::fs::create_dir(&cgroup)?;
@@ -117,7 +117,7 @@ struct CpuBudget {
 }
 
 /// Pauses each process while it has used more than `share` of a CPU, until the channel is closed.
-fn pause_over_quota(processes: &[u32], share: f64, stopped: &Receiver<()>) {
+fn pause_processes_over_quota(processes: &[u32], share: f64, stopped: &Receiver<()>) {
     let budget = |&pid| CpuBudget {
         pid,
         cpu_time_used: coarse_process_cpu_time(pid),

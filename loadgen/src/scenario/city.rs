@@ -84,7 +84,7 @@ struct CityMonthSimulation<'a> {
 }
 
 /// Runs the `shenzhen` scenario: disburses the first loans in March, then measures April.
-pub(super) fn run_month(
+pub(super) fn simulate_city_month(
     lending: &LendingRun<'_>,
     expected_state: &mut ExpectedLendingState,
     report: &mut RunReport,
@@ -144,8 +144,13 @@ impl CityMonthSimulation<'_> {
             let count = (lending.plan.loans + DAILY_SHOPPER_ONE_IN - 1 - first) / DAILY_SHOPPER_ONE_IN;
             (&mut self.purchases, BorrowerRange { first, step: DAILY_SHOPPER_ONE_IN, count })
         };
-        send(lending, &lending.build_commands(BorrowerAction::Shop, today, shoppers), expected_state, stats)?;
-        self.day_end_stats.push(lending.close(today)?);
+        send_and_record_phase(
+            lending,
+            &lending.build_commands(BorrowerAction::Shop, today, shoppers),
+            expected_state,
+            stats,
+        )?;
+        self.day_end_stats.push(lending.close_days_through(today)?);
         Ok(())
     }
 
@@ -168,7 +173,7 @@ impl CityMonthSimulation<'_> {
                 DISBURSEMENT_SPREAD_DAYS + april_day,
                 BorrowerRange { first, step: 1, count },
             );
-            send(lending, &orders, expected_state, &mut self.loans)?;
+            send_and_record_phase(lending, &orders, expected_state, &mut self.loans)?;
             from += count;
         }
         Ok(())
@@ -182,7 +187,7 @@ impl CityMonthSimulation<'_> {
     ) -> LoadResult<()> {
         let lending = self.lending;
         let Deployment::LocalNodes { processes, cluster, .. } = lending.deployment else {
-            return send(lending, orders, expected_state, &mut self.salaries);
+            return send_and_record_phase(lending, orders, expected_state, &mut self.salaries);
         };
         let (gap_tracker, halfway) = ResponseGapTracker::new(orders.range.count / 2, &crate::NoProgress);
         let gap_tracker = &gap_tracker;
@@ -196,7 +201,7 @@ impl CityMonthSimulation<'_> {
                 let index = kill::kill_leader(&mut processes, cluster, gap_tracker)?;
                 Ok::<(), LoadError>(processes.start_node(index)?)
             });
-            let result = lending.send(orders, expected_state, gap_tracker);
+            let result = lending.send_and_record_commands(orders, expected_state, gap_tracker);
             gap_tracker.signal_halfway();
             killer.join().map_err(|_| {
                 LoadError::ChildProcess("the thread that kills the leader panicked".to_owned())
@@ -226,13 +231,13 @@ impl CityMonthSimulation<'_> {
     }
 }
 
-fn send(
+fn send_and_record_phase(
     lending: &LendingRun<'_>,
     orders: &BorrowerCommands,
     expected_state: &mut ExpectedLendingState,
     stats: &mut PhaseStats,
 ) -> LoadResult<()> {
-    add_to_phase_stats(stats, &lending.send(orders, expected_state, &crate::NoProgress)?);
+    add_to_phase_stats(stats, &lending.send_and_record_commands(orders, expected_state, &crate::NoProgress)?);
     Ok(())
 }
 

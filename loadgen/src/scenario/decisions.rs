@@ -129,7 +129,7 @@ impl DecisionDriver<'_> {
 /// # Errors
 /// Returns an error if the data directory, the ledger or the cluster fails. Mismatches between the ledger and
 /// the acknowledged results are listed in the report instead.
-pub(super) fn run(
+pub(super) fn run_decision_scenario(
     plan: &BenchmarkPlan,
     host: RunEnvironment<'_>,
     progress: &dyn ProgressObserver,
@@ -180,8 +180,8 @@ pub(super) fn run(
         report.cpu_seconds += report.cpu_client_seconds;
     }
     (report.rss_bytes, report.rss_peak_bytes) = (usage.resident_bytes, usage.resident_peak_bytes);
-    report.warm_up_transfers = case_count(&warm_up.disbursed_cases);
-    report.measured_transfers = case_count(&results.disbursed_cases);
+    report.warm_up_transfers = application_count(&warm_up.disbursed_cases);
+    report.measured_transfers = application_count(&results.disbursed_cases);
     report.elapsed_seconds = elapsed.as_secs_f64();
     report.transfers_per_second = rate_per_second(report.measured_transfers, elapsed);
     report.latency_ms = Some(results.timing.latency_percentiles());
@@ -199,14 +199,14 @@ pub(super) fn run(
     Ok(report)
 }
 
-fn case_count(cases: &[u64]) -> u64 {
+fn application_count(cases: &[u64]) -> u64 {
     u64::try_from(cases.len()).unwrap_or(u64::MAX)
 }
 
 /// Creates the product and sets the first business date.
 fn set_up_loan_product(site: &Deployment) -> LoadResult<()> {
     let put = LoanCommand::PutProduct(Box::new(ApplicationGenerator::loan_product()));
-    let LoanReply::Product(outcome) = site.target().loan(&put)? else {
+    let LoanReply::Product(outcome) = site.target().execute_loan_command(&put)? else {
         return Err(LoadError::ChildProcess("unexpected response to a product command".to_owned()));
     };
     if outcome.status != ProductStatus::Created {
@@ -236,7 +236,7 @@ mod tests {
             ..BenchmarkPlan::for_scenario(Scenario::LoanDecisions)
         };
         let host = RunEnvironment { fen_binary: Path::new("fen"), external_cluster: None };
-        let report = run(&plan, host, &NoProgress).unwrap();
+        let report = run_decision_scenario(&plan, host, &NoProgress).unwrap();
         assert_eq!(report.verification_errors, Vec::<String>::new());
         assert!(
             report.verified && report.rejections_by_status.is_empty(),

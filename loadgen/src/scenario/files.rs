@@ -97,7 +97,7 @@ struct PaymentFileBenchmark<'a> {
 /// # Errors
 /// Returns an error if the data directory, the ledger or a process fails. Mismatches between the ledger and
 /// the acknowledged results are listed in the report instead.
-pub(super) fn run(
+pub(super) fn run_payment_file_scenario(
     plan: &BenchmarkPlan,
     host: RunEnvironment<'_>,
     progress: &dyn ProgressObserver,
@@ -163,7 +163,7 @@ struct GeneratedFile {
 impl PaymentFileBenchmark<'_> {
     fn run(&self, report: &mut RunReport) -> LoadResult<()> {
         let Self { plan, borrowers, progress, .. } = self;
-        self.open()?;
+        self.create_product_and_accounts()?;
         let all = 0..borrowers.count;
         let action = plan.payment_file_kind.borrower_action();
         if action == BorrowerAction::Repay {
@@ -175,7 +175,7 @@ impl PaymentFileBenchmark<'_> {
                 FILE_DISBURSEMENT_DAY,
             )?;
             report.warm_up_transfers = self.process_at_low_priority(&disbursements)?.progress.taken;
-            self.close(FIRST_DUE_DAY - 1)?;
+            self.close_days_through(FIRST_DUE_DAY - 1)?;
         }
         let on = if action == BorrowerAction::Repay { FIRST_DUE_DAY } else { FILE_DISBURSEMENT_DAY };
         let timed = self.generate_file(plan.payment_file_kind, "timed", 0..plan.loans, on)?;
@@ -259,16 +259,18 @@ impl PaymentFileBenchmark<'_> {
     }
 
     /// Creates the product and all accounts, and sets the business date.
-    fn open(&self) -> LoadResult<()> {
-        self.deployment.target().loan(&LoanCommand::PutProduct(Box::new(self.borrowers.loan_product())))?;
+    fn create_product_and_accounts(&self) -> LoadResult<()> {
+        self.deployment
+            .target()
+            .execute_loan_command(&LoanCommand::PutProduct(Box::new(self.borrowers.loan_product())))?;
         open_accounts(self.deployment.target(), &self.transfer_workload, &NoProgress)?;
         self.progress.step("accounts", self.borrowers.count);
         open_account_batches(self.deployment.target(), self.borrowers.account_batches(), self.progress)?;
-        self.close(FILE_DISBURSEMENT_DAY - 1)
+        self.close_days_through(FILE_DISBURSEMENT_DAY - 1)
     }
 
     /// Closes business days up to and including `through`, given in days since 1 March.
-    fn close(&self, through: u64) -> LoadResult<()> {
+    fn close_days_through(&self, through: u64) -> LoadResult<()> {
         let through = BusinessDate::new(day_from_march_offset(through).number());
         while self
             .ledger
@@ -276,7 +278,7 @@ impl PaymentFileBenchmark<'_> {
             .map_err(|error| payment_file_run_error(&error))?
             .is_none_or(|date| date <= through)
         {
-            self.deployment.target().loan(&LoanCommand::DayEnd { through, loans_max: 0 })?;
+            self.deployment.target().execute_loan_command(&LoanCommand::DayEnd { through, loans_max: 0 })?;
         }
         Ok(())
     }
@@ -311,7 +313,7 @@ impl PaymentFileBenchmark<'_> {
     ) -> LoadResult<GeneratedFile> {
         std::fs::create_dir_all(&self.directory).map_err(|error| file_error(&self.directory, error))?;
         let path = self.directory.join(name);
-        let size_bytes = write_file(kind, &path, self.borrowers, numbers, day_offset)
+        let size_bytes = write_payment_file(kind, &path, self.borrowers, numbers, day_offset)
             .map_err(|error| file_error(&path, error))?;
         Ok(GeneratedFile { kind, name, path, size_bytes, day_offset })
     }
@@ -382,7 +384,7 @@ fn payment_file_item(borrowers: Borrowers, action: BorrowerAction, borrower_numb
     }
 }
 
-fn write_file(
+fn write_payment_file(
     kind: GeneratedPaymentFileKind,
     path: &Path,
     borrowers: Borrowers,
@@ -501,7 +503,7 @@ mod tests {
                 ..BenchmarkPlan::for_scenario(Scenario::PaymentFile)
             };
             let host = RunEnvironment { fen_binary: Path::new("fen"), external_cluster: None };
-            let report = run(&plan, host, &NoProgress).unwrap();
+            let report = run_payment_file_scenario(&plan, host, &NoProgress).unwrap();
             assert_eq!(report.verification_errors, Vec::<String>::new(), "{payment_file_kind:?}");
             assert!(report.verified && report.measured_transfers == 400, "{payment_file_kind:?}");
             assert!(report.to_string().contains("online"), "{report}");

@@ -95,7 +95,7 @@ impl ProgressObserver for ResponseGapTracker<'_> {
 }
 
 /// Drives the load and kills the leader, or all nodes, halfway through.
-pub(super) fn kill_mid_load(
+pub(super) fn kill_nodes_during_load(
     plan: &BenchmarkPlan,
     processes: &mut LocalCluster,
     cluster: &ClusterTarget,

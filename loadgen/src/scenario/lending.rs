@@ -35,7 +35,7 @@ use std::time::{Duration, Instant};
 /// They fall due on 15 April.
 const DISBURSEMENT_DAY: u64 = 14;
 /// The date on which the first instalments of those loans are due, in days since 1 March.
-const FIRST_DUE_DAY: u64 = DISBURSEMENT_DAY + 31;
+const FIRST_INSTALMENT_DUE_DAY: u64 = DISBURSEMENT_DAY + 31;
 
 /// Number of April days whose day-end is timed.
 const TIMED_DAY_END_COUNT: u64 = 15;
@@ -108,9 +108,9 @@ impl<'a> LendingRun<'a> {
     }
 
     /// Creates the product, the borrowers' accounts and all other accounts.
-    fn open(&self) -> LoadResult<()> {
+    fn create_product_and_accounts(&self) -> LoadResult<()> {
         let put = LoanCommand::PutProduct(Box::new(self.borrowers.loan_product()));
-        let LoanReply::Product(outcome) = self.deployment.target().loan(&put)? else {
+        let LoanReply::Product(outcome) = self.deployment.target().execute_loan_command(&put)? else {
             return Err(LoadError::ChildProcess("unexpected response to a product command".to_owned()));
         };
         if outcome.status != ProductStatus::Created {
@@ -145,7 +145,7 @@ impl<'a> LendingRun<'a> {
     }
 
     /// Sends a command stream and adds its accepted operations to the expected state.
-    pub(super) fn send(
+    pub(super) fn send_and_record_commands(
         &self,
         commands: &BorrowerCommands,
         expected_state: &mut ExpectedLendingState,
@@ -169,7 +169,7 @@ impl<'a> LendingRun<'a> {
     }
 
     /// Closes business days up to and including `through`, given in days since 1 March.
-    pub(super) fn close(&self, through: u64) -> LoadResult<DayEndStats> {
+    pub(super) fn close_days_through(&self, through: u64) -> LoadResult<DayEndStats> {
         close_days(self.deployment.target(), business_date(through))
     }
 
@@ -204,7 +204,7 @@ impl<'a> LendingRun<'a> {
         for march_day in 0..DISBURSEMENT_SPREAD_DAYS {
             self.advance_to_business_date(march_day)?;
             let selection = BorrowerRange::disbursed_on_day(&self.borrowers, march_day);
-            let disbursements = self.send(
+            let disbursements = self.send_and_record_commands(
                 &self.build_commands(
                     BorrowerAction::Disburse { earlier_loan_count: 0 },
                     march_day,
@@ -214,13 +214,13 @@ impl<'a> LendingRun<'a> {
                 self.progress,
             )?;
             report.warm_up_transfers += disbursements.created_transfer_count;
-            self.send(
+            self.send_and_record_commands(
                 &self.build_commands(BorrowerAction::SpendLoan, march_day, selection),
                 expected_state,
                 &NoProgress,
             )?;
         }
-        self.close(DISBURSEMENT_SPREAD_DAYS)?;
+        self.close_days_through(DISBURSEMENT_SPREAD_DAYS)?;
         self.measure_memory(report, before);
         Ok(())
     }
@@ -255,7 +255,7 @@ impl<'a> LendingRun<'a> {
             || wait_for_background_work(u32::from(self.plan.replicas), || self.deployment.resource_usage());
         wait();
         let meter = CpuMeter::start(self.deployment);
-        let result = self.send(commands, expected_state, self.progress)?;
+        let result = self.send_and_record_commands(commands, expected_state, self.progress)?;
         let at_last_response = self.deployment.resource_usage();
         fill_report(report, &result, &meter, self.deployment);
         self.measure_memory(report, resident_before);
@@ -278,13 +278,14 @@ impl<'a> LendingRun<'a> {
         let all = BorrowerRange::all(&self.borrowers);
         let disbursements =
             self.build_commands(BorrowerAction::Disburse { earlier_loan_count: 0 }, DISBURSEMENT_DAY, all);
-        report.warm_up_transfers =
-            self.send(&disbursements, expected_state, self.progress)?.created_transfer_count;
+        report.warm_up_transfers = self
+            .send_and_record_commands(&disbursements, expected_state, self.progress)?
+            .created_transfer_count;
         self.progress.step("day-ends", 1);
-        self.advance_to_business_date(FIRST_DUE_DAY)?;
+        self.advance_to_business_date(FIRST_INSTALMENT_DUE_DAY)?;
         self.progress.step("repay", self.plan.loans);
         self.measure_commands(
-            &self.build_commands(BorrowerAction::Repay, FIRST_DUE_DAY, all),
+            &self.build_commands(BorrowerAction::Repay, FIRST_INSTALMENT_DUE_DAY, all),
             expected_state,
             report,
             before,
@@ -304,20 +305,20 @@ impl<'a> LendingRun<'a> {
         let commands =
             |action| self.build_commands(action, DISBURSEMENT_DAY, BorrowerRange::all(&self.borrowers));
         report.warm_up_transfers = self
-            .send(
+            .send_and_record_commands(
                 &commands(BorrowerAction::Disburse { earlier_loan_count: 0 }),
                 expected_state,
                 self.progress,
             )?
             .created_transfer_count;
-        self.send(&commands(BorrowerAction::SpendLoan), expected_state, &NoProgress)?;
-        self.close(DISBURSEMENT_DAY + DISBURSEMENT_SPREAD_DAYS - 1)?;
+        self.send_and_record_commands(&commands(BorrowerAction::SpendLoan), expected_state, &NoProgress)?;
+        self.close_days_through(DISBURSEMENT_DAY + DISBURSEMENT_SPREAD_DAYS - 1)?;
         self.measure_memory(report, before);
         Ok(())
     }
 
     /// Runs the `day-end` scenario: disburses the loans, then times April's day-ends with background transfers running.
-    fn close_days(
+    fn run_day_end_scenario(
         &self,
         expected_state: &mut ExpectedLendingState,
         report: &mut RunReport,
@@ -336,7 +337,7 @@ impl<'a> LendingRun<'a> {
         let (closed, background) =
             self.with_background_transfers(BACKGROUND_TRANSFERS_PER_SECOND, expected_state, |_| {
                 let close = |april_day| {
-                    let closed = self.close(DISBURSEMENT_SPREAD_DAYS + april_day);
+                    let closed = self.close_days_through(DISBURSEMENT_SPREAD_DAYS + april_day);
                     self.progress.done(1);
                     closed
                 };
@@ -356,7 +357,7 @@ impl<'a> LendingRun<'a> {
     /// by day-end.
     fn advance_to_business_date(&self, march_day: u64) -> LoadResult<()> {
         if march_day > 0 {
-            self.close(march_day - 1)?;
+            self.close_days_through(march_day - 1)?;
         }
         Ok(())
     }
@@ -414,7 +415,9 @@ pub(crate) fn close_days(target: &dyn Target, through: BusinessDate) -> LoadResu
     let command = LoanCommand::DayEnd { through, loans_max: 0 };
     let (started, mut closed) = (Instant::now(), DayEndStats::default());
     loop {
-        let LoanReply::DayEnd(DayEndReply { outcome, is_done, loans, .. }) = target.loan(&command)? else {
+        let LoanReply::DayEnd(DayEndReply { outcome, is_done, loans, .. }) =
+            target.execute_loan_command(&command)?
+        else {
             return Err(LoadError::ChildProcess("unexpected response to a day-end command".to_owned()));
         };
         // An earlier attempt may have closed the day, and its response been lost in a failover.
@@ -482,7 +485,7 @@ fn fill_report(report: &mut RunReport, result: &DriveResult, meter: &CpuMeter, s
 
 pub(super) fn add_time_series_to_report(report: &mut RunReport, timing: &ResponseTimings) {
     report.per_second_series = timing.per_second();
-    report.time_series = timing.slices().to_vec();
+    report.time_series = timing.time_series_points().to_vec();
 }
 
 /// Adds the day-end statistics to the report.

@@ -18,7 +18,7 @@ use crate::workload::Workload;
 /// # Errors
 /// Returns an error if the data directory, the ledger or the cluster fails. Mismatches between the ledger and
 /// the acknowledged results are listed in the report instead.
-pub(super) fn run(
+pub(super) fn run_transfer_scenario(
     plan: &BenchmarkPlan,
     host: RunEnvironment<'_>,
     progress: &dyn ProgressObserver,
@@ -63,7 +63,7 @@ pub(super) fn run(
     let result = match (&site, plan.scenario) {
         (Deployment::LocalNodes { processes, cluster, .. }, Scenario::Failover | Scenario::Restart) => {
             let mut processes = processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-            kill::kill_mid_load(plan, &mut processes, cluster, &load, &mut report, progress)?
+            kill::kill_nodes_during_load(plan, &mut processes, cluster, &load, &mut report, progress)?
         }
         (site, _) if plan.client_processes > 1 => {
             clients::drive_with_client_processes(host.fen_binary, site, plan, &load, progress)?
@@ -94,7 +94,7 @@ pub(super) fn run(
         if site.data_dir().is_some() { expected } else { expected.allow_other_clients_transfers() };
     report.verification_errors = expected.find_mismatches(site.target())?;
     finalize_report(&mut report);
-    stop_and_measure_disk(&mut report, site, expected.created());
+    stop_and_measure_disk(&mut report, site, expected.expected_transfer_count());
     Ok(report)
 }
 
@@ -125,7 +125,7 @@ pub(super) fn fill_report(report: &mut RunReport, warm_up: &DriveResult, result:
     report.cpu_client_seconds = result.client_cpu.as_secs_f64();
     report.rejections_by_status = result.rejections.counts_by_status();
     report.per_second_series = result.timing.per_second();
-    report.time_series = result.timing.slices().to_vec();
+    report.time_series = result.timing.time_series_points().to_vec();
 }
 
 /// Returns the expected ledger state, derived from the responses.

@@ -16,7 +16,7 @@ use crate::{NoProgress, ProgressObserver};
 /// # Errors
 /// Returns an error if the data directory, the ledger or the cluster fails. Mismatches between the ledger and
 /// the acknowledged results are listed in the report instead.
-pub(super) fn run(
+pub(super) fn run_receivables_scenario(
     plan: &BenchmarkPlan,
     host: RunEnvironment<'_>,
     progress: &dyn ProgressObserver,

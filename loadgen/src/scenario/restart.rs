@@ -73,7 +73,7 @@ fn build_child_process_command(
 ///
 /// # Errors
 /// Returns an error if the ledger fails.
-pub fn run_role(part: RestartRole, plan: &BenchmarkPlan, data_dir: &Path) -> LoadResult<()> {
+pub fn run_child_process_role(part: RestartRole, plan: &BenchmarkPlan, data_dir: &Path) -> LoadResult<()> {
     match part {
         RestartRole::SendLoad => send_batches_until_killed(plan, data_dir),
         RestartRole::Reopen => reopen_and_report(plan, data_dir),
@@ -201,7 +201,7 @@ fn load_and_kill(
 /// # Errors
 /// Returns an error if the data directory, a process or the ledger fails. Acknowledged batches that are
 /// missing are listed in the report instead.
-pub(super) fn run(
+pub(super) fn run_restart_scenario(
     plan: &BenchmarkPlan,
     program: &Path,
     progress: &dyn ProgressObserver,
@@ -244,7 +244,7 @@ pub(super) fn run(
     let rate = rate_per_second(acknowledged.acknowledged_transfers, acknowledged.elapsed);
     report.transfers_per_second = rate.filter(|_| report.verified);
     drop(ledger);
-    measure_directory(&mut report, data_dir.path(), expected.created());
+    measure_directory(&mut report, data_dir.path(), expected.expected_transfer_count());
     Ok(report)
 }
 

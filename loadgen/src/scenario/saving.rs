@@ -56,7 +56,7 @@ struct Savers {
 }
 
 impl Savers {
-    fn id(&self, number: u64) -> AccountId {
+    fn account_id(&self, number: u64) -> AccountId {
         account_id(self.number_offset + FIRST_SAVER_ACCOUNT_NUMBER + number)
     }
 
@@ -108,7 +108,7 @@ impl SaverCommands {
         Transfer {
             id: TransferId::new(id),
             debit_account_id: self.savers.funding_account().id,
-            credit_account_id: self.savers.id(number),
+            credit_account_id: self.savers.account_id(number),
             amount: Amount::new(u128::from(self.savers.deposit_amounts(number)[round])),
             ledger: CNY_LEDGER,
             code: Code::new(2),
@@ -119,7 +119,7 @@ impl SaverCommands {
     fn open_deposit_command(&self, number: u64) -> AgreementOrder {
         let action = AgreementAction::OpenDeposit { product_id: PRODUCT_ID, renews: false };
         AgreementOrder {
-            account_id: self.savers.id(number),
+            account_id: self.savers.account_id(number),
             effective_on: parse_business_date("2026-01-01"),
             act: action,
         }
@@ -199,7 +199,7 @@ fn put_product(target: &dyn Target, changes: &[(&str, &str)]) -> LoadResult<Dura
 /// # Errors
 /// Returns an error if the data directory, the ledger or the cluster fails. Mismatches between the ledger and
 /// the acknowledged results are listed in the report instead.
-pub(super) fn run(
+pub(super) fn run_interest_scenario(
     plan: &BenchmarkPlan,
     host: RunEnvironment<'_>,
     progress: &dyn ProgressObserver,
@@ -329,7 +329,7 @@ fn find_balance_mismatches(
     let mut errors = Vec::new();
     for from in (0..savers.count).step_by(EVENTS_MAX) {
         let numbers = from..(from + EVENTS_MAX as u64).min(savers.count);
-        let ids: Vec<AccountId> = numbers.clone().map(|number| savers.id(number)).collect();
+        let ids: Vec<AccountId> = numbers.clone().map(|number| savers.account_id(number)).collect();
         for (number, found) in numbers.zip(target.accounts(&ids)?) {
             let expected =
                 savers.deposit_amounts(number).iter().sum::<u64>() + savers.quarter_interest(number);
@@ -360,7 +360,7 @@ mod tests {
             ..BenchmarkPlan::for_scenario(Scenario::InterestPosting)
         };
         let host = RunEnvironment { fen_binary: Path::new("fen"), external_cluster: None };
-        let report = run(&plan, host, &NoProgress).unwrap();
+        let report = run_interest_scenario(&plan, host, &NoProgress).unwrap();
         assert_eq!(report.verification_errors, Vec::<String>::new());
         assert!(
             report.verified && report.measured_transfers == 20_000 && report.rejections_by_status.is_empty()

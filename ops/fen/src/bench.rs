@@ -380,7 +380,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let plan = arguments.build_plan()?;
     if let (Some(part), Some(data)) = (arguments.part, &arguments.data) {
         let part = if part == BenchProcessRole::Load { RestartRole::SendLoad } else { RestartRole::Reopen };
-        return restart::run_role(part, &plan, data)
+        return restart::run_child_process_role(part, &plan, data)
             .map(|()| Exit::Success)
             .map_err(|error| load_error_to_failure(&error));
     }
@@ -390,7 +390,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let external_cluster =
         ExternalCluster { addresses: &arguments.endpoint, certificates, client_factory: &client };
     let external_cluster = (!arguments.endpoint.is_empty()).then_some(external_cluster);
-    let report = scenario::run(&plan, RunEnvironment { fen_binary: &program, external_cluster }, &bar);
+    let report =
+        scenario::run_scenario(&plan, RunEnvironment { fen_binary: &program, external_cluster }, &bar);
     bar.clear_progress_bar();
     let report = report.map_err(|error| load_error_to_failure(&error))?;
     write_html_report(arguments.report.as_deref(), || html::render_report_page(&report))?;
@@ -411,7 +412,7 @@ fn compare_two_reports(arguments: &Arguments) -> Result<Exit, Failure> {
             "fen bench transfers --json > before.json; fen bench compare before.json after.json",
         ));
     };
-    let read = |path: &Path| compare::read(path).map_err(|error| load_error_to_failure(&error));
+    let read = |path: &Path| compare::read_run_report(path).map_err(|error| load_error_to_failure(&error));
     let (first, second) = (read(first)?, read(second)?);
     compare::check_comparable(&first, &second).map_err(|error| load_error_to_failure(&error))?;
     write_html_report(arguments.report.as_deref(), || html::comparison_page(&first, &second))?;

@@ -27,12 +27,12 @@ pub(in crate::scenario) fn run_loan_scenario(
     report.rss_empty_bytes = site.resource_usage().resident_bytes;
     let lending = LendingRun::new(plan, &site, progress);
     let mut expected_state = lending.initial_expected_state();
-    lending.open()?;
+    lending.create_product_and_accounts()?;
     match plan.scenario {
         Scenario::Disburse => lending.measure_disbursements(&mut expected_state, &mut report)?,
         Scenario::Repay => lending.measure_repayments(&mut expected_state, &mut report)?,
-        Scenario::DayEnd => lending.close_days(&mut expected_state, &mut report)?,
-        Scenario::CityMonth => city::run_month(&lending, &mut expected_state, &mut report)?,
+        Scenario::DayEnd => lending.run_day_end_scenario(&mut expected_state, &mut report)?,
+        Scenario::CityMonth => city::simulate_city_month(&lending, &mut expected_state, &mut report)?,
         Scenario::Transfers
         | Scenario::SingleTransfers
         | Scenario::Mixed

@@ -8,7 +8,7 @@
 //! includes replication, sealing, indexing, and its heartbeats during the other cluster's windows. Both ledgers are
 //! verified, and a report with a mismatch has no figures.
 
-use super::{DISBURSEMENT_DAY, ExpectedLendingState, FIRST_DUE_DAY, LendingRun};
+use super::{DISBURSEMENT_DAY, ExpectedLendingState, FIRST_INSTALMENT_DUE_DAY, LendingRun};
 use crate::ProgressObserver;
 use crate::deployment::{Deployment, RunEnvironment};
 use crate::error::{LoadError, LoadResult};
@@ -21,7 +21,7 @@ use std::path::Path;
 use std::time::Duration;
 
 /// The number of windows into which each cluster's commands are divided.
-const WINDOW_COUNT: u64 = 8;
+const MEASUREMENT_WINDOW_COUNT: u64 = 8;
 /// The goal for the CPU time of a repayment on several shards, relative to one shard.
 const REPAYMENT_CPU_RATIO_MAX: f64 = 1.25;
 
@@ -115,13 +115,14 @@ pub fn compare_shards(
         ComparedCluster { expected_state: run.initial_expected_state(), run, accepted_count: 0 }
     });
     for cluster in &clusters {
-        cluster.run.open()?;
+        cluster.run.create_product_and_accounts()?;
     }
     progress.step("disburse", 2 * plan.loans);
     let disburse = BorrowerAction::Disburse { earlier_loan_count: 0 };
     let disbursement = measure_in_alternating_windows(&mut clusters, disburse, DISBURSEMENT_DAY)?;
     progress.step("repay", 2 * plan.loans);
-    let repayment = measure_in_alternating_windows(&mut clusters, BorrowerAction::Repay, FIRST_DUE_DAY)?;
+    let repayment =
+        measure_in_alternating_windows(&mut clusters, BorrowerAction::Repay, FIRST_INSTALMENT_DUE_DAY)?;
     progress.step("check", 1);
     let mut verification_errors = Vec::new();
     for ComparedCluster { run, expected_state, accepted_count } in &clusters {
@@ -162,7 +163,8 @@ fn measure_in_alternating_windows(
     for (index, window) in window_schedule(plan.loans, plan.batch_size) {
         let ComparedCluster { run, expected_state, accepted_count } = &mut clusters[index];
         let commands = run.build_commands(action, day, window);
-        *accepted_count += run.send(&commands, expected_state, run.progress)?.created_transfer_count;
+        *accepted_count +=
+            run.send_and_record_commands(&commands, expected_state, run.progress)?.created_transfer_count;
     }
     let after = cpu_time_once_idle(clusters);
     let [one_shard_cpu_us, sharded_cpu_us] = [0, 1]
@@ -177,7 +179,7 @@ fn measure_in_alternating_windows(
 /// Returns the index of the cluster and the borrowers for each window. The order is 0, 1, 1, 0 and so on, so that a
 /// steady drift in the machine's speed affects both clusters equally. Only a cluster's last batch can be short.
 fn window_schedule(loans: u64, batch_size: u32) -> impl Iterator<Item = (usize, BorrowerRange)> {
-    let window_loans = loans.div_ceil(WINDOW_COUNT).next_multiple_of(u64::from(batch_size));
+    let window_loans = loans.div_ceil(MEASUREMENT_WINDOW_COUNT).next_multiple_of(u64::from(batch_size));
     (0..loans.div_ceil(window_loans)).flat_map(move |number| {
         let first = number * window_loans;
         let window = BorrowerRange { first, step: 1, count: window_loans.min(loans - first) };

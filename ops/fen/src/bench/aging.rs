@@ -32,7 +32,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         data_dir: arguments.data.clone(),
     };
     let bar = StepProgress::default();
-    let report = aging::run(&plan, &bar);
+    let report = aging::run_aging_benchmark(&plan, &bar);
     bar.clear_progress_bar();
     let report = report.map_err(|error| load_error_to_failure(&error))?;
     if json {

@@ -22,7 +22,7 @@ pub(super) fn run(arguments: &Arguments, program: &Path, json: bool) -> Result<E
         data_dir: arguments.data.as_deref(),
     };
     let bar = StepProgress::default();
-    let report = overload::run(&plan, program, &bar);
+    let report = overload::run_overload_benchmark(&plan, program, &bar);
     bar.clear_progress_bar();
     let report = report.map_err(|error| load_error_to_failure(&error))?;
     print_stdout(&if json { format!("{}\n", serde_json::json!(report)) } else { report.to_string() })?;

@@ -145,7 +145,7 @@ pub(super) fn run(arguments: &Arguments, program: &Path, json: bool) -> Result<E
             .with_help("fen bench scale --nodes 3,6 --workload loans --duration 12"));
     }
     let bar = StepProgress::default();
-    let report = scale::run(&build_scale_plan(arguments), program, &bar);
+    let report = scale::run_scale_benchmark(&build_scale_plan(arguments), program, &bar);
     bar.clear_progress_bar();
     let report = report.map_err(|error| load_error_to_failure(&error))?;
     if json {
