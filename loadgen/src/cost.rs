@@ -284,7 +284,7 @@ pub fn calculate_cost_with_extra_resources(
 
 /// The estimated machine count, limiting resource and cost for a bank with a given number of accounts.
 #[derive(Clone, Copy, PartialEq, Debug, Serialize)]
-pub struct CostAtBankSize {
+pub struct CostEstimateAtBankSize {
     /// The number of accounts assumed for this estimate.
     pub accounts: f64,
     /// The cost model's estimate of the number of machines that the bank needs to run all its replicas.
@@ -304,7 +304,7 @@ pub struct CostAtBankSize {
 }
 
 /// Estimates the cost at 10 million, 100 million and one billion accounts, with all other assumptions unchanged.
-pub fn costs_by_bank_size(capacity: &CapacityModel, prices: &Prices) -> Vec<CostAtBankSize> {
+pub fn costs_by_bank_size(capacity: &CapacityModel, prices: &Prices) -> Vec<CostEstimateAtBankSize> {
     let estimate_for_accounts = |accounts: f64| {
         let usage = Usage { accounts, ..prices.usage.clone() };
         let cost = calculate_cost(capacity, &Prices { usage, ..prices.clone() });
@@ -317,7 +317,7 @@ pub fn costs_by_bank_size(capacity: &CapacityModel, prices: &Prices) -> Vec<Cost
             .into_iter()
             .max_by(|one, other| one.1.total_cmp(&other.1))
             .unwrap_or(("nothing", 0.0));
-        CostAtBankSize {
+        CostEstimateAtBankSize {
             accounts,
             nodes: cost.nodes,
             nodes_per_million: ratio_or_zero(cost.nodes, accounts / 1e6),

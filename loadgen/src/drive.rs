@@ -170,7 +170,7 @@ pub fn drive_load(
 ) -> LoadResult<DriveResult> {
     assert!(
         config.clients > 0 && config.in_flight > 0 && config.stride > 0,
-        "clients, in-flight limit and stride must be positive"
+        "the client count, the in-flight limit and the step between batch numbers must be positive"
     );
     let drive = &LoadDriver {
         target,

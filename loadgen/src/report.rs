@@ -325,11 +325,14 @@ pub(crate) fn report_summary_rows(report: &RunReport) -> Vec<(&'static str, Stri
         lines.extend(payment_file_summary_rows(file, report));
     }
     for phase in &report.phases {
-        lines.push(("phase", format_phase(phase)));
+        lines.push(("phase", format_phase_summary(phase)));
     }
-    lines.extend(report.latency_ms.map(|latency| ("latency", format_latency(&latency))));
+    lines.extend(report.latency_ms.map(|latency| ("latency", format_latency_percentiles(&latency))));
     if let Some(latency) = report.read_latency_ms {
-        lines.push(("reads", format!("{}: {}", format_thousands(report.reads), format_latency(&latency))));
+        lines.push((
+            "reads",
+            format!("{}: {}", format_thousands(report.reads), format_latency_percentiles(&latency)),
+        ));
     }
     if let Some(ready) = report.startup_ms {
         let replayed =
@@ -341,8 +344,8 @@ pub(crate) fn report_summary_rows(report: &RunReport) -> Vec<(&'static str, Stri
     if let Some(gap) = report.failover_outage_ms {
         lines.push(("outage", format!("{gap:.0} ms without a response after the leader was killed")));
     }
-    lines.push(("disk", format_disk(report)));
-    lines.push(("memory", format_memory(report)));
+    lines.push(("disk", format_disk_usage_summary(report)));
+    lines.push(("memory", format_memory_usage_summary(report)));
     if report.cpu_seconds > 0.0 {
         let (total, client) = (report.cpu_seconds, report.cpu_client_seconds);
         lines.push(("CPU time", format!("{total:.2} s, including {client:.2} s in the clients")));
@@ -357,7 +360,7 @@ pub(crate) fn report_summary_rows(report: &RunReport) -> Vec<(&'static str, Stri
     for (status, count) in &report.rejections_by_status {
         lines.push(("rejected", format!("{} {status}", format_thousands(*count))));
     }
-    lines.push(("machine", format_machine(&report.machine)));
+    lines.push(("machine", format_machine_description(&report.machine)));
     lines.push(("commit", format!("{} ({} build)", report.commit, report.build_profile)));
     lines
 }
@@ -385,7 +388,7 @@ fn payment_file_summary_rows(file: &FileRun, report: &RunReport) -> Vec<(&'stati
             ),
         ),
         ("file memory", format!("{} peak increase, {scope}", format_size(file.memory_bytes))),
-        ("baseline", format!("online transfers without a file: {}", format_latency(&baseline))),
+        ("baseline", format!("online transfers without a file: {}", format_latency_percentiles(&baseline))),
         (
             "online",
             format!(
@@ -414,7 +417,7 @@ fn describe_accounts(report: &RunReport) -> String {
     )
 }
 
-fn format_phase(phase: &Phase) -> String {
+fn format_phase_summary(phase: &Phase) -> String {
     let rate = phase.per_second.map_or(String::new(), |rate| format!(", {}/s", format_thousands(rate)));
     let tail = phase
         .latency_ms
@@ -427,12 +430,12 @@ fn format_phase(phase: &Phase) -> String {
     )
 }
 
-fn format_latency(latency: &Latency) -> String {
+fn format_latency_percentiles(latency: &Latency) -> String {
     let Latency { p50, p90, p99, p999, max } = latency;
     format!("p50 {p50:.2}, p90 {p90:.2}, p99 {p99:.2}, p99.9 {p999:.2}, max {max:.2} ms")
 }
 
-fn format_disk(report: &RunReport) -> String {
+fn format_disk_usage_summary(report: &RunReport) -> String {
     let parts: Vec<String> = report
         .disk_bytes_by_directory
         .iter()
@@ -447,7 +450,7 @@ fn format_disk(report: &RunReport) -> String {
     text + &written + &sent
 }
 
-fn format_memory(report: &RunReport) -> String {
+fn format_memory_usage_summary(report: &RunReport) -> String {
     let (current, peak) = (format_size(report.rss_bytes), format_size(report.rss_peak_bytes));
     let text = format!("{current} resident, {peak} peak");
     let bytes_per_item = report.rss_bytes_per_account;
@@ -458,7 +461,7 @@ fn format_memory(report: &RunReport) -> String {
     }
 }
 
-pub(crate) fn format_machine(machine: &Machine) -> String {
+pub(crate) fn format_machine_description(machine: &Machine) -> String {
     let Machine { cpu_model, cpu_count, memory_bytes, kernel, file_system } = machine;
     format!("{cpu_count} x {cpu_model}, {}, Linux {kernel}, {file_system}", format_size(*memory_bytes))
 }

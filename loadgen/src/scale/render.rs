@@ -3,7 +3,7 @@
 use super::report::{NodeCost, ScaleReport, ScaleRun};
 use crate::charts::scaling_chart;
 use crate::html::{escape_html, render_page_head};
-use crate::report::{format_machine, format_thousands};
+use crate::report::{format_machine_description, format_thousands};
 use std::fmt::{self, Write as _};
 
 /// A titled table, whose first row is the header.
@@ -164,7 +164,7 @@ impl ScaleReport {
             ),
             format!(
                 "{}; commit {} ({} build).",
-                format_machine(&self.machine),
+                format_machine_description(&self.machine),
                 self.commit,
                 self.build_profile
             ),

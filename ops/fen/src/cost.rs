@@ -9,7 +9,7 @@ use fen_loadgen::aging::AgingReport;
 use fen_loadgen::capacity::{CapacityModel, LinearShardCost, MeanAndRange};
 use fen_loadgen::charts::format_compact_number;
 use fen_loadgen::cost::{
-    CostAtBankSize, CostEstimate, EXCLUDED_COSTS, InputSensitivity, Prices, calculate_cost,
+    CostEstimate, CostEstimateAtBankSize, EXCLUDED_COSTS, InputSensitivity, Prices, calculate_cost,
     costs_by_bank_size, input_sensitivities,
 };
 use fen_loadgen::cost::{
@@ -88,7 +88,7 @@ struct CostJson<'a> {
     cost_with_loans: Option<&'a LendingCost>,
     capacity: &'a CapacityModel,
     #[serde(rename = "scales")]
-    costs_by_bank_size: &'a [CostAtBankSize],
+    costs_by_bank_size: &'a [CostEstimateAtBankSize],
     #[serde(rename = "room")]
     sizing_plans: &'a [ResourcesForPaymentVolume],
     prices: &'a Prices,
@@ -286,7 +286,7 @@ fn format_capacity_model(capacity: &CapacityModel) -> String {
 }
 
 /// Formats the table of which resource is exhausted first as the bank grows.
-fn format_bottlenecks_by_bank_size(scales: &[CostAtBankSize]) -> String {
+fn format_bottlenecks_by_bank_size(scales: &[CostEstimateAtBankSize]) -> String {
     let columns = [
         Column::Number("accounts"),
         Column::Number("nodes"),

@@ -82,7 +82,10 @@ impl fmt::Display for ShardComparison {
             )?;
         }
         let verdict = if self.goal_met { "met" } else { "missed" };
-        writeln!(f, "goal (a ratio of at most {REPAYMENT_CPU_RATIO_MAX} for repayments): {verdict}")
+        writeln!(
+            f,
+            "goal (CPU per repayment at most {REPAYMENT_CPU_RATIO_MAX} times that on 1 shard): {verdict}"
+        )
     }
 }
 
