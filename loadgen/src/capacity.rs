@@ -328,7 +328,7 @@ pub(crate) mod tests {
 
     #[test]
     fn mixed_or_invalid_runs_are_rejected() {
-        let other = RunReport { replicas: 1, ..run(1, 10) };
+        let other = RunReport { replicas: 1, ..sample_run_report(1, 10) };
         assert!(
             CapacityModel::fit_to_reports(&[sample_run_report(1, 10), other])
                 .unwrap_err()

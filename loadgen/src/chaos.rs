@@ -135,7 +135,7 @@ pub fn run_chaos_test(
     let mut run_dir = RunDir::open(config.data_dir.as_deref())?;
     let result = run_rounds(config, program, run_dir.path(), report);
     if !result.as_ref().is_ok_and(|outcome| outcome.verification_errors.is_empty()) {
-        run_dir.keep();
+        run_dir.keep_after_run();
         report(&format!("the nodes' data and logs are retained in {}", run_dir.path().display()));
     }
     result
@@ -198,7 +198,7 @@ fn run_rounds(
         let outage = runner.run_round(fault_kind)?;
         outcome.verification_errors = runner.check_ledger(fault_kind)?;
         outcome.rounds += 1;
-        outcome.acknowledged_transfers = runner.expected.created();
+        outcome.acknowledged_transfers = runner.expected.expected_transfer_count();
         let stats = outcome.fault_stats.entry(fault_kind).or_default();
         stats.count += 1;
         stats.longest_outage = stats.longest_outage.max(outage);

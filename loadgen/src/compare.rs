@@ -222,8 +222,8 @@ mod tests {
         let path = directory.path().join("run.json");
         std::fs::write(&path, format!("a word before\n{}\n\n", sample_report(7, 1.0).to_json().unwrap()))
             .unwrap();
-        assert_eq!(read(&path).unwrap().transfers_per_second, Some(7));
+        assert_eq!(read_run_report(&path).unwrap().transfers_per_second, Some(7));
         std::fs::write(&path, "nothing").unwrap();
-        assert!(read(&path).unwrap_err().to_string().contains("no report"));
+        assert!(read_run_report(&path).unwrap_err().to_string().contains("no report"));
     }
 }

@@ -163,7 +163,10 @@ mod tests {
         one.merge(&other);
         let one = ResponseTimings::from_snapshot(&one.snapshot());
         assert_eq!((one.per_second(), one.response_count()), (vec![11, 5], 3));
-        assert_eq!(one.slices()[0], TimeSeriesPoint { completed_transfers: 11, latency_us_max: 2_000 });
+        assert_eq!(
+            one.time_series_points()[0],
+            TimeSeriesPoint { completed_transfers: 11, latency_us_max: 2_000 }
+        );
         assert!((one.latency_percentiles().max - 8.0).abs() < 0.01);
     }
 }

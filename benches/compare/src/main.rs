@@ -242,7 +242,7 @@ impl Benchmark {
     fn measure_fen(self, arguments: &Arguments) -> CompareResult<f64> {
         // A single replica runs in this process, so no other program is started.
         let host = RunEnvironment { fen_binary: Path::new("fen"), external_cluster: None };
-        let report = scenario::run(&self.benchmark_plan(arguments), host, &NoProgress)?;
+        let report = scenario::run_scenario(&self.benchmark_plan(arguments), host, &NoProgress)?;
         if !report.verified {
             return Err(Error::Verification(format!(
                 "Fen's ledger failed verification: {}",

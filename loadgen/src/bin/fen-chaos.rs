@@ -2,7 +2,7 @@
 //! payments. `cargo xtask chaos` builds and runs it.
 
 use clap::Parser;
-use fen_loadgen::chaos::{ChaosConfig, ChaosOutcome, run, sandbox};
+use fen_loadgen::chaos::{ChaosConfig, ChaosOutcome, run_chaos_test, sandbox};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -59,7 +59,7 @@ fn main() -> ExitCode {
         is_sandboxed,
     };
     let started = Instant::now();
-    match run(&plan, &program, &mut |line| println!("{line}")) {
+    match run_chaos_test(&plan, &program, &mut |line| println!("{line}")) {
         Ok(outcome) => {
             print_summary(&outcome, started.elapsed(), seed);
             ExitCode::from(u8::from(!outcome.verification_errors.is_empty()))

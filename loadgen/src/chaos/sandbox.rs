@@ -164,9 +164,16 @@ impl Sandbox {
                 "link", "add", &port, "type", "veth", "peer", "name", "eth0", "netns", &holder,
             ])?;
             run_ip_command(&["link", "set", &port, "master", "fen0", "up"])?;
-            network.run(&["ip", "addr", "add", &format!("{}/24", node_address(index)), "dev", "eth0"])?;
-            network.run(&["ip", "link", "set", "eth0", "up"])?;
-            network.run(&["ip", "link", "set", "lo", "up"])?;
+            network.run_in_namespace(&[
+                "ip",
+                "addr",
+                "add",
+                &format!("{}/24", node_address(index)),
+                "dev",
+                "eth0",
+            ])?;
+            network.run_in_namespace(&["ip", "link", "set", "eth0", "up"])?;
+            network.run_in_namespace(&["ip", "link", "set", "lo", "up"])?;
             networks.push(network);
         }
         run_external_program(Command::new("mount").args([
@@ -196,7 +203,13 @@ impl Sandbox {
     /// # Errors
     /// Returns an error if a tool fails.
     pub fn cut_link(&self, from: usize, to: usize) -> LoadResult<()> {
-        self.networks[from].run(&["ip", "route", "add", "blackhole", &node_address(to).to_string()])
+        self.networks[from].run_in_namespace(&[
+            "ip",
+            "route",
+            "add",
+            "blackhole",
+            &node_address(to).to_string(),
+        ])
     }
 
     /// Restores delivery from node `from` to node `to`.
@@ -204,7 +217,13 @@ impl Sandbox {
     /// # Errors
     /// Returns an error if a tool fails.
     pub fn restore_link(&self, from: usize, to: usize) -> LoadResult<()> {
-        self.networks[from].run(&["ip", "route", "del", "blackhole", &node_address(to).to_string()])
+        self.networks[from].run_in_namespace(&[
+            "ip",
+            "route",
+            "del",
+            "blackhole",
+            &node_address(to).to_string(),
+        ])
     }
 
     /// Shrinks the small disk to its used size, so that it is full.

@@ -169,7 +169,7 @@ mod tests {
                 ..BenchmarkPlan::for_scenario(scenario)
             };
             let host = RunEnvironment { fen_binary: Path::new("fen"), external_cluster: None };
-            let report = crate::scenario::run(&plan, host, &NoProgress).unwrap();
+            let report = crate::scenario::run_scenario(&plan, host, &NoProgress).unwrap();
             assert_eq!(report.verification_errors, Vec::<String>::new());
             assert!(report.verified && report.measured_transfers > 0 && report.disk_bytes > 0);
             assert_eq!(
