@@ -55,7 +55,7 @@
 //!
 //! [cross_shard]                        # optional; the same on all nodes
 //! pacing_ms = 2                        # the pause between rounds for each small request; more saves CPU time and adds latency
-//! bulk_pacing_ms = 64                  # the same for transfers with bulk priority
+//! bulk_pacing_ms = 64                  # the same for transfers with bulk priority, and the most for others under congestion
 //!
 //! [tempo]                              # all optional; the same on all nodes
 //! heartbeat_ms = 25

@@ -9,7 +9,7 @@ pub struct CrossShardConfig {
     /// The pause that each small request after the first adds between two rounds of cross-shard requests. A
     /// longer pause saves CPU time and adds latency.
     pub pacing_ms: u64,
-    /// The same for transfers with bulk priority.
+    /// The same for transfers with bulk priority, and the most for other transfers while nodes are congested.
     pub bulk_pacing_ms: u64,
 }
 

@@ -19,6 +19,7 @@
 //! leader change all due transfers are rescanned. Callers receive the outcome from the state machine, because
 //! an earlier leader may have performed the step.
 
+mod congestion;
 mod leaders;
 mod sender;
 mod streams;
@@ -257,7 +258,8 @@ impl CrossShardDriverTermState {
     ) {
         let result = match completion {
             Ok(DriverTaskResult::TargetShardResponded(priority, key, result)) => {
-                let record_at = Instant::now() + self.streams(priority).finish(key);
+                let now = Instant::now();
+                let record_at = now + self.streams(priority).finish(key, now);
                 self.log_responses_at =
                     Some(self.log_responses_at.map_or(record_at, |earlier| earlier.min(record_at)));
                 result.map(|responses| self.unlogged_responses.append(responses))

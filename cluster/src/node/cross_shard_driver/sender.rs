@@ -5,7 +5,7 @@
 //! returned, and the payer receives a status saying that the id is used up. A payment that has been credited
 //! but cannot be recorded on the payer's shard stays open, without blocking other payments.
 
-use super::leaders::{KNOWN_LEADER_TIMEOUT, KnownLeaders};
+use super::leaders::KnownLeaders;
 use super::streams::CrossShardStreamKey;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
@@ -186,14 +186,11 @@ impl CrossShardStepSender {
 
     /// Sends a request to a shard's leader, directly if it is known.
     async fn try_send_to_leader(&self, group: GroupId, request: &PeerRequest) -> Result<Bytes, ServeError> {
-        let (leader, started) = (self.known_leaders.take(group), Instant::now());
-        let timeout = if leader.is_some() { KNOWN_LEADER_TIMEOUT } else { STEP_ATTEMPT_TIMEOUT };
-        let response =
-            self.router.request_with_leader_hint(leader, group, request, started + timeout).await?;
-        // The router tries this node first anyway.
-        if response.leader != self.router.node() {
-            self.known_leaders.record_leader_response(group, response.leader, started.elapsed());
-        }
+        // A local replica has more recent knowledge, which the router uses.
+        let leader = self.known_leaders.take(group).filter(|_| self.router.proposer(group).is_none());
+        let deadline = Instant::now() + STEP_ATTEMPT_TIMEOUT;
+        let response = self.router.request_with_leader_hint(leader, group, request, deadline).await?;
+        self.known_leaders.record_leader(group, response.leader);
         Ok(response.bytes)
     }
 

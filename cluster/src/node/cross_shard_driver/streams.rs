@@ -10,12 +10,16 @@
 //!
 //! A lone stream and large requests cause no pause.
 //!
+//! While requests queue on busy nodes (`congestion.rs`), the interval grows in proportion to that delay, up to the
+//! interval of bulk transfers. Latency is thus traded for capacity only when capacity is short.
+//!
 //! Each [`Priority`] has its own streams. Those of bulk transfers have a much longer interval, even with few shards,
 //! and their large requests are sent at once.
 //!
 //! The responses of a round share one log entry on the source too. They wait for the round's last response, but
 //! only for a time in proportion to its size, so that a slow shard holds up no others.
 
+use super::congestion::QueueingDelayEstimator;
 use crate::config::CrossShardConfig;
 use crate::directory::Directory;
 use crate::peer_request::Priority;
@@ -39,6 +43,9 @@ const TRANSFERS_PER_MS: usize = 128;
 const PACED_REQUESTS_MAX: u64 = 32;
 /// The longest pause with any configuration, in milliseconds. It is well below the timeouts of clients.
 const PAUSE_MS_MAX: u64 = 1_024;
+/// The pause under congestion, as a multiple of the queueing delay. A higher one adds little capacity, and would leave
+/// the nodes idle between the rounds of clients that wait for their responses.
+const PAUSE_PER_QUEUEING_DELAY: u64 = 4;
 
 /// Identifies a stream. Its transfers can be sent in one command.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -81,6 +88,9 @@ pub(super) struct CrossShardStreams {
     priority: Priority,
     /// The pause that each small request after the first adds.
     pacing_ms: u64,
+    /// The most that each such request adds under congestion.
+    congested_pacing_ms: u64,
+    queueing_delay: QueueingDelayEstimator,
     /// The start of the next paced round.
     paused_until: Option<Instant>,
     waiting_transfers: BTreeMap<CrossShardStreamKey, VecDeque<CrossShardTransfer>>,
@@ -90,9 +100,11 @@ pub(super) struct CrossShardStreams {
 }
 
 /// The requests that were sent together.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy)]
 struct CrossShardRequestRound {
     number: u64,
+    started_at: Instant,
+    request_count: usize,
     /// How long a response waits for the others.
     response_batching_delay: Duration,
 }
@@ -107,6 +119,8 @@ impl CrossShardStreams {
         Self {
             priority,
             pacing_ms,
+            congested_pacing_ms: config.bulk_pacing_ms,
+            queueing_delay: QueueingDelayEstimator::default(),
             paused_until: None,
             waiting_transfers,
             in_flight_requests,
@@ -124,19 +138,26 @@ impl CrossShardStreams {
         (self.pacing_ms * PACED_REQUESTS_MAX).min(PAUSE_MS_MAX)
     }
 
+    /// Returns the pause that congestion calls for after a round of this many requests.
+    fn congestion_pause_ms(&self, request_count: u64, now: Instant) -> u64 {
+        let delay_ms = u64::try_from(self.queueing_delay.queueing_delay(now).as_millis()).unwrap_or(u64::MAX);
+        let pause_ms_max = request_count.saturating_sub(1).min(PACED_REQUESTS_MAX) * self.congested_pacing_ms;
+        delay_ms.saturating_mul(PAUSE_PER_QUEUEING_DELAY).min(pause_ms_max).min(PAUSE_MS_MAX)
+    }
+
     /// Returns the requests to send at `now`, which is `wall_clock_ns` on the wall clock, and starts or ends a pause.
     pub(super) fn take_due_requests(&mut self, now: Instant, wall_clock_ns: u64) -> Vec<StepRequest> {
         let has_paused = self.paused_until.take_if(|until| *until <= now).is_some();
         if self.paused_until.is_some() && self.priority == Priority::Normal {
             return Vec::new();
         }
-        let interval_end = self.time_to_interval_end(wall_clock_ns).map(|pause| now + pause);
+        let interval_end = self.time_to_interval_end(now, wall_clock_ns).map(|pause| now + pause);
         // A pause is never extended.
         self.paused_until = interval_end.map(|end| self.paused_until.map_or(end, |until| until.min(end)));
         // A paced round starts only at the end of a pause, together with those of other shards.
         match (has_paused || interval_end.is_none(), self.priority) {
-            (true, _) => self.start_round(1),
-            (false, Priority::Bulk) => self.start_round(SMALL_BULK_REQUEST_TRANSFERS),
+            (true, _) => self.start_round(1, now),
+            (false, Priority::Bulk) => self.start_round(SMALL_BULK_REQUEST_TRANSFERS, now),
             (false, Priority::Normal) => Vec::new(),
         }
     }
@@ -154,7 +175,7 @@ impl CrossShardStreams {
     }
 
     /// Returns a request for each stream that has at least `transfers_min` waiting transfers and no request in flight.
-    fn start_round(&mut self, transfers_min: usize) -> Vec<StepRequest> {
+    fn start_round(&mut self, transfers_min: usize, now: Instant) -> Vec<StepRequest> {
         let idle = self.waiting_transfers.iter_mut().filter(|(key, queue)| {
             queue.len() >= transfers_min && !self.in_flight_requests.contains_key(*key)
         });
@@ -163,40 +184,53 @@ impl CrossShardStreams {
         self.waiting_transfers.retain(|_, queue| !queue.is_empty());
         let transfers: usize = requests.iter().map(|(_, transfers)| transfers.len()).sum();
         let delay_ms = requests.len() as u64 * self.pacing_ms + (transfers / TRANSFERS_PER_MS) as u64;
-        let response_batching_delay = Duration::from_millis(delay_ms.min(self.pause_ms_max()));
+        let delay_ms =
+            delay_ms.min(self.pause_ms_max()).max(self.congestion_pause_ms(requests.len() as u64, now));
         self.rounds_started += 1;
-        let round = CrossShardRequestRound { number: self.rounds_started, response_batching_delay };
+        let round = CrossShardRequestRound {
+            number: self.rounds_started,
+            started_at: now,
+            request_count: requests.len(),
+            response_batching_delay: Duration::from_millis(delay_ms),
+        };
         self.in_flight_requests.extend(requests.iter().map(|(key, _)| (*key, round)));
         requests
     }
 
     /// Records that a stream's request has completed. Returns how long its response may wait for the rest of its
     /// round, which is zero for the last one.
-    pub(super) fn finish(&mut self, key: CrossShardStreamKey) -> Duration {
-        let round = self.in_flight_requests.remove(&key);
-        let incomplete = round.filter(|round| self.in_flight_requests.values().any(|other| other == round));
-        incomplete.map_or(Duration::ZERO, |round| round.response_batching_delay)
+    pub(super) fn finish(&mut self, key: CrossShardStreamKey, now: Instant) -> Duration {
+        let Some(round) = self.in_flight_requests.remove(&key) else { return Duration::ZERO };
+        let outstanding =
+            self.in_flight_requests.values().filter(|other| other.number == round.number).count();
+        // A lone request may be for a slow shard, and says nothing about the others.
+        if round.request_count > 1 && outstanding == round.request_count / 2 {
+            self.queueing_delay.record_round(round.started_at, now);
+        }
+        if outstanding == 0 { Duration::ZERO } else { round.response_batching_delay }
     }
 
-    /// Returns the time from `now_ns` on the wall clock to the end of the pacing interval, whose length depends on
-    /// the number of small requests that are waiting. Returns `None` if no pacing is needed.
-    fn time_to_interval_end(&self, now_ns: u64) -> Option<Duration> {
-        // Otherwise bulk transfers that arrive during a round would be sent one stream at a time, as its responses come.
-        let counts_busy_streams = self.priority == Priority::Bulk;
-        let counted = self
-            .waiting_transfers
-            .iter()
-            .filter(|(key, _)| counts_busy_streams || !self.in_flight_requests.contains_key(*key));
+    /// Returns the time from `now` to the end of the pacing interval, whose length depends on the number of small
+    /// requests that are waiting. Returns `None` if no pacing is needed.
+    fn time_to_interval_end(&self, now: Instant, wall_clock_ns: u64) -> Option<Duration> {
         let (small_size, interval_ms_min) = match self.priority {
             Priority::Normal => (SMALL_REQUEST_TRANSFERS, 0),
             Priority::Bulk => (SMALL_BULK_REQUEST_TRANSFERS, self.pause_ms_max() / 2),
         };
-        let small_requests = counted.filter(|(_, queue)| queue.len() < small_size).count() as u64;
-        let further_requests = small_requests.checked_sub(1).filter(|further| *further > 0)?;
-        let interval_ms = (further_requests * self.pacing_ms).clamp(interval_ms_min, self.pause_ms_max());
+        let small = self.waiting_transfers.iter().filter(|(_, queue)| queue.len() < small_size);
+        let all_count = small.clone().count() as u64;
+        let idle_count = small.filter(|(key, _)| !self.in_flight_requests.contains_key(*key)).count() as u64;
+        // Long intervals count the streams with a request in flight too. Otherwise transfers that arrive during a
+        // round would be sent one stream at a time, as its responses come.
+        let request_count = if self.priority == Priority::Bulk { all_count } else { idle_count };
+        let interval_ms = match request_count.saturating_sub(1) {
+            0 => 0,
+            further => (further * self.pacing_ms).clamp(interval_ms_min, self.pause_ms_max()),
+        };
+        let interval_ms = interval_ms.max(self.congestion_pause_ms(all_count, now));
         // Intervals are powers of two, so that those of shards under different loads end together.
         let interval_ns = 1_000_000_u64 << interval_ms.checked_ilog2()?;
-        Some(Duration::from_nanos(interval_ns - now_ns % interval_ns))
+        Some(Duration::from_nanos(interval_ns - wall_clock_ns % interval_ns))
     }
 }
 
@@ -240,11 +274,12 @@ mod tests {
             targets.by_ref().take(10).for_each(|target| push(&mut streams, target));
             let now = Duration::from_millis(now_ms);
             if now >= paused_until {
-                paused_until = now + streams.time_to_interval_end(now_ms * 1_000_000).unwrap_or_default();
-                let round = streams.start_round(1);
+                paused_until = now
+                    + streams.time_to_interval_end(Instant::now(), now_ms * 1_000_000).unwrap_or_default();
+                let round = streams.start_round(1, Instant::now());
                 requests += round.len();
                 for (key, _) in round {
-                    streams.finish(key);
+                    streams.finish(key, Instant::now());
                 }
             }
         }
@@ -266,7 +301,7 @@ mod tests {
             let config = CrossShardConfig { pacing_ms, ..CrossShardConfig::default() };
             let mut streams = CrossShardStreams::new(Priority::Normal, config);
             (2..=shards).for_each(|target| push(&mut streams, target));
-            streams.time_to_interval_end(0).unwrap_or_default().as_millis()
+            streams.time_to_interval_end(Instant::now(), 0).unwrap_or_default().as_millis()
         };
         assert_eq!([2, 8, 24, 200].map(|shards| interval_ms(shards, 2)), [0, 8, 32, 64]);
         assert_eq!([2, 8, 24, 200].map(|shards| interval_ms(shards, 64)), [0, 256, 1_024, 1_024]);
@@ -298,9 +333,44 @@ mod tests {
         for target in [2, 3] {
             (0..512).for_each(|_| push(&mut streams, target));
         }
-        assert_eq!(streams.time_to_interval_end(0), None);
-        assert!(streams.start_round(1).iter().all(|(_, transfers)| transfers.len() == 512));
-        assert_eq!([2, 3].map(|target| streams.finish(sample_stream_key(target)).as_millis()), [12, 0]);
+        assert_eq!(streams.time_to_interval_end(Instant::now(), 0), None);
+        assert!(streams.start_round(1, Instant::now()).iter().all(|(_, transfers)| transfers.len() == 512));
+        assert_eq!(
+            [2, 3].map(|target| streams.finish(sample_stream_key(target), Instant::now()).as_millis()),
+            [12, 0]
+        );
+    }
+
+    /// Completes a round without load and three in which `slow_shards` of the 23 targets respond after `delay_ms`.
+    /// Returns the next interval, in milliseconds.
+    fn interval_after_slow_rounds(config: CrossShardConfig, slow_shards: u32, delay_ms: u64) -> u128 {
+        let (mut streams, mut now) = (CrossShardStreams::new(Priority::Normal, config), Instant::now());
+        for delay_ms in [0, delay_ms, delay_ms, delay_ms] {
+            (2..=24).for_each(|target| push(&mut streams, target));
+            streams.start_round(1, now);
+            for target in 2..=24 {
+                now += Duration::from_millis(if target == 25 - slow_shards { delay_ms } else { 0 });
+                streams.finish(sample_stream_key(target), now);
+            }
+        }
+        (2..=24).for_each(|target| push(&mut streams, target));
+        streams.time_to_interval_end(now, 0).unwrap().as_millis()
+    }
+
+    #[test]
+    fn interval_follows_the_queueing_delay_up_to_that_of_bulk_transfers() {
+        let config = CrossShardConfig::default();
+        let intervals = [0, 10, 50, 200, 5_000].map(|ms| interval_after_slow_rounds(config, 23, ms));
+        assert_eq!(intervals, [32, 32, 128, 512, 1_024]);
+        let fixed = CrossShardConfig { bulk_pacing_ms: config.pacing_ms, ..config };
+        assert_eq!(interval_after_slow_rounds(fixed, 23, 5_000), 32);
+    }
+
+    #[test]
+    fn a_minority_of_slow_shards_does_not_lengthen_the_interval() {
+        let intervals =
+            [1, 11, 12].map(|slow| interval_after_slow_rounds(CrossShardConfig::default(), slow, 5_000));
+        assert_eq!(intervals, [32, 32, 1_024]);
     }
 
     #[test]
@@ -308,15 +378,15 @@ mod tests {
         let mut streams = default_streams(Priority::Normal);
         push(&mut streams, 2);
         push(&mut streams, 3);
-        assert_eq!(streams.start_round(1).len(), 2);
-        assert_eq!(streams.finish(sample_stream_key(3)), Duration::from_millis(4));
+        assert_eq!(streams.start_round(1, Instant::now()).len(), 2);
+        assert_eq!(streams.finish(sample_stream_key(3), Instant::now()), Duration::from_millis(4));
         push(&mut streams, 2);
         push(&mut streams, 3);
-        assert_eq!(streams.time_to_interval_end(0), None);
-        let round = streams.start_round(1);
+        assert_eq!(streams.time_to_interval_end(Instant::now(), 0), None);
+        let round = streams.start_round(1, Instant::now());
         assert_eq!(round.iter().map(|(key, _)| key.payee_shard.0).collect::<Vec<_>>(), [3]);
-        assert_eq!(streams.finish(sample_stream_key(3)), Duration::ZERO);
-        streams.finish(sample_stream_key(2));
-        assert_eq!(streams.start_round(1).len(), 1, "the waiting transfer was kept");
+        assert_eq!(streams.finish(sample_stream_key(3), Instant::now()), Duration::ZERO);
+        streams.finish(sample_stream_key(2), Instant::now());
+        assert_eq!(streams.start_round(1, Instant::now()).len(), 1, "the waiting transfer was kept");
     }
 }
