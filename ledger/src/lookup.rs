@@ -49,7 +49,7 @@ pub fn customer_of(id: AccountId) -> Option<u64> {
 /// The index source for sealed records by reference.
 struct ReferenceIndexSource<'a> {
     journal: &'a Journal,
-    pause_merge: &'a dyn Fn(usize),
+    pause: &'a dyn Fn(usize),
 }
 
 impl IndexSource for ReferenceIndexSource<'_> {
@@ -68,7 +68,11 @@ impl IndexSource for ReferenceIndexSource<'_> {
     }
 
     fn pause_merge(&self, waiting_unit_count: usize) {
-        (self.pause_merge)(waiting_unit_count);
+        (self.pause)(waiting_unit_count);
+    }
+
+    fn pause_indexing(&self, waiting_unit_count: usize) {
+        (self.pause)(waiting_unit_count);
     }
 }
 
@@ -128,7 +132,7 @@ pub fn feed(
     feed_with_pauses(past, lookup, should_continue, &|_waiting_segment_count| {})
 }
 
-/// Like [`feed`], but calls `pause_merge` about once for each millisecond of work on merging the index of references,
+/// Like [`feed`], but calls `pause` after every few milliseconds of work on the index of references,
 /// with the number of sealed segments that wait to be indexed.
 ///
 /// # Errors
@@ -137,12 +141,12 @@ pub fn feed_with_pauses(
     past: &impl HistorySource,
     lookup: &Lookup,
     should_continue: &dyn Fn() -> bool,
-    pause_merge: &dyn Fn(usize),
+    pause: &dyn Fn(usize),
 ) -> Result<(), IndexUpdateError> {
     if let Some(journal) = past.journal() {
         lookup.catch_up(
             IndexKind::ExternalReference,
-            &ReferenceIndexSource { journal, pause_merge },
+            &ReferenceIndexSource { journal, pause },
             should_continue,
         )?;
     }

@@ -109,11 +109,14 @@ impl CrossShardDriver {
             if !is_active || status.term != self.term_state.raft_term {
                 self.term_state = CrossShardDriverTermState::new(status.term, self.config);
             }
+            let now = Instant::now();
+            self.proposer.set_credit_batching_delay_ms(
+                self.term_state.normal_priority_streams.credit_batching_delay_ms(now),
+            );
             if !is_active {
                 continue;
             }
             self.record_due_responses();
-            let now = Instant::now();
             let is_paused =
                 self.term_state.normal_priority_streams.paused_until().is_some_and(|until| until > now);
             if !is_paused && self.queue_due_transfers().await.is_err() {

@@ -216,6 +216,11 @@ impl Proposer {
         self.cross_shard_tracker.open_transfer_count()
     }
 
+    /// Sets how long credits from one shard wait for those from others, so that they share a log entry.
+    pub(crate) fn set_credit_batching_delay_ms(&self, delay_ms: u64) {
+        self.state_machine_hints.set_credit_batching_delay_ms(delay_ms);
+    }
+
     /// Returns the memory used by pending commands, in KiB.
     pub(crate) fn pending_command_memory_kib(&self) -> u64 {
         let available =

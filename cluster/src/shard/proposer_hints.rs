@@ -1,18 +1,30 @@
-//! The part of a shard's applied state that its proposer reads without waiting for the state machine's thread.
+//! The values that a shard's proposer reads without waiting for the state machine's thread or another task.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
 
-/// Values that the state machine publishes after each entry. A stale value only delays an expiry or compression.
+/// Values that the state machine publishes after each entry, and the cross-shard driver after each round. A stale value
+/// only delays an expiry, compression or a credit.
 #[derive(Debug, Default)]
 pub struct ProposerHints {
     next_reservation_expiry: AtomicU64,
     allows_compression: AtomicBool,
+    credit_batching_delay_ms: AtomicU64,
 }
 
 impl ProposerHints {
     pub(super) fn publish(&self, next_expiry: Option<u64>, allows_compression: bool) {
         self.next_reservation_expiry.store(next_expiry.unwrap_or(u64::MAX), Ordering::Relaxed);
         self.allows_compression.store(allows_compression, Ordering::Relaxed);
+    }
+
+    pub(super) fn set_credit_batching_delay_ms(&self, delay_ms: u64) {
+        self.credit_batching_delay_ms.store(delay_ms, Ordering::Relaxed);
+    }
+
+    /// Returns how long credits from one shard wait for those from others. It is zero unless the nodes are congested.
+    pub(super) fn credit_batching_delay(&self) -> Duration {
+        Duration::from_millis(self.credit_batching_delay_ms.load(Ordering::Relaxed))
     }
 
     /// Returns the time at which the next pending transfer expires, or `u64::MAX` if none will.

@@ -37,9 +37,12 @@ impl QueueingDelayEstimator {
     }
 
     /// Returns the queueing delay that all recent rounds had, or zero if there is no congestion.
-    pub(super) fn queueing_delay(&self, now: Instant) -> Duration {
+    pub(super) fn queueing_delay_ms(&self, now: Instant) -> u64 {
         let delay = self.recent_delays.into_iter().min().unwrap_or_default();
-        if delay < QUEUEING_DELAY_MIN || self.has_expired(now) { Duration::ZERO } else { delay }
+        if delay < QUEUEING_DELAY_MIN || self.has_expired(now) {
+            return 0;
+        }
+        u64::try_from(delay.as_millis()).unwrap_or(u64::MAX)
     }
 
     fn has_expired(&self, now: Instant) -> bool {
@@ -52,13 +55,13 @@ mod tests {
     use super::*;
 
     /// Runs rounds with these response times back to back, and returns the estimate after each, in milliseconds.
-    fn estimates_ms(response_times_ms: &[u64]) -> Vec<u128> {
+    fn estimates_ms(response_times_ms: &[u64]) -> Vec<u64> {
         let (mut estimator, mut now) = (QueueingDelayEstimator::default(), Instant::now());
         let run_round = |response_time_ms: &u64| {
             let started_at = now;
             now += Duration::from_millis(*response_time_ms);
             estimator.record_round(started_at, now);
-            estimator.queueing_delay(now).as_millis()
+            estimator.queueing_delay_ms(now)
         };
         response_times_ms.iter().map(run_round).collect()
     }
@@ -85,9 +88,9 @@ mod tests {
         for response_time_ms in [0, 100, 100, 100] {
             estimator.record_round(start, at(response_time_ms));
         }
-        assert_eq!(estimator.queueing_delay(at(3_100)).as_millis(), 100);
-        assert_eq!(estimator.queueing_delay(at(3_101)).as_millis(), 0);
+        assert_eq!(estimator.queueing_delay_ms(at(3_100)), 100);
+        assert_eq!(estimator.queueing_delay_ms(at(3_101)), 0);
         estimator.record_round(at(9_000), at(9_100));
-        assert_eq!(estimator.queueing_delay(at(9_100)).as_millis(), 0, "old rounds do not count");
+        assert_eq!(estimator.queueing_delay_ms(at(9_100)), 0, "old rounds do not count");
     }
 }

@@ -90,13 +90,15 @@ pub(super) struct CrossShardStreams {
     pacing_ms: u64,
     /// The most that each such request adds under congestion.
     congested_pacing_ms: u64,
-    queueing_delay: QueueingDelayEstimator,
+    congestion: QueueingDelayEstimator,
     /// The start of the next paced round.
     paused_until: Option<Instant>,
     waiting_transfers: BTreeMap<CrossShardStreamKey, VecDeque<CrossShardTransfer>>,
     /// The streams with a request in flight, and the round that sent it.
     in_flight_requests: BTreeMap<CrossShardStreamKey, CrossShardRequestRound>,
     rounds_started: u64,
+    /// The number of requests in the last round whose response time was recorded.
+    last_round_request_count: u64,
 }
 
 /// The requests that were sent together.
@@ -120,11 +122,12 @@ impl CrossShardStreams {
             priority,
             pacing_ms,
             congested_pacing_ms: config.bulk_pacing_ms,
-            queueing_delay: QueueingDelayEstimator::default(),
+            congestion: QueueingDelayEstimator::default(),
             paused_until: None,
             waiting_transfers,
             in_flight_requests,
             rounds_started: 0,
+            last_round_request_count: 0,
         }
     }
 
@@ -140,9 +143,16 @@ impl CrossShardStreams {
 
     /// Returns the pause that congestion calls for after a round of this many requests.
     fn congestion_pause_ms(&self, request_count: u64, now: Instant) -> u64 {
-        let delay_ms = u64::try_from(self.queueing_delay.queueing_delay(now).as_millis()).unwrap_or(u64::MAX);
+        let delay_ms = self.congestion.queueing_delay_ms(now);
         let pause_ms_max = request_count.saturating_sub(1).min(PACED_REQUESTS_MAX) * self.congested_pacing_ms;
         delay_ms.saturating_mul(PAUSE_PER_QUEUEING_DELAY).min(pause_ms_max).min(PAUSE_MS_MAX)
+    }
+
+    /// Returns how long credits from other shards should wait for each other on this one. Other shards measure that wait as
+    /// queueing delay, so it is only half of the delay. Otherwise congestion would sustain itself.
+    pub(super) fn credit_batching_delay_ms(&self, now: Instant) -> u64 {
+        let delay_ms = self.congestion.queueing_delay_ms(now);
+        (delay_ms / 2).min(self.congestion_pause_ms(self.last_round_request_count, now) / 4)
     }
 
     /// Returns the requests to send at `now`, which is `wall_clock_ns` on the wall clock, and starts or ends a pause.
@@ -205,7 +215,8 @@ impl CrossShardStreams {
             self.in_flight_requests.values().filter(|other| other.number == round.number).count();
         // A lone request may be for a slow shard, and says nothing about the others.
         if round.request_count > 1 && outstanding == round.request_count / 2 {
-            self.queueing_delay.record_round(round.started_at, now);
+            self.congestion.record_round(round.started_at, now);
+            self.last_round_request_count = round.request_count as u64;
         }
         if outstanding == 0 { Duration::ZERO } else { round.response_batching_delay }
     }
@@ -342,8 +353,11 @@ mod tests {
     }
 
     /// Completes a round without load and three in which `slow_shards` of the 23 targets respond after `delay_ms`.
-    /// Returns the next interval, in milliseconds.
-    fn interval_after_slow_rounds(config: CrossShardConfig, slow_shards: u32, delay_ms: u64) -> u128 {
+    fn run_slow_rounds(
+        config: CrossShardConfig,
+        slow_shards: u32,
+        delay_ms: u64,
+    ) -> (CrossShardStreams, Instant) {
         let (mut streams, mut now) = (CrossShardStreams::new(Priority::Normal, config), Instant::now());
         for delay_ms in [0, delay_ms, delay_ms, delay_ms] {
             (2..=24).for_each(|target| push(&mut streams, target));
@@ -353,6 +367,11 @@ mod tests {
                 streams.finish(sample_stream_key(target), now);
             }
         }
+        (streams, now)
+    }
+
+    fn interval_after_slow_rounds(config: CrossShardConfig, slow_shards: u32, delay_ms: u64) -> u128 {
+        let (mut streams, now) = run_slow_rounds(config, slow_shards, delay_ms);
         (2..=24).for_each(|target| push(&mut streams, target));
         streams.time_to_interval_end(now, 0).unwrap().as_millis()
     }
@@ -364,6 +383,17 @@ mod tests {
         assert_eq!(intervals, [32, 32, 128, 512, 1_024]);
         let fixed = CrossShardConfig { bulk_pacing_ms: config.pacing_ms, ..config };
         assert_eq!(interval_after_slow_rounds(fixed, 23, 5_000), 32);
+    }
+
+    #[test]
+    fn waiting_for_credits_does_not_sustain_congestion() {
+        // The only queueing delay that is left after an overload is the targets' wait for credits.
+        let next_delay_ms = |delay_ms: &u64| {
+            let (streams, now) = run_slow_rounds(CrossShardConfig::default(), 23, *delay_ms);
+            Some(streams.credit_batching_delay_ms(now))
+        };
+        let delays: Vec<u64> = std::iter::successors(Some(5_000), next_delay_ms).take(9).collect();
+        assert_eq!(delays, [5_000, 256, 128, 64, 32, 16, 8, 4, 0]);
     }
 
     #[test]

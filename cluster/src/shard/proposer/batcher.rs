@@ -7,6 +7,9 @@
 //! A gateway divides a batch job's request among the shards, so concurrent requests reach a shard as many parts, a few
 //! milliseconds apart. If an entry batch holds only such large commands, it waits for the expected ones for as long as
 //! the previous commit took. That time grows when the CPUs are saturated, which is when larger entries matter.
+//!
+//! Congested shards send their rounds of credits late, and so no longer at the same instant. An entry batch that holds only
+//! credits then waits for further ones. Any other command ends that wait.
 
 use super::expected_commands::{BatchStart, ExpectedCommands};
 use super::queue::CommandQueues;
@@ -83,6 +86,7 @@ pub(super) async fn run_batcher(
             continue;
         }
         let packer = EntryBatchPacker::default().with_compression(hints.allows_compression());
+        let first_queued_at = first.queued_at;
         let mut builder = BatchBuilder::from_first_command(first, packer);
         let mut small_permit = if builder.is_small() {
             let was_idle = small_slot.try_lock().is_ok();
@@ -93,7 +97,12 @@ pub(super) async fn run_batcher(
                 is_large: builder.has_only_large_commands,
             };
             let expected = predictor.predict(start);
-            carried_over = builder.fill_until_batch_ready(&mut queue, expected, *last_commit).await;
+            let credit_delay = hints.credit_batching_delay();
+            carried_over = if builder.has_only_credits && !credit_delay.is_zero() {
+                builder.fill_with_credits(&mut queue, first_queued_at + credit_delay).await
+            } else {
+                builder.fill_until_batch_ready(&mut queue, expected, *last_commit).await
+            };
             predictor.record_sent(
                 start,
                 expected,
@@ -130,6 +139,8 @@ struct BatchBuilder {
     command_bytes: usize,
     /// Whether all commands are clients' and have at least [`BATCH_JOB_COMMAND_BYTES`].
     has_only_large_commands: bool,
+    /// Whether all commands are incoming legs of cross-shard transfers.
+    has_only_credits: bool,
     /// The caller of the last command.
     last_caller: Option<LoggedIdentity>,
 }
@@ -142,6 +153,7 @@ impl BatchBuilder {
             client_command_count: 0,
             command_bytes: 0,
             has_only_large_commands: true,
+            has_only_credits: true,
             last_caller: None,
         };
         builder.add(first);
@@ -156,6 +168,7 @@ impl BatchBuilder {
         self.command_bytes += queued.command.body.len();
         self.has_only_large_commands &= queued.command.body.len() >= BATCH_JOB_COMMAND_BYTES
             && !steps::kind::is_from_another_shard(queued.command.kind);
+        self.has_only_credits &= queued.command.kind == steps::kind::APPLY_LEG_ON_TARGET;
         self.packer.add_command(&queued.command);
         self.waiters.push(Some(queued.waiter));
         self.client_command_count += 1;
@@ -203,6 +216,25 @@ impl BatchBuilder {
             self.add(next);
         }
         None
+    }
+
+    /// Drains the queue until the deadline, or until the batch is full or has a command other than a credit.
+    async fn fill_with_credits(
+        &mut self,
+        queue: &mut CommandQueues<QueuedCommand>,
+        deadline: Instant,
+    ) -> Option<QueuedCommand> {
+        loop {
+            let left_over = self.fill_from_queue(queue);
+            if left_over.is_some() || !self.has_only_credits {
+                return left_over;
+            }
+            match tokio::time::timeout_at(deadline, queue.recv()).await {
+                Ok(Some(next)) if self.has_capacity_for(&next) => self.add(next),
+                Ok(next) => return next,
+                Err(_elapsed) => return None,
+            }
+        }
     }
 
     /// Drains the queue until the expected number of clients has arrived, the batch is large enough, or
@@ -261,24 +293,30 @@ mod tests {
     use crate::shard::kind;
     use tokio::sync::{mpsc, oneshot};
 
+    /// Returns a command and the receiver of its response, without which it counts as abandoned.
+    fn queued_command(
+        kind: u16,
+        bytes: usize,
+    ) -> (QueuedCommand, oneshot::Receiver<Result<Bytes, ServeError>>) {
+        let (reply, caller) = oneshot::channel();
+        let waiter = ResponseWaiter {
+            reply,
+            _memory_permit: None,
+            _snapshot_exclusion_guard: None,
+            _id_reservation_guard: None,
+        };
+        let command = PackedCommand { kind, body: vec![0; bytes].into() };
+        (QueuedCommand { command, principal: None, waiter, queued_at: Instant::now() }, caller)
+    }
+
     /// Starts a batch with a command of `first_bytes`, while three clients are expected and commands of `later_bytes`
     /// arrive after 5 and 50 ms. Returns the batch's number of clients and how long it waited, in milliseconds.
     async fn fill_batch(first_bytes: usize, later_bytes: usize, last_commit_ms: u64) -> (usize, u128) {
         let mut callers = Vec::new();
         let mut command = |bytes: usize| {
-            let (reply, caller) = oneshot::channel();
+            let (command, caller) = queued_command(kind::LOANS, bytes);
             callers.push(caller);
-            QueuedCommand {
-                command: PackedCommand { kind: kind::LOANS, body: vec![0; bytes].into() },
-                principal: None,
-                waiter: ResponseWaiter {
-                    reply,
-                    _memory_permit: None,
-                    _snapshot_exclusion_guard: None,
-                    _id_reservation_guard: None,
-                },
-                queued_at: Instant::now(),
-            }
+            command
         };
         let ((sender, clients), (_step_sender, steps)) = (mpsc::channel(2), mpsc::channel(1));
         for delay_ms in [5, 50] {
@@ -308,5 +346,34 @@ mod tests {
         assert_eq!(fill_batch(128, 8_192, 20).await, (1, 1));
         assert_eq!(fill_batch(8_192, 128, 20).await, (2, 5));
         assert_eq!(fill_batch(8_192, BATCH_JOB_ENTRY_BYTES, 20).await, (2, 5));
+    }
+
+    /// Starts a batch with a credit that may wait for 100 ms, while commands of these kinds arrive 40 ms apart. Returns the
+    /// batch's number of commands and how long it waited, in milliseconds.
+    async fn fill_credit_batch(later_kinds: &[u16]) -> (usize, u128) {
+        let ((_client_sender, clients), (sender, steps)) = (mpsc::channel(1), mpsc::channel(4));
+        let (first, caller) = queued_command(steps::kind::APPLY_LEG_ON_TARGET, 128);
+        let mut callers = vec![caller];
+        for (position, kind) in (1..).zip(later_kinds) {
+            let (sender, (later, caller)) = (sender.clone(), queued_command(*kind, 128));
+            callers.push(caller);
+            tokio::spawn(async move {
+                tokio::time::sleep(Duration::from_millis(40 * position)).await;
+                drop(sender.send(later).await);
+            });
+        }
+        let mut queue =
+            CommandQueues::new(clients, steps, |queued: &QueuedCommand| queued.command.body.len());
+        let (mut builder, started) =
+            (BatchBuilder::from_first_command(first, EntryBatchPacker::default()), Instant::now());
+        builder.fill_with_credits(&mut queue, started + Duration::from_millis(100)).await;
+        (builder.client_command_count, started.elapsed().as_millis())
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn credits_wait_for_each_other_but_delay_no_other_command() {
+        let credit = steps::kind::APPLY_LEG_ON_TARGET;
+        assert_eq!(fill_credit_batch(&[credit; 3]).await, (3, 100));
+        assert_eq!(fill_credit_batch(&[kind::LOANS, credit]).await, (2, 40));
     }
 }

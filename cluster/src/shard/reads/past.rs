@@ -120,10 +120,10 @@ impl ShardReader<'_> {
     }
 }
 
-/// The pause after each step of an index merge under a CPU quota, by the number of segments that wait to be indexed.
-/// Without pauses, a merge uses up the quota and the kernel suspends the threads that serve payments too. Searches
-/// must scan the waiting segments, so the merge speeds up as they accumulate, and does not pause once there are four.
-const INDEX_MERGE_PAUSES_MS: [u64; 4] = [1_000, 500, 250, 60];
+/// The pause after each step of indexing or merging under a CPU quota, by the number of segments that wait to be indexed.
+/// Without pauses, this work uses up the quota and the kernel suspends the threads that serve payments too. Searches
+/// must scan the waiting segments, so it speeds up as they accumulate, and does not pause once there are four.
+const INDEXING_PAUSES_MS: [u64; 4] = [1_000, 500, 250, 60];
 
 impl Proposer {
     /// Adds new records from this replica's ledger to a secondary index while `should_continue` returns true.
@@ -138,13 +138,13 @@ impl Proposer {
         // Dropped with this future, which ends the pauses when the node stops.
         let (_running, stopped) = crossbeam_channel::bounded::<()>(0);
         let task = reader.run_history_query(move |past| {
-            let pause_merge = |waiting_segment_count: usize| {
-                let Some(pause_ms) = INDEX_MERGE_PAUSES_MS.get(waiting_segment_count) else { return };
+            let pause = |waiting_segment_count: usize| {
+                let Some(pause_ms) = INDEXING_PAUSES_MS.get(waiting_segment_count) else { return };
                 if may_sleep && should_continue() && has_cpu_quota() {
                     let _timeout_or_stop = stopped.recv_timeout(std::time::Duration::from_millis(*pause_ms));
                 }
             };
-            Ok(match lookup::feed_with_pauses(past, &index, &should_continue, &pause_merge) {
+            Ok(match lookup::feed_with_pauses(past, &index, &should_continue, &pause) {
                 Err(IndexUpdateError::Broken(broken)) => Some(broken),
                 // Unreadable records are retried later. Until then, searches scan the history directly.
                 Ok(()) | Err(IndexUpdateError::SourceReadFailed(_)) => None,

@@ -301,7 +301,9 @@ impl Lookup {
         }
         while should_continue() {
             let unit = indexed.runs.last().map_or(0, |run| run.last_unit + 1);
-            if unit >= source.unit_count().map_err(|error| source_error(&error))? {
+            let waiting_unit_count =
+                source.unit_count().map_err(|error| source_error(&error))?.saturating_sub(unit) as usize;
+            if waiting_unit_count == 0 {
                 break;
             }
             let Some(name) = source_fingerprint(source, unit..unit + 1)? else {
@@ -310,7 +312,9 @@ impl Lookup {
                 )));
             };
             let entries = source.entries(unit).map_err(|error| source_error(&error))?;
+            source.pause_indexing(waiting_unit_count);
             let entries = sorted_by_hash(&entries);
+            source.pause_indexing(waiting_unit_count);
             let run = IndexRun {
                 first_unit: unit,
                 last_unit: unit,

@@ -99,6 +99,9 @@ pub trait IndexSource {
     /// Called about once for each millisecond of a merge's work, with the number of units that wait to be indexed.
     /// It may sleep, to spread that work.
     fn pause_merge(&self, _waiting_unit_count: usize) {}
+
+    /// Like [`IndexSource::pause_merge`], but called between reading, sorting and writing the entries of a new unit.
+    fn pause_indexing(&self, _waiting_unit_count: usize) {}
 }
 
 /// The index cannot serve queries and is being rebuilt.

@@ -270,8 +270,8 @@ fn index_resumes_after_a_crash_at_any_point() {
     }
 }
 
-/// Records the number of waiting units at each pause of a merge.
-struct PauseRecorder(TestIndexSource, std::cell::RefCell<Vec<usize>>);
+/// Records the number of waiting units at each pause of a merge, and at each pause of indexing.
+struct PauseRecorder(TestIndexSource, std::cell::RefCell<Vec<usize>>, std::cell::RefCell<Vec<usize>>);
 
 impl IndexSource for PauseRecorder {
     type Error = String;
@@ -291,16 +291,27 @@ impl IndexSource for PauseRecorder {
     fn pause_merge(&self, waiting_unit_count: usize) {
         self.1.borrow_mut().push(waiting_unit_count);
     }
+
+    fn pause_indexing(&self, waiting_unit_count: usize) {
+        self.2.borrow_mut().push(waiting_unit_count);
+    }
 }
 
 #[test]
-fn a_merge_pauses_and_reports_the_waiting_units() {
+fn indexing_and_merging_pause_and_report_the_waiting_units() {
     // The first merge follows the eighth unit. Seven of those have entries, which is enough for two pauses.
     let entries = u32::try_from(crate::merge::ENTRIES_PER_PAUSE / 3).unwrap();
     for (unit_count, pauses) in [(7, vec![]), (8, vec![0, 0]), (9, vec![1, 1]), (12, vec![4, 4])] {
         let directory = tempfile::tempdir().unwrap();
-        let source = PauseRecorder(TestIndexSource::random(unit_count, entries, 1 << 30), Vec::new().into());
+        let source = PauseRecorder(
+            TestIndexSource::random(unit_count, entries, 1 << 30),
+            Vec::new().into(),
+            Vec::new().into(),
+        );
         Lookup::new(directory.path()).catch_up(TEST_INDEX_KIND, &source, &|| true).unwrap();
         assert_eq!(source.1.take(), pauses, "{unit_count} units");
+        let twice_per_unit: Vec<usize> =
+            (1..=unit_count as usize).rev().flat_map(|waiting| [waiting; 2]).collect();
+        assert_eq!(source.2.take(), twice_per_unit);
     }
 }
