@@ -37,6 +37,7 @@ pub mod node;
 pub mod peer_request;
 mod server;
 pub mod shard;
+mod thread_cpu;
 pub mod traces;
 
 pub use config::{ArchiveConfig, Config, NodeResourceLimits, PemCredentials, SecurityConfig, TimingConfig};

@@ -22,12 +22,10 @@ pub const SEALER_THREAD_NAME: &str = "fen-seal";
 /// Chunks that fill faster than this are not delayed.
 const DELAYED_FILL_TIME_MIN: Duration = Duration::from_secs(1);
 const DELAY_MAX: Duration = Duration::from_secs(20);
-/// The number of pauses for a typical chunk: 32 while it is encoded, and the rest while it is hashed, written and
-/// indexed. A larger segment's further writes are not paced.
-const PAUSES_PER_CHUNK: u32 = 50;
-/// Sealing must advance by one pause for this many records in the next chunk, so that it ends when that is three
-/// quarters full.
-const NEXT_CHUNK_RECORDS_PER_PAUSE: usize = CHUNK_RECORDS * 3 / 4 / PAUSES_PER_CHUNK as usize;
+/// The CPU time that a shard's first chunk is expected to take.
+pub(super) const TYPICAL_SEAL_CPU_TIME: Duration = Duration::from_millis(50);
+/// Sealing should end before the next chunk has this many records.
+const NEXT_CHUNK_RECORDS_AT_END: u128 = CHUNK_RECORDS as u128 * 3 / 4;
 
 /// The approximate size of the buffers for sealing one chunk.
 const SEAL_BUFFER_BYTES: usize = 16 << 20;
@@ -68,31 +66,53 @@ pub(super) fn run_on_shared_thread<T: Send + 'static>(
     result.recv().ok()
 }
 
-/// The pauses during the sealing of one chunk.
+/// The pauses during the sealing of one chunk. Each is in proportion to the CPU time of the step before it, so that the
+/// load is even although the steps differ in size.
 pub(super) struct SealingThrottle {
-    pause: Duration,
-    pauses_left: u32,
+    delay: Duration,
+    delay_left: Duration,
+    expected_cpu_time: Duration,
+    used_cpu_time: Duration,
 }
 
 impl SealingThrottle {
-    /// Returns pauses that add up to `delay`.
-    pub(super) fn spread_over(delay: Duration) -> Self {
-        Self { pause: delay / PAUSES_PER_CHUNK, pauses_left: PAUSES_PER_CHUNK }
+    /// Returns pauses that add up to at most `delay`, given the CPU time that the previous chunk took.
+    pub(super) fn spread_over(delay: Duration, previous_cpu_time: Duration) -> Self {
+        // The margin leaves pauses for the last steps if this chunk takes a little longer.
+        let expected_cpu_time = (previous_cpu_time * 9 / 8).max(Duration::from_millis(1));
+        Self { delay, delay_left: delay, expected_cpu_time, used_cpu_time: Duration::ZERO }
     }
 
-    /// Returns the length of the next pause, which is zero if the next chunk fills faster than this one is sealed.
-    fn next_pause(&self, next_chunk_record_count: usize) -> Duration {
-        let pauses_done = (PAUSES_PER_CHUNK - self.pauses_left) as usize;
-        let is_behind = next_chunk_record_count / NEXT_CHUNK_RECORDS_PER_PAUSE > pauses_done;
-        if is_behind { Duration::ZERO } else { self.pause }
+    /// Returns the CPU time of all steps so far.
+    pub(super) fn used_cpu_time(&self) -> Duration {
+        self.used_cpu_time
     }
 
-    /// Pauses once. A message on `hurry`, or the loss of its sender, ends all pauses for this chunk.
-    pub(super) fn pause(&mut self, hurry: &Receiver<()>, next_chunk_record_count: usize) {
-        if self.pauses_left > 0 {
-            let pause = self.next_pause(next_chunk_record_count);
-            let is_hurried = hurry.recv_timeout(pause) != Err(RecvTimeoutError::Timeout);
-            self.pauses_left = if is_hurried { 0 } else { self.pauses_left - 1 };
+    /// Records a step and returns the pause after it, which is zero if the next chunk fills faster than this one is sealed.
+    fn next_pause(&mut self, step_cpu_time: Duration, next_chunk_record_count: usize) -> Duration {
+        self.used_cpu_time += step_cpu_time;
+        let is_behind = next_chunk_record_count as u128 * self.expected_cpu_time.as_nanos()
+            > NEXT_CHUNK_RECORDS_AT_END * self.used_cpu_time.as_nanos();
+        if is_behind {
+            return Duration::ZERO;
+        }
+        let pause =
+            self.delay.mul_f64(step_cpu_time.div_duration_f64(self.expected_cpu_time)).min(self.delay_left);
+        self.delay_left = self.delay_left.saturating_sub(pause);
+        pause
+    }
+
+    /// Pauses after a step. A message on `hurry`, or the loss of its sender, ends all pauses for this chunk.
+    pub(super) fn pause(
+        &mut self,
+        step_cpu_time: Duration,
+        hurry: &Receiver<()>,
+        next_chunk_record_count: usize,
+    ) {
+        let has_delay_left = !self.delay_left.is_zero();
+        let pause = self.next_pause(step_cpu_time, next_chunk_record_count);
+        if has_delay_left && hurry.recv_timeout(pause) != Err(RecvTimeoutError::Timeout) {
+            self.delay_left = Duration::ZERO;
         }
     }
 }
@@ -107,32 +127,40 @@ mod tests {
         assert_eq!([0, 999, 1_000, 10_000, 3_600_000].map(delay_ms), [0, 0, 750, 7_500, 20_000]);
     }
 
+    /// Returns the pauses after these steps, all in milliseconds, for a delay of 9 s and an expected CPU time of 72 ms.
+    fn pauses_ms(steps_ms: &[u64], next_chunk_record_count: usize) -> Vec<u128> {
+        let mut throttle = SealingThrottle::spread_over(Duration::from_secs(9), Duration::from_millis(64));
+        let pause =
+            |ms: &u64| throttle.next_pause(Duration::from_millis(*ms), next_chunk_record_count).as_millis();
+        steps_ms.iter().map(pause).collect()
+    }
+
+    #[test]
+    fn pauses_follow_the_cpu_time_of_each_step_until_the_delay_is_used_up() {
+        assert_eq!(pauses_ms(&[9, 36, 18, 18, 9], 0), [1_125, 4_500, 2_250, 1_125, 0]);
+    }
+
     #[test]
     fn pauses_are_skipped_until_sealing_has_caught_up_with_the_next_chunk() {
-        let skipped_pause_count = |next_chunk_record_count| {
-            let mut throttle = SealingThrottle::spread_over(DELAY_MAX);
-            while throttle.pauses_left > 0 && throttle.next_pause(next_chunk_record_count).is_zero() {
-                throttle.pause(&crossbeam_channel::never(), next_chunk_record_count);
-            }
-            PAUSES_PER_CHUNK - throttle.pauses_left
+        let skipped_pause_count = |eighths| {
+            pauses_ms(&[9; 8], CHUNK_RECORDS * eighths / 8).into_iter().take_while(|ms| *ms == 0).count()
         };
-        let eighths = [0, 3, 6, 8].map(|eighths| skipped_pause_count(CHUNK_RECORDS * eighths / 8));
-        assert_eq!(eighths, [0, PAUSES_PER_CHUNK / 2, PAUSES_PER_CHUNK, PAUSES_PER_CHUNK]);
+        assert_eq!([0, 3, 6, 8].map(skipped_pause_count), [0, 3, 7, 8]);
     }
 
     #[test]
     fn a_request_to_hurry_or_a_shutdown_ends_the_pauses() {
         let (sender, hurry) = bounded(1);
-        let pauses_left_after_one = || {
-            let mut throttle = SealingThrottle::spread_over(DELAYED_FILL_TIME_MIN);
-            throttle.pause(&hurry, 0);
-            throttle.pauses_left
+        let has_delay_left_after_a_pause = || {
+            let mut throttle = SealingThrottle::spread_over(DELAYED_FILL_TIME_MIN, TYPICAL_SEAL_CPU_TIME);
+            throttle.pause(Duration::from_millis(1), &hurry, 0);
+            !throttle.delay_left.is_zero()
         };
-        assert_eq!(pauses_left_after_one(), PAUSES_PER_CHUNK - 1);
+        assert!(has_delay_left_after_a_pause());
         sender.send(()).unwrap();
-        assert_eq!(pauses_left_after_one(), 0);
+        assert!(!has_delay_left_after_a_pause());
         drop(sender);
-        assert_eq!(pauses_left_after_one(), 0);
+        assert!(!has_delay_left_after_a_pause());
     }
 
     #[test]

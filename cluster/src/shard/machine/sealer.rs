@@ -2,8 +2,11 @@
 //! state machine does not, because reads queue behind its jobs. A second worker then merges the index, which
 //! may take seconds and delays no payment.
 
-use super::seal_schedule::{SEALER_THREAD_NAME, SealingThrottle, allowed_seal_delay, run_on_shared_thread};
+use super::seal_schedule::{
+    SEALER_THREAD_NAME, SealingThrottle, TYPICAL_SEAL_CPU_TIME, allowed_seal_delay, run_on_shared_thread,
+};
 use crate::cgroup::has_cpu_quota;
+use crate::thread_cpu::ThreadCpuStopwatch;
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded, unbounded};
 use fen_book::Chunk;
 use fen_ledger::shard::touched_ids;
@@ -73,13 +76,14 @@ impl JournalChunkSealer {
         let (end_delay_signal, hurry_receiver) = bounded(1);
         let open_chunk_record_count = Arc::new(AtomicUsize::new(0));
         let next_chunk_record_count = open_chunk_record_count.clone();
+        let mut last_seal_cpu_time = TYPICAL_SEAL_CPU_TIME;
         let work = move |(chunk, mut delay): (Arc<Chunk>, Duration)| {
             let number = chunk.number;
             let result = disk_space.retry_while_full(JournalError::is_full, || {
                 seal_within(
                     std::mem::take(&mut delay),
-                    &hurry_receiver,
-                    &next_chunk_record_count,
+                    (&hurry_receiver, &next_chunk_record_count),
+                    &mut last_seal_cpu_time,
                     &journal,
                     &chunk,
                 )
@@ -212,8 +216,8 @@ fn start_index_merger(
 /// Seals a chunk, and makes use of `delay` as `seal_schedule` describes.
 fn seal_within(
     delay: Duration,
-    hurry: &Receiver<()>,
-    next_chunk_record_count: &AtomicUsize,
+    (hurry, next_chunk_record_count): (&Receiver<()>, &AtomicUsize),
+    last_seal_cpu_time: &mut Duration,
     journal: &Arc<Journal>,
     chunk: &Arc<Chunk>,
 ) -> Result<(), JournalError> {
@@ -221,10 +225,16 @@ fn seal_within(
         return seal(journal, chunk, &mut || {});
     }
     if has_cpu_quota() {
-        let mut throttle = SealingThrottle::spread_over(delay);
-        return seal(journal, chunk, &mut || {
-            throttle.pause(hurry, next_chunk_record_count.load(Ordering::Relaxed));
-        });
+        let (mut throttle, stopwatch) =
+            (SealingThrottle::spread_over(delay, *last_seal_cpu_time), ThreadCpuStopwatch::start());
+        seal(journal, chunk, &mut || {
+            throttle.pause(stopwatch.lap(), hurry, next_chunk_record_count.load(Ordering::Relaxed));
+        })?;
+        // A chunk that was sealed before a restart has no steps.
+        if !throttle.used_cpu_time().is_zero() {
+            *last_seal_cpu_time = throttle.used_cpu_time();
+        }
+        return Ok(());
     }
     let (shared_journal, shared_chunk) = (journal.clone(), chunk.clone());
     run_on_shared_thread(delay, hurry, move || seal(&shared_journal, &shared_chunk, &mut || {}))

@@ -8,6 +8,7 @@ use super::{ReadReplicaChoice, ShardReader};
 use crate::cgroup::has_cpu_quota;
 use crate::error::ServeError;
 use crate::shard::proposer::Proposer;
+use crate::thread_cpu::ThreadCpuStopwatch;
 use fen_book::{Book, Timestamp};
 use fen_ledger::past::HistorySource;
 use fen_ledger::search::booking_timestamp_bounds;
@@ -120,10 +121,13 @@ impl ShardReader<'_> {
     }
 }
 
-/// The pause after each step of indexing or merging under a CPU quota, by the number of segments that wait to be indexed.
+/// The pause after a step of indexing or merging under a CPU quota, as a multiple of its CPU time, by the number of
+/// segments that wait to be indexed.
 /// Without pauses, this work uses up the quota and the kernel suspends the threads that serve payments too. Searches
 /// must scan the waiting segments, so it speeds up as they accumulate, and does not pause once there are four.
-const INDEXING_PAUSES_MS: [u64; 4] = [1_000, 500, 250, 60];
+const INDEXING_PAUSE_FACTORS: [u32; 4] = [1_000, 500, 250, 60];
+/// The longest such pause.
+const INDEXING_PAUSE_MAX: std::time::Duration = std::time::Duration::from_secs(3);
 
 impl Proposer {
     /// Adds new records from this replica's ledger to a secondary index while `should_continue` returns true.
@@ -138,10 +142,13 @@ impl Proposer {
         // Dropped with this future, which ends the pauses when the node stops.
         let (_running, stopped) = crossbeam_channel::bounded::<()>(0);
         let task = reader.run_history_query(move |past| {
+            let stopwatch = ThreadCpuStopwatch::start();
             let pause = |waiting_segment_count: usize| {
-                let Some(pause_ms) = INDEXING_PAUSES_MS.get(waiting_segment_count) else { return };
+                let step_cpu_time = stopwatch.lap();
+                let Some(factor) = INDEXING_PAUSE_FACTORS.get(waiting_segment_count) else { return };
                 if may_sleep && should_continue() && has_cpu_quota() {
-                    let _timeout_or_stop = stopped.recv_timeout(std::time::Duration::from_millis(*pause_ms));
+                    let _timeout_or_stop =
+                        stopped.recv_timeout((step_cpu_time * *factor).min(INDEXING_PAUSE_MAX));
                 }
             };
             Ok(match lookup::feed_with_pauses(past, &index, &should_continue, &pause) {
