@@ -122,9 +122,9 @@ impl ShardReader<'_> {
 }
 
 /// The pause after a step of indexing or merging under a CPU quota, as a multiple of its CPU time, by the number of
-/// segments that wait to be indexed.
-/// Without pauses, this work uses up the quota and the kernel suspends the threads that serve payments too. Searches
-/// must scan the waiting segments, so it speeds up as they accumulate, and does not pause once there are four.
+/// segments that wait to be indexed. Without pauses, this work uses up the quota and the kernel suspends the threads that
+/// serve payments too. Searches must scan the waiting segments, so it speeds up as they accumulate, and does not pause once
+/// there are four.
 const INDEXING_PAUSE_FACTORS: [u32; 4] = [1_000, 500, 250, 60];
 /// The longest such pause.
 const INDEXING_PAUSE_MAX: std::time::Duration = std::time::Duration::from_secs(3);

@@ -301,9 +301,7 @@ impl Lookup {
         }
         while should_continue() {
             let unit = indexed.runs.last().map_or(0, |run| run.last_unit + 1);
-            let waiting_unit_count =
-                source.unit_count().map_err(|error| source_error(&error))?.saturating_sub(unit) as usize;
-            if waiting_unit_count == 0 {
+            if unit >= source.unit_count().map_err(|error| source_error(&error))? {
                 break;
             }
             let Some(name) = source_fingerprint(source, unit..unit + 1)? else {
@@ -312,9 +310,14 @@ impl Lookup {
                 )));
             };
             let entries = source.entries(unit).map_err(|error| source_error(&error))?;
-            source.pause_indexing(waiting_unit_count);
+            let pause = || {
+                if let Ok(unit_count) = source.unit_count() {
+                    source.pause_indexing(unit_count.saturating_sub(unit) as usize);
+                }
+            };
+            pause();
             let entries = sorted_by_hash(&entries);
-            source.pause_indexing(waiting_unit_count);
+            pause();
             let run = IndexRun {
                 first_unit: unit,
                 last_unit: unit,
