@@ -8,8 +8,8 @@
 //! milliseconds apart. If an entry batch holds only such large commands, it waits for the expected ones for as long as
 //! the previous commit took. That time grows when the CPUs are saturated, which is when larger entries matter.
 //!
-//! Congested shards send their rounds of credits late, and so no longer at the same instant. An entry batch that holds only
-//! credits then waits for further ones. Any other command ends that wait.
+//! Congested shards send their rounds of credits late, at different instants. An entry batch that holds only
+//! credits therefore waits for further ones. Any other command ends that wait.
 
 use super::expected_commands::{BatchStart, ExpectedCommands};
 use super::queue::CommandQueues;
