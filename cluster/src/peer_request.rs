@@ -5,9 +5,11 @@
 
 pub mod cut;
 mod error;
+pub(crate) mod local_responses;
 mod reads;
 
 pub use error::PeerRequestError;
+pub(crate) use reads::to_wire_documents;
 pub use reads::{ShardQuery, ShardReportRequest};
 
 use crate::compat_0_2_0_3::{decode_denial, encode_denial};

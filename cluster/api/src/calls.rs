@@ -14,7 +14,7 @@ use fen_book::{
     Account, AccountId, AccountOpening, BusinessDate, ChainEnd, ChainOutcome, LimitChange, OpeningStatus,
     Outcome, Position, QueryFilter, Receipt, SetLimitStatus, Transfer,
 };
-use fen_connection::Report;
+use fen_connection::{Report, ReportDocument};
 
 fn validate_results<T>(decoded: Option<Vec<T>>, count: usize) -> Result<Vec<T>, ClientError> {
     let decoded = decoded.ok_or(ClientError::Garbled("status not supported by this release"))?;
@@ -167,7 +167,7 @@ impl Client {
     pub async fn report(&self, report: &Report) -> Result<Vec<Option<String>>, ClientError> {
         let found = report.parse_responses(&[self.execute(&report.to_request_line()).await?]);
         let found = found.map_err(|_| ClientError::Garbled("malformed report"))?;
-        Ok(found.to_json_documents().into_iter().map(|found| found.map(|document| document.0)).collect())
+        Ok(found.into_documents().into_iter().map(|found| found.map(ReportDocument::into_json)).collect())
     }
 
     /// Returns loans as of the business date, in the JSON format of `fen exec`.

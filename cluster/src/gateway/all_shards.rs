@@ -13,8 +13,7 @@ use fen_api::{records, wire};
 use fen_book::clearing::{Step, is_clearing, step_id};
 use fen_book::home::{self, Home};
 use fen_book::{AccountId, Behaviour, EVENTS_MAX, Transfer, TransferId};
-use fen_json::reply::RawJson;
-use fen_json::report::Report;
+use fen_json::report::{Report, ReportDocuments};
 use fen_raft::GroupId;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join_all};
@@ -376,10 +375,17 @@ impl Gateway {
         ids: wire::Ids,
         call: &CallContext,
     ) -> Result<wire::LoanDocuments, ServeError> {
-        let ids = ids.ids.into_iter().map(|id| records::u128_from_wire(Some(id))).collect();
-        let found = self.run_report_filtered_by_grants(&Report::Loans(ids), call).await?.into_iter();
-        let message = |found: Option<RawJson>| wire::FoundLoan { json: found.map(|document| document.0) };
-        Ok(wire::LoanDocuments { found: found.map(message).collect() })
+        Ok(peer_request::to_wire_documents(self.read_visible_loans(&ids, call).await?))
+    }
+
+    /// Returns each loan, or `None` if it does not exist or the caller may not read it.
+    pub(super) async fn read_visible_loans(
+        &self,
+        ids: &wire::Ids,
+        call: &CallContext,
+    ) -> Result<ReportDocuments, ServeError> {
+        let ids = ids.ids.iter().map(|id| records::u128_from_wire(Some(*id))).collect();
+        self.run_report_filtered_by_grants(&Report::Loans(ids), call).await
     }
 
     /// Returns the loans and credit lines of the given accounts.
@@ -392,8 +398,8 @@ impl Gateway {
         let parts = self.query_home_shards::<wire::Ids>(accounts, ShardQuery::LoansOf, call).await?;
         let mut ids = wire::Ids { ids: parts.into_iter().flat_map(|(_, part)| part.ids).collect() };
         if self.caller_reading_scope(Operation::ReadLoans).is_some() && !ids.ids.is_empty() {
-            let found = self.lookup_loans(ids.clone(), call).await?.found;
-            let mut visible = found.iter().map(|found| found.json.is_some());
+            let found = self.read_visible_loans(&ids, call).await?;
+            let mut visible = found.iter().map(Option::is_some);
             ids.ids.retain(|_| visible.next().unwrap_or(false));
         }
         Ok(ids)

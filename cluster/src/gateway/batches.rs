@@ -402,7 +402,7 @@ impl Gateway {
         };
         if self.caller_reading_scope(Operation::ReadLoans).is_some() {
             let loan_ids = wire::Ids { ids: query.loan.into_iter().collect() };
-            if self.lookup_loans(loan_ids, call).await?.found.iter().all(|loan| loan.json.is_none()) {
+            if self.read_visible_loans(&loan_ids, call).await?.iter().all(Option::is_none) {
                 return Ok(found);
             }
         }

@@ -18,9 +18,8 @@ use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, reversal_id_after_rejections};
 use fen_book::{AccountId, Behaviour, CreateTransferStatus as Status, TransferId};
 use fen_json::agreement_reply::{AgreementsResponse, DepositResponse};
 use fen_json::receivables::AssignmentResponse;
-use fen_json::report::Report;
+use fen_json::report::report_query;
 use futures_util::future::try_join;
-use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The agreements with account holders, by account.
@@ -73,17 +72,13 @@ fn is_reversal_of(operation: &ReceivableOrder, sale: &AssignmentResponse) -> boo
     })
 }
 
-/// Parses documents and indexes them by their account.
-fn parse_documents_by_account<T: DeserializeOwned>(
-    found: Vec<Vec<Option<String>>>,
+/// Indexes a report's results by their account.
+fn index_by_account<T>(
+    found: Vec<Option<T>>,
     account: impl Fn(&T) -> &String,
 ) -> Result<BTreeMap<AccountId, T>, ServeError> {
-    let read = |json: String| {
-        let document: T = serde_json::from_str(&json).map_err(|_| malformed_response())?;
-        let account = account(&document).parse().map_err(|_| malformed_response())?;
-        Ok((account, document))
-    };
-    found.into_iter().flatten().flatten().map(read).collect()
+    let entry = |result: T| Ok((account(&result).parse().map_err(|_| malformed_response())?, result));
+    found.into_iter().flatten().map(entry).collect()
 }
 
 impl Gateway {
@@ -136,20 +131,18 @@ impl Gateway {
         accounts: Vec<AccountId>,
         call: &CallContext,
     ) -> Result<ReceivableParties, ServeError> {
-        let (agreements, deposits) = (Report::Rules(accounts.clone()), Report::Deposits(accounts));
         let call = call.with_leader_only_reads();
         let (agreements, deposits) = try_join(
-            self.collect_report_documents(&agreements, &call),
-            self.collect_report_documents(&deposits, &call),
+            self.run_unfiltered_report(report_query::Rules(accounts.clone()), &call),
+            self.run_unfiltered_report(report_query::Deposits(accounts), &call),
         )
         .await?;
-        let deposits = parse_documents_by_account(deposits, |deposit: &DepositResponse| &deposit.account_id)?;
+        let deposits = index_by_account(deposits, |deposit: &DepositResponse| &deposit.account_id)?;
         let dormant = deposits.into_iter().filter(|(_, deposit)| deposit.dormant_since.is_some());
         Ok(ReceivableParties {
-            agreements_by_account: parse_documents_by_account(
-                agreements,
-                |agreements: &AgreementsResponse| &agreements.account_id,
-            )?,
+            agreements_by_account: index_by_account(agreements, |agreements: &AgreementsResponse| {
+                &agreements.account_id
+            })?,
             dormant_accounts: dormant.map(|(account, _)| account).collect(),
         })
     }

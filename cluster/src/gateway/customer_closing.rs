@@ -10,8 +10,7 @@ use crate::error::ServeError;
 use fen_book::AccountId;
 use fen_book::agreement::command::{AgreementAction, AgreementOrder};
 use fen_book::customer::CustomerState;
-use fen_json::receivables::ReceivableResponse;
-use fen_json::report::Report;
+use fen_json::report::report_query;
 
 /// Returns the customer's account if the command closes a customer.
 fn account_of_customer_closure(order: &AgreementOrder) -> Option<AccountId> {
@@ -38,19 +37,14 @@ impl Gateway {
             .filter_map(|(index, order)| Some((index, account_of_customer_closure(order)?)))
         {
             let receivables = self
-                .collect_report_documents(
-                    &Report::AccountReceivables(account),
+                .run_unfiltered_report(
+                    report_query::AccountReceivables(account),
                     &call.with_leader_only_reads(),
                 )
                 .await?;
             let name = account.to_string();
-            let is_holder = |json: &String| {
-                let receivable = serde_json::from_str::<ReceivableResponse>(json);
-                receivable.is_ok_and(|receivable| {
-                    receivable.holdings.iter().any(|holding| holding.account_id == name)
-                })
-            };
-            if receivables.iter().flatten().flatten().any(is_holder) {
+            let mut holdings = receivables.iter().flatten().flat_map(|receivable| &receivable.holdings);
+            if holdings.any(|holding| holding.account_id == name) {
                 indices.push(index);
             }
         }

@@ -15,6 +15,7 @@ use crate::directory::command_content::{CommandContent, GatewayAuthorisationFact
 use crate::directory::{Directory, batch_split};
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
+use crate::peer_request::local_responses::collect_json_responses;
 use crate::peer_request::{PeerRequest, ShardQuery};
 use crate::shard::caller::{Caller, DailyAllowance};
 use crate::shard::cross_shard_transfer::steps::kind;
@@ -257,8 +258,11 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Vec<DailyTotal>, ServeError> {
         let request = ShardQuery::AllowedToday(wire::Command { json: user.to_string() });
-        let response = self.read_shard(totals_shard, &request, &call.with_leader_only_reads()).await?;
-        serde_json::from_slice(&response).map_err(|_| malformed_response())
+        let call = call.with_leader_only_reads();
+        collect_json_responses(self.query_shards(vec![totals_shard], &request, &call))
+            .await?
+            .pop()
+            .ok_or_else(malformed_response)
     }
 
     /// Looks up the details that a command leaves to the ledger: the owner of a loan, and the amount due or
@@ -322,10 +326,9 @@ impl Gateway {
             }
             let query =
                 ShardQuery::Reservations(super::execute::to_wire_ids(posted.iter().map(|id| id.get())));
-            let response = self.read_shard(group, &query, call).await?;
-            let found: Vec<Option<ReservationDetails>> =
-                serde_json::from_slice(&response).map_err(|_| malformed_response())?;
-            for (pending, details) in posted.into_iter().zip(found) {
+            let found: Vec<Vec<Option<ReservationDetails>>> =
+                collect_json_responses(self.query_shards(vec![group], &query, call)).await?;
+            for (pending, details) in posted.into_iter().zip(found.into_iter().flatten()) {
                 let Some(details) = details else { continue };
                 // If a command posts two reservations with one id, the larger one counts for both.
                 if facts
@@ -349,9 +352,10 @@ impl Gateway {
         let command = LoanCommand::Orders(orders.to_vec()).encode();
         let request = ShardQuery::Details(wire::LoanBatch { command });
         let shards = self.shards_for_loan_events(orders, call).await?;
-        for (_group, response) in self.query_shards(shards, &request, &call.with_leader_only_reads()).await? {
-            let part: Vec<LoanEventDetails> =
-                serde_json::from_slice(&response).map_err(|_| malformed_response())?;
+        let parts: Vec<Vec<LoanEventDetails>> =
+            collect_json_responses(self.query_shards(shards, &request, &call.with_leader_only_reads()))
+                .await?;
+        for part in parts {
             for (order, details) in orders.iter().zip(part).filter(|(_, details)| details.ledger != 0) {
                 facts.loan_event_details.insert(order.id, details);
             }

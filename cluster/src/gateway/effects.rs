@@ -11,9 +11,11 @@ mod terms;
 
 pub(super) use terms::effects_of_grant;
 
+use super::routed_reports::into_values;
 use super::{CallContext, Gateway};
 use crate::command_subjects::{AuthorisationFacts as _, classify_loan_event, iter_packed_records};
 use crate::directory::command_content::{CommandContent, DESCRIBED_EVENTS_MAX, GatewayAuthorisationFacts};
+use crate::error::ServeError;
 use crate::gateway::receivables::{as_receivable_command, referenced_accounts};
 use crate::shard::kind;
 use fen_access::request::ProposalEffect;
@@ -25,10 +27,12 @@ use fen_book::operations::LoanPaymentDirection;
 use fen_book::{
     Account, AccountFlags, AccountId, AccountOpening, BusinessDate, ChainEnd, LimitChange, Transfer,
 };
-use fen_json::report::Report;
+use fen_json::agreement_reply::{AgreementsResponse, CustomerResponse};
+use fen_json::loan_reply::LoanResponse;
+use fen_json::receivables::ReceivableResponse;
+use fen_json::report::{TypedReportQuery, report_query};
 use fen_terms::Day;
 use fen_terms::shown::{currency, money, unsigned_money};
-use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The objects that a command affects, used to decide whether a user may see it.
@@ -107,26 +111,21 @@ impl AffectedObjects {
 /// The accounts and loans that are visible to a user.
 pub(super) struct VisibleAccountsAndLoans {
     accounts: BTreeMap<u128, (wire::Account, u128)>,
-    loans: BTreeMap<u128, Value>,
+    loans: BTreeMap<u128, LoanResponse>,
     /// The spending rules and holds of accounts.
-    spending_rules_and_holds: BTreeMap<u128, Value>,
-    receivables: BTreeMap<u128, Value>,
+    spending_rules_and_holds: BTreeMap<u128, AgreementsResponse>,
+    receivables: BTreeMap<u128, ReceivableResponse>,
     reservations: BTreeMap<u128, Transfer>,
 }
 
-/// Parses an amount in a loan's JSON document.
-fn parse_minor_units(value: &Value) -> i128 {
-    value.as_str().and_then(|text| text.parse().ok()).unwrap_or(0)
+/// Pairs ids with their results, and omits those that have none.
+fn found_by_id<T>(ids: &BTreeSet<u128>, results: Vec<Option<T>>) -> BTreeMap<u128, T> {
+    ids.iter().zip(results).filter_map(|(id, result)| Some((*id, result?))).collect()
 }
 
-fn sum_loan_components(parts: &Value) -> i128 {
-    ["principal", "interest", "fees", "penalties"].iter().map(|part| parse_minor_units(&parts[*part])).sum()
-}
-
-/// Returns the amount owed on a loan today according to its document, excluding future interest.
-fn owed_today(loan: &Value) -> i128 {
-    let today = &loan["owed_today"];
-    sum_loan_components(if today.is_object() { today } else { &loan["balances"] })
+/// Returns the amount owed on a loan today, excluding future interest.
+fn owed_today(loan: &LoanResponse) -> i128 {
+    loan.owed_today.unwrap_or(loan.balances).total().0
 }
 
 /// Returns an account's balance from its owner's point of view.
@@ -191,7 +190,7 @@ impl VisibleAccountsAndLoans {
     fn loan_operation_account(&self, operation: &LoanOrder) -> u128 {
         let specified = operation.act.account().map_or(0, AccountId::get);
         let loan_account =
-            || self.loans.get(&operation.loan_id).and_then(|loan| loan["account_id"].as_str()?.parse().ok());
+            || self.loans.get(&operation.loan_id).and_then(|loan| loan.account_id.parse().ok());
         if specified == 0 { loan_account().unwrap_or(0) } else { specified }
     }
 
@@ -354,16 +353,8 @@ impl Gateway {
         let all = |ids: fn(&AffectedObjects) -> &BTreeSet<u128>| -> BTreeSet<u128> {
             subjects.iter().flat_map(|subjects| ids(subjects).iter().copied()).collect()
         };
-        let loan_ids = all(|subjects| &subjects.loans);
-        let found = if loan_ids.is_empty() {
-            Vec::new()
-        } else {
-            let request = super::execute::to_wire_ids(loan_ids.iter().copied());
-            self.lookup_loans(request, call).await.map(|found| found.found).unwrap_or_default()
-        };
-        let parse = |json: String| serde_json::from_str::<Value>(&json).ok();
-        let loans: BTreeMap<u128, Value> =
-            loan_ids.into_iter().zip(found).filter_map(|(id, loan)| Some((id, parse(loan.json?)?))).collect();
+        let loans =
+            self.look_up_visible_loans(&all(|subjects| &subjects.loans), call).await.unwrap_or_default();
         let reservation_ids = all(|subjects| &subjects.reservations);
         let found = if reservation_ids.is_empty() {
             Vec::new()
@@ -380,8 +371,7 @@ impl Gateway {
         for reservation in reservations.values() {
             account_ids.extend([reservation.debit_account_id.get(), reservation.credit_account_id.get()]);
         }
-        account_ids
-            .extend(loans.values().filter_map(|loan| loan["account_id"].as_str()?.parse::<u128>().ok()));
+        account_ids.extend(loans.values().filter_map(|loan| loan.account_id.parse::<u128>().ok()));
         let found = if account_ids.is_empty() {
             Vec::new()
         } else {
@@ -394,34 +384,39 @@ impl Gateway {
         let accounts: BTreeMap<u128, _> = account_ids.into_iter().zip(found).filter_map(to_entry).collect();
         let mut agreement_accounts = all(|subjects| &subjects.agreement_accounts);
         agreement_accounts.retain(|account| accounts.contains_key(account));
-        let spending_rules_and_holds = self
-            .fetch_report_documents_by_id(
-                agreement_accounts,
-                |ids| Report::Rules(ids.map(AccountId::new).collect()),
-                call,
-            )
-            .await;
+        let rules = |ids: Vec<u128>| report_query::Rules(ids.into_iter().map(AccountId::new).collect());
+        let spending_rules_and_holds =
+            self.fetch_results_by_id(&agreement_accounts, rules, call).await.unwrap_or_default();
         let receivables = all(|subjects| &subjects.receivables);
-        let receivables = self
-            .fetch_report_documents_by_id(receivables, |ids| Report::Receivables(ids.collect()), call)
-            .await;
+        let receivables =
+            self.fetch_results_by_id(&receivables, report_query::Receivables, call).await.unwrap_or_default();
         VisibleAccountsAndLoans { accounts, loans, spending_rules_and_holds, receivables, reservations }
     }
 
-    /// Runs a report and returns its results by id.
-    async fn fetch_report_documents_by_id(
+    /// Returns those of the loans that exist and that the caller may read.
+    async fn look_up_visible_loans(
         &self,
-        ids: BTreeSet<u128>,
-        report: impl FnOnce(std::collections::btree_set::IntoIter<u128>) -> Report,
+        ids: &BTreeSet<u128>,
         call: &CallContext,
-    ) -> BTreeMap<u128, Value> {
+    ) -> Result<BTreeMap<u128, LoanResponse>, ServeError> {
         if ids.is_empty() {
-            return BTreeMap::new();
+            return Ok(BTreeMap::new());
         }
-        let parts =
-            self.collect_report_documents(&report(ids.clone().into_iter()), call).await.unwrap_or_default();
-        let found = parts.into_iter().flat_map(|part| ids.iter().copied().zip(part));
-        found.filter_map(|(id, json)| Some((id, serde_json::from_str(&json?).ok()?))).collect()
+        let found = self.read_visible_loans(&super::execute::to_wire_ids(ids.iter().copied()), call).await?;
+        Ok(found_by_id(ids, into_values::<report_query::Loans>(found)?))
+    }
+
+    /// Runs a report, whatever the caller's scope, and returns its results by id.
+    async fn fetch_results_by_id<Q: TypedReportQuery>(
+        &self,
+        ids: &BTreeSet<u128>,
+        query: impl FnOnce(Vec<u128>) -> Q,
+        call: &CallContext,
+    ) -> Result<BTreeMap<u128, Q::Output>, ServeError> {
+        if ids.is_empty() {
+            return Ok(BTreeMap::new());
+        }
+        Ok(found_by_id(ids, self.run_unfiltered_report(query(ids.iter().copied().collect()), call).await?))
     }
 
     /// Returns the changes that a proposal would make to the current state.
@@ -536,31 +531,32 @@ impl Gateway {
         record: &CustomerRecord,
         call: &CallContext,
     ) -> String {
-        let current =
-            self.collect_report_documents(&Report::Rules(vec![account]), call).await.unwrap_or_default();
-        let current = current.into_iter().flatten().flatten().next();
-        let current: Value = current.and_then(|json| serde_json::from_str(&json).ok()).unwrap_or_default();
-        let (before, ledger) = (&current["customer"], record.ledger.get());
+        let current = self.run_unfiltered_report(report_query::Rules(vec![account]), call).await;
+        let before = current.ok().and_then(|mut found| found.pop()??.customer);
+        let (before, ledger) = (before.as_ref(), record.ledger.get());
         let format_limit = |amount: Option<u128>| {
             amount.map_or("none".to_owned(), |amount| {
                 format!("{} {}", unsigned_money(ledger, amount), currency(ledger))
             })
         };
-        let limits = [
-            ("day_max", "a day's limit", record.day_max),
-            ("year_max", "a year's limit", record.year_max),
-            ("balance_max", "most to hold", record.balance_max),
-            ("owed_max", "most to owe", record.owed_max),
+        let old_limits =
+            before.map(|old: &CustomerResponse| [old.day_max, old.year_max, old.balance_max, old.owed_max]);
+        let new_limits = [
+            ("daily limit", record.day_max),
+            ("yearly limit", record.year_max),
+            ("maximum balance", record.balance_max),
+            ("maximum debt", record.owed_max),
         ];
         let mut changes: Vec<(&str, String, String)> = vec![(
             "state",
-            before["state"].as_str().unwrap_or("active").to_owned(),
+            before.map_or("active", |old| &old.state).to_owned(),
             record.state.name().to_owned(),
         )];
-        changes.extend(limits.into_iter().map(|(name, label, new_limit)| {
-            let old_limit = before[name].as_str().and_then(|text| text.parse().ok());
-            (label, format_limit(old_limit), format_limit(new_limit.map(fen_book::Amount::get)))
-        }));
+        changes.extend(new_limits.into_iter().zip(old_limits.unwrap_or_default()).map(
+            |((label, new), old)| {
+                (label, format_limit(old.map(|old| old.0)), format_limit(new.map(fen_book::Amount::get)))
+            },
+        ));
         changes.retain(|(_, before, after)| before != after);
         let descriptions: Vec<String> = changes
             .into_iter()

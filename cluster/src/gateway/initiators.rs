@@ -2,9 +2,9 @@
 //! callers.
 
 use super::all_shards::{AUDITED_IDS_MAX, describe_accounts};
-use super::{CallContext, Gateway, malformed_response};
+use super::{CallContext, Gateway};
 use crate::error::ServeError;
-use crate::node::router::gather::ShardResponses;
+use crate::peer_request::local_responses::collect_json_responses;
 use crate::peer_request::{self, ShardQuery};
 use fen_access::Operation;
 use fen_api::wire;
@@ -30,9 +30,11 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<InitiatorNames, ServeError> {
         let ids = to_wire_ids_checked(ids)?;
-        let responses = self.query_reachable_shards(&ShardQuery::AskedBy(ids.clone()), call).await?;
+        let responses =
+            collect_json_responses(self.query_reachable_shards(&ShardQuery::AskedBy(ids.clone()), call))
+                .await?;
         let is_partial = responses.len() < self.node_context.shard_router.directory().shards.len();
-        let mut names = merge_initiators(ids.ids.len(), responses)?;
+        let mut names = merge_initiators(ids.ids.len(), responses);
         if is_partial {
             // The payee's shard records no name, which must not be reported as an anonymous caller.
             for name in &mut names {
@@ -94,8 +96,10 @@ impl Gateway {
         let ids = to_wire_ids_checked(ids)?;
         Self::set_audit_subject(|| describe_accounts(&ids));
         let shards = self.indexes_by_shard(&ids)?.into_keys().collect();
-        let responses = self.query_shards(shards, &ShardQuery::OpenedBy(ids.clone()), call).await?;
-        let mut names = merge_initiators(ids.ids.len(), responses)?;
+        let responses =
+            collect_json_responses(self.query_shards(shards, &ShardQuery::OpenedBy(ids.clone()), call))
+                .await?;
+        let mut names = merge_initiators(ids.ids.len(), responses);
         if self.caller_reading_scope(Operation::ReadAccounts).is_some() {
             let found = self.lookup_accounts(&ids, call).await?.found;
             let hidden = names.iter_mut().zip(found).filter(|(_, found)| found.account.is_none());
@@ -106,15 +110,14 @@ impl Gateway {
 }
 
 /// Merges the names that several shards report for the same `count` ids.
-fn merge_initiators(count: usize, responses: ShardResponses) -> Result<InitiatorNames, ServeError> {
+fn merge_initiators(count: usize, responses: Vec<InitiatorNames>) -> InitiatorNames {
     let mut names: InitiatorNames = vec![None; count];
-    for (_group, response) in responses {
-        let part: InitiatorNames = serde_json::from_slice(&response).map_err(|_| malformed_response())?;
+    for part in responses {
         for (name, part) in names.iter_mut().zip(part) {
             if name.as_deref().is_none_or(str::is_empty) && part.is_some() {
                 *name = part;
             }
         }
     }
-    Ok(names)
+    names
 }

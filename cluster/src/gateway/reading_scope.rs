@@ -40,13 +40,6 @@ fn product_of_control_account(account: Option<wire::Uint128>) -> Option<u64> {
     u64::try_from(account & u128::from(u64::MAX)).ok().map(|lower| lower >> 8)
 }
 
-/// Returns a loan's currency and product from its document.
-pub(super) fn loan_ledger_and_product(directory: &Directory, document: &str) -> (u32, u128) {
-    let document: serde_json::Value = serde_json::from_str(document).unwrap_or_default();
-    let product = document["product_id"].as_str().and_then(|id| id.parse().ok()).unwrap_or(0);
-    (directory.latest_product(product).map_or(0, |product| product.ledger), product)
-}
-
 impl Gateway {
     /// Returns the caller's read scope, or `None` if it is unrestricted.
     pub(super) fn caller_reading_scope(&self, operation: Operation) -> Option<ReadingScope> {
@@ -215,9 +208,9 @@ impl ReadingScope {
         Ok(self.resolve_ledger_filter(one)?.map_or(requested, |ledger| Some(only(ledger))))
     }
 
-    /// Returns whether the loan in this document may be read.
-    pub(super) fn allows_loan(&self, document: &str) -> bool {
-        let (ledger, product) = loan_ledger_and_product(&self.cluster_directory, document);
+    /// Returns whether the loans of a product may be read.
+    pub(super) fn allows_loans_of(&self, product: u128) -> bool {
+        let ledger = self.cluster_directory.latest_product(product).map_or(0, |product| product.ledger);
         product != 0 && self.allows_ledger_and_product(ledger, product)
     }
 

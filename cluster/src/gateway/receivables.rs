@@ -31,7 +31,7 @@ use fen_book::{
     AccountId, Behaviour, BusinessDate, CreateTransferStatus, Transfer, TransferFlags, TransferId,
 };
 use fen_json::receivables::{AssignmentResponse, ReceivableResponse};
-use fen_json::report::Report;
+use fen_json::report::report_query;
 use fen_raft::GroupId;
 use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
@@ -167,12 +167,10 @@ impl Gateway {
         if ids.is_empty() {
             return Ok(BTreeMap::new());
         }
-        let debtor = |json: String| {
-            let document: ReceivableResponse = serde_json::from_str(&json).ok()?;
-            Some((document.id.parse().ok()?, document.debtor_account_id.parse().ok()?))
-        };
-        let found = self.collect_report_documents(&Report::Receivables(ids), call).await?;
-        Ok(found.into_iter().flatten().flatten().filter_map(debtor).collect())
+        let debtor =
+            |claim: ReceivableResponse| Some((claim.id.parse().ok()?, claim.debtor_account_id.parse().ok()?));
+        let found = self.run_unfiltered_report(report_query::Receivables(ids), call).await?;
+        Ok(found.into_iter().flatten().filter_map(debtor).collect())
     }
 
     /// Returns a claim's current state from its debtor's shard.
@@ -181,11 +179,8 @@ impl Gateway {
         id: u128,
         call: &CallContext,
     ) -> Result<Option<ReceivableResponse>, ServeError> {
-        let found = self
-            .collect_report_documents(&Report::Receivables(vec![id]), &call.with_leader_only_reads())
-            .await?;
-        let claim = found.into_iter().flatten().flatten().next();
-        claim.map(|json| serde_json::from_str(&json).map_err(|_| malformed_response())).transpose()
+        let call = call.with_leader_only_reads();
+        Ok(self.run_unfiltered_report(report_query::Receivables(vec![id]), &call).await?.pop().flatten())
     }
 
     /// Returns the currency of each account by id, omitting accounts that do not exist.
@@ -362,11 +357,9 @@ impl Gateway {
         if claims.is_empty() {
             return Ok(());
         }
-        let claims = Report::Receivables(claims.into_iter().collect());
-        let found = self.collect_report_documents(&claims, &call.with_leader_only_reads()).await?;
-        let read = |json: String| serde_json::from_str::<ReceivableResponse>(&json).ok();
-        let assignments =
-            found.into_iter().flatten().flatten().filter_map(read).flat_map(|document| document.handovers);
+        let claims = report_query::Receivables(claims.into_iter().collect());
+        let found = self.run_unfiltered_report(claims, &call.with_leader_only_reads()).await?;
+        let assignments = found.into_iter().flatten().flat_map(|claim| claim.handovers);
         let day = |document: AssignmentResponse| Some((document.id.parse().ok()?, Day::parse(&document.on)?));
         let days: BTreeMap<u128, Day> = assignments.filter_map(day).collect();
         let directory = self.node_context.shard_router.directory();

@@ -12,29 +12,14 @@ use bytes::Bytes;
 use fen_access::Operation;
 use fen_api::{records, reports, wire};
 use fen_json::agreement_reply::AgreementsResponse;
-use fen_json::reply::RawJson;
-use fen_json::report::{Report, ReportSubject};
+use fen_json::report::{Report, ReportDocument, ReportDocuments, ReportOwner, ReportSubject};
 use fen_json::responses::MinorUnits;
 use fen_ledger::reports::{Portfolio, TrialBalance};
 use fen_ledger::statement::LINES_MAX;
 use fen_raft::GroupId;
 use futures_util::future::join_all;
 use prost::Message;
-use serde::Deserialize;
 use std::collections::BTreeMap;
-
-/// The ledger and account that a document belongs to.
-#[derive(Default, Deserialize)]
-struct DocumentOwner {
-    ledger: Option<u32>,
-    account_id: Option<String>,
-}
-
-impl DocumentOwner {
-    fn parse_account_id(&self) -> Option<u128> {
-        self.account_id.as_ref()?.parse().ok()
-    }
-}
 
 /// Describes a report's subject for the audit stream.
 fn audit_subject(report: &Report) -> String {
@@ -53,19 +38,16 @@ fn audit_subject(report: &Report) -> String {
 
 /// Hides a customer's limits, and the amounts paid against them, from a caller who may not read their
 /// currency. A customer spans all currencies, but the limits are in one.
-fn redact_customer_limits(scope: &ReadingScope, json: &mut String) {
-    let Ok(mut agreements) = serde_json::from_str::<AgreementsResponse>(json) else { return };
-    let Some(customer) =
+fn redact_customer_limits(scope: &ReadingScope, document: ReportDocument) -> Option<ReportDocument> {
+    let mut agreements: AgreementsResponse = document.into_value().ok()?;
+    if let Some(customer) =
         agreements.customer.as_mut().filter(|customer| !scope.allows_ledger_and_product(customer.ledger, 0))
-    else {
-        return;
-    };
-    customer.ledger = 0;
-    (customer.day_max, customer.year_max, customer.balance_max, customer.owed_max) = Default::default();
-    (customer.paid_today, customer.paid_this_year) = (MinorUnits(0), MinorUnits(0));
-    if let Ok(redacted) = serde_json::to_string(&agreements) {
-        *json = redacted;
+    {
+        customer.ledger = 0;
+        (customer.day_max, customer.year_max, customer.balance_max, customer.owed_max) = Default::default();
+        (customer.paid_today, customer.paid_this_year) = (MinorUnits(0), MinorUnits(0));
     }
+    Some(ReportDocument::from_value(agreements))
 }
 
 pub(super) fn decode_shard_response<M: Message + Default>(response: Bytes) -> Result<M, ServeError> {
@@ -78,7 +60,7 @@ impl Gateway {
         &self,
         report: &Report,
         call: &CallContext,
-    ) -> Result<Vec<Option<RawJson>>, ServeError> {
+    ) -> Result<ReportDocuments, ServeError> {
         Self::set_audit_subject(|| audit_subject(report));
         let (mut scope, mut narrowed) =
             (self.caller_reading_scope(read_operation_for_report(report)), report.clone());
@@ -90,45 +72,41 @@ impl Gateway {
             filter.product_ids = Some(products);
         }
         let mut pages = self.collect_report_documents(&narrowed, call).await?;
-        match scope {
-            None => {}
-            Some(scope) if report.subject() == ReportSubject::Loan => {
-                for document in pages.iter_mut().flatten() {
-                    drop(document.take_if(|json| !scope.allows_loan(json)));
-                }
-            }
-            Some(scope) => {
-                self.filter_by_scope(&scope, &mut pages, call).await?;
-                if matches!(report, Report::Rules(_)) {
-                    pages
-                        .iter_mut()
-                        .flatten()
-                        .flatten()
-                        .for_each(|json| redact_customer_limits(&scope, json));
+        if let Some(scope) = scope {
+            self.filter_by_scope(report, &scope, &mut pages, call).await?;
+            if matches!(report, Report::Rules(_)) {
+                for found in pages.iter_mut().flatten() {
+                    *found = found.take().and_then(|document| redact_customer_limits(&scope, document));
                 }
             }
         }
         report.merge_shard_results(pages).map_err(|_| malformed_response())
     }
 
-    /// Removes the documents outside the caller's grants, based on the ledger that a document specifies or
-    /// else its account's ledger.
+    /// Removes the documents whose owners are outside the caller's grants, or unknown.
     async fn filter_by_scope(
         &self,
+        report: &Report,
         scope: &ReadingScope,
-        pages: &mut [Vec<Option<String>>],
+        pages: &mut [ReportDocuments],
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        let owner = |json: &str| serde_json::from_str::<DocumentOwner>(json).unwrap_or_default();
-        let accounts = pages.iter().flatten().flatten().filter_map(|json| owner(json).parse_account_id());
+        let owners: Vec<Option<ReportOwner>> =
+            pages.iter().flatten().map(|found| report.owner_of(found.as_ref()?)).collect();
+        let accounts = owners.iter().flatten().filter_map(|owner| match owner {
+            ReportOwner::Account(account) => Some(*account),
+            ReportOwner::Ledger(_) | ReportOwner::LoanProduct(_) => None,
+        });
         let ledgers = self.fetch_account_currencies(accounts.collect(), call).await?;
-        for document in pages.iter_mut().flatten() {
-            let is_out_of_scope = |json: &mut String| {
-                let owner = owner(json);
-                let ledger = owner.ledger.or_else(|| ledgers.get(&owner.parse_account_id()?).copied());
-                !ledger.is_some_and(|ledger| scope.allows_ledger_and_product(ledger, 0))
-            };
-            drop(document.take_if(is_out_of_scope));
+        let is_in_scope = |owner: ReportOwner| match owner {
+            ReportOwner::Ledger(ledger) => scope.allows_ledger_and_product(ledger, 0),
+            ReportOwner::Account(account) => {
+                ledgers.get(&account).is_some_and(|ledger| scope.allows_ledger_and_product(*ledger, 0))
+            }
+            ReportOwner::LoanProduct(product) => scope.allows_loans_of(product),
+        };
+        for (document, owner) in pages.iter_mut().flatten().zip(owners) {
+            drop(document.take_if(|_| !owner.is_some_and(is_in_scope)));
         }
         Ok(())
     }
@@ -215,11 +193,10 @@ impl Gateway {
     ) -> Result<Option<wire::LoanStatement>, ServeError> {
         Self::set_audit_subject(|| format!("loan {}", records::u128_from_wire(request.loan_id)));
         let ids = wire::Ids { ids: request.loan_id.into_iter().collect() };
-        if self.caller_reading_scope(Operation::ReadLoans).is_some() {
-            let found = self.lookup_loans(ids.clone(), call).await?.found;
-            if found.iter().all(|found| found.json.is_none()) {
-                return Ok(None);
-            }
+        if self.caller_reading_scope(Operation::ReadLoans).is_some()
+            && self.read_visible_loans(&ids, call).await?.iter().all(Option::is_none)
+        {
+            return Ok(None);
         }
         let shards =
             self.shards_of_object(IdKind::Loan, records::u128_from_wire(request.loan_id), call).await?;

@@ -4,18 +4,16 @@ use super::locate::should_locate_by_home_shard;
 use super::{CallContext, Gateway, malformed_response};
 use crate::error::ServeError;
 use crate::node::router::gather::require_all_shard_results;
+use crate::peer_request::local_responses::{take_or_decode, with_local_responses};
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::new_ids::IdKind;
 use bytes::Bytes;
 use fen_api::wire;
 use fen_book::AccountId;
-use fen_json::report::Report;
+use fen_json::report::{Report, ReportDocument, ReportDocuments, TypedReportQuery};
 use fen_raft::GroupId;
-use futures_util::future::join_all;
+use futures_util::future::{BoxFuture, join_all};
 use std::collections::BTreeMap;
-
-/// The JSON documents of a report, with `None` for each id that does not exist.
-type ReportDocuments = Vec<Option<String>>;
 
 /// Builds a report about some ids.
 type ReportConstructor = fn(Vec<u128>) -> Report;
@@ -31,18 +29,47 @@ fn report_to_shard_query(report: &Report) -> ShardQuery {
 }
 
 fn decode(response: Bytes) -> Result<ReportDocuments, ServeError> {
-    let part: wire::LoanDocuments = peer_request::decode_message(response)?;
-    Ok(part.found.into_iter().map(|found| found.json).collect())
+    take_or_decode(response, |response| {
+        let part: wire::LoanDocuments = peer_request::decode_message(response)?;
+        Ok(part.found.into_iter().map(|found| found.json.map(ReportDocument::from_json)).collect())
+    })
 }
 
 fn to_account_ids(ids: Vec<u128>) -> Vec<AccountId> {
     ids.into_iter().map(AccountId::new).collect()
 }
 
+/// Converts a report's results to values of its result type.
+pub(super) fn into_values<Q: TypedReportQuery>(
+    documents: ReportDocuments,
+) -> Result<Vec<Option<Q::Output>>, ServeError> {
+    let value = |found: Option<ReportDocument>| found.map(ReportDocument::into_value).transpose();
+    documents.into_iter().map(value).collect::<Result<_, _>>().map_err(|_| malformed_response())
+}
+
 impl Gateway {
+    /// Runs a report for the gateway's own checks, whatever the caller's scope.
+    pub(super) async fn run_unfiltered_report<Q: TypedReportQuery>(
+        &self,
+        query: Q,
+        call: &CallContext,
+    ) -> Result<Vec<Option<Q::Output>>, ServeError> {
+        let report = query.into_untyped_request();
+        let parts = self.collect_report_documents(&report, call).await?;
+        into_values::<Q>(report.merge_shard_results(parts).map_err(|_| malformed_response())?)
+    }
+
     /// Collects a report's documents from the shards that can have results, as lists for
     /// [`Report::merge_shard_results`].
-    pub(super) async fn collect_report_documents(
+    pub(super) fn collect_report_documents<'a>(
+        &'a self,
+        report: &'a Report,
+        call: &'a CallContext,
+    ) -> BoxFuture<'a, Result<Vec<ReportDocuments>, ServeError>> {
+        Box::pin(with_local_responses(self.route_report(report, call)))
+    }
+
+    async fn route_report(
         &self,
         report: &Report,
         call: &CallContext,
@@ -181,7 +208,7 @@ impl Gateway {
             reads.push(async move { self.read_shard(*group, &query, call).await });
         }
         let responses = require_all_shard_results(join_all(reads).await)?;
-        let mut documents: ReportDocuments = vec![None; ids.len()];
+        let mut documents: ReportDocuments = ids.iter().map(|_| None).collect();
         for (indexes, response) in indexes.values().zip(responses) {
             let part = decode(response)?;
             if part.len() != indexes.len() {

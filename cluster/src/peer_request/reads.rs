@@ -9,7 +9,7 @@ use super::decode_request_message;
 use super::error::PeerRequestError;
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 use fen_api::wire;
-use fen_json::report::Report;
+use fen_json::report::{Report, ReportDocument, ReportDocuments};
 use prost::Message;
 
 /// The first peer protocol version that identifies queries by name.
@@ -57,6 +57,13 @@ impl QueryMessage for ShardReportRequest {
             .map_err(|error| PeerRequestError::InvalidReport { field: error.field, reason: error.reason })?;
         Ok(Self(Box::new(report)))
     }
+}
+
+/// Converts a report's results to the message in which they are sent to another node or to a client.
+pub(crate) fn to_wire_documents(documents: ReportDocuments) -> wire::LoanDocuments {
+    let message =
+        |found: Option<ReportDocument>| wire::FoundLoan { json: found.map(ReportDocument::into_json) };
+    wire::LoanDocuments { found: documents.into_iter().map(message).collect() }
 }
 
 /// Defines the queries. Each line gives a query, its message and, if it has one, its number in protocol 3.

@@ -19,6 +19,7 @@ mod security;
 pub(crate) use chunks::{SEGMENT_HEAD_BYTES, STATE_SNAPSHOT_HEAD_BYTES};
 
 use crate::error::ServeError;
+use crate::peer_request::local_responses::respond_with_json;
 use crate::peer_request::{PeerRequest, ShardQuery};
 use crate::shard::books::ShardLedger;
 use crate::shard::books::cut::{ConsistentReadContent, sum_by_ledger};
@@ -39,7 +40,6 @@ use fen_ledger::{LedgerTotals, history};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use prost::Message;
-use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::IntoBytes;
 
@@ -222,19 +222,19 @@ impl ShardReader<'_> {
                 .parse::<Principal>()
                 .map_or_else(|_| Vec::new(), |person| grants.cluster_daily_totals(&person, day).to_vec())
         });
-        encode_json(&sums.await?)
+        respond_with_json(sums.await?)
     }
 
     async fn loan_event_details(&self, orders: wire::LoanBatch) -> Result<Bytes, ServeError> {
         let Ok(LoanCommand::Orders(orders)) = LoanCommand::decode(&orders.command) else {
             return Err(ServeError::InvalidRequest("the command does not contain loan events".to_owned()));
         };
-        encode_json(&self.read_state(move |shard| shard.books().loan_event_details(&orders)).await?)
+        respond_with_json(self.read_state(move |shard| shard.books().loan_event_details(&orders)).await?)
     }
 
     async fn read_reservations(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids: Vec<TransferId> = decode_ids(&ids)?.into_iter().map(TransferId::new).collect();
-        encode_json(&self.read_state(move |shard| shard.books().reservation_details(&ids)).await?)
+        respond_with_json(self.read_state(move |shard| shard.books().reservation_details(&ids)).await?)
     }
 
     async fn preview_authorisation(&self, preview: wire::LoanBatch) -> Result<Bytes, ServeError> {
@@ -518,10 +518,6 @@ impl ShardReader<'_> {
             local_ids.await?.into_iter().map(|id| records::u128_to_wire(id).unwrap_or_default()).collect();
         Ok(encode_protobuf(&wire::Ids { ids }))
     }
-}
-
-fn encode_json(value: &impl Serialize) -> Result<Bytes, ServeError> {
-    serde_json::to_vec(value).map(Bytes::from).map_err(|error| ServeError::Unavailable(error.to_string()))
 }
 
 fn encode_protobuf(message: &impl Message) -> Bytes {

@@ -6,10 +6,10 @@ use crate::gateway::microfinance::describe_microfinance_change;
 use fen_access::request::ProposalEffect;
 use fen_book::agreement::command::{AgreementAction, AgreementOrder};
 use fen_book::deposit::sweep::Sweep;
-use fen_book::purpose::rule::SpendingRule;
 use fen_book::receivables::order::{ReceivableAction, ReceivableAssignment, ReceivableOrder};
 use fen_book::{AccountId, Amount};
-use serde_json::{Value, json};
+use fen_json::agreement_reply::RuleResponse;
+use fen_json::responses::MinorUnits;
 
 fn build_effect(
     subject: impl Into<String>,
@@ -24,35 +24,19 @@ fn saturating_to_i128(amount: Amount) -> i128 {
 }
 
 /// Describes the payments that a spending rule allows.
-fn describe_spending_rule(rule: &Value, ledger: u32) -> String {
-    let sums = [("payment_max", "a payment"), ("day_max", "a day"), ("total_max", "in total")];
-    let sum = |(name, label): (&str, &str)| {
-        let minor = rule[name].as_str()?.parse().ok()?;
-        Some(format!("{} {label}", format_amount(ledger, minor)))
+fn describe_spending_rule(rule: &RuleResponse, ledger: u32) -> String {
+    let limits = [(rule.payment_max, "a payment"), (rule.day_max, "a day"), (rule.total_max, "in total")];
+    let describe = |(limit, label): (Option<MinorUnits<u128>>, &str)| {
+        Some(format!("{} {label}", format_amount(ledger, i128::try_from(limit?.0).ok()?)))
     };
-    let mut parts: Vec<String> = sums.into_iter().filter_map(sum).collect();
-    let count = |name: &str| rule[name].as_array().map_or(0, Vec::len);
-    if count("payees") + count("payee_codes") > 0 {
+    let mut parts: Vec<String> = limits.into_iter().filter_map(describe).collect();
+    if !rule.payees.is_empty() || !rule.payee_codes.is_empty() {
         parts.push("to specific payees".to_owned());
     }
-    parts.extend(rule["until"].as_str().map(|day| format!("until {day}")));
-    parts.extend(
-        rule["rest_to"].as_str().map(|account| format!("then the remainder goes to account {account}")),
-    );
+    parts.extend(rule.until.as_ref().map(|day| format!("until {day}")));
+    parts
+        .extend(rule.rest_to.as_ref().map(|account| format!("then the remainder goes to account {account}")));
     if parts.is_empty() { "a rule".to_owned() } else { parts.join(", ") }
-}
-
-/// Converts a new rule to the JSON form in which the ledger reports existing ones.
-fn spending_rule_to_json(rule: &SpendingRule) -> Value {
-    json!({
-        "payees": rule.payees.iter().map(ToString::to_string).collect::<Vec<_>>(),
-        "payee_codes": rule.payee_codes.iter().map(ToString::to_string).collect::<Vec<_>>(),
-        "payment_max": rule.payment_max.map(|max| max.to_string()),
-        "day_max": rule.day_max.map(|max| max.to_string()),
-        "total_max": rule.total_max.map(|max| max.to_string()),
-        "until": rule.until.map(|day| day.to_string()),
-        "rest_to": rule.rest_to.map(|account| account.to_string()),
-    })
 }
 
 /// Describes how an account is swept at the end of each day.
@@ -66,7 +50,7 @@ fn describe_sweep(sweep: &Sweep, ledger: u32) -> String {
 impl VisibleAccountsAndLoans {
     /// Describes an account's current spending rule.
     fn describe_current_rule(&self, account: u128, ledger: u32) -> String {
-        let rule = self.spending_rules_and_holds.get(&account).filter(|rule| !rule["spent"].is_null());
+        let rule = self.spending_rules_and_holds.get(&account).and_then(|found| found.rule.as_ref());
         rule.map_or_else(|| "none".to_owned(), |rule| describe_spending_rule(rule, ledger))
     }
 
@@ -84,7 +68,7 @@ impl VisibleAccountsAndLoans {
                 )]
             }
             AgreementAction::SetRule(rule) => {
-                let after = describe_spending_rule(&spending_rule_to_json(rule), ledger);
+                let after = describe_spending_rule(&RuleResponse::from(&**rule), ledger);
                 vec![build_effect(
                     format!("spending rule of {name}"),
                     self.describe_current_rule(account, ledger),
@@ -132,13 +116,11 @@ impl VisibleAccountsAndLoans {
 
     /// Describes the amount held on an account under a reference.
     fn describe_hold(&self, account: u128, reference: u128, ledger: u32) -> String {
-        let holds = self.spending_rules_and_holds.get(&account).and_then(|rule| rule["holds"].as_array());
+        let mut holds =
+            self.spending_rules_and_holds.get(&account).into_iter().flat_map(|found| &found.holds);
         let expected = reference.to_string();
-        let has_reference = |hold: &&Value| hold["reference"].as_str() == Some(expected.as_str());
-        let Some(hold) = holds.and_then(|holds| holds.iter().find(has_reference)) else {
-            return "nothing".to_owned();
-        };
-        let minor = hold["amount"].as_str().and_then(|amount| amount.parse().ok());
+        let Some(hold) = holds.find(|hold| hold.reference == expected) else { return "nothing".to_owned() };
+        let minor = hold.amount.parse().ok();
         minor.map_or_else(|| "entire balance".to_owned(), |minor| format_amount(ledger, minor))
     }
 
@@ -173,15 +155,13 @@ impl VisibleAccountsAndLoans {
     /// Returns the effects of an assignment on both parties' holdings of a receivable.
     fn assignment_effects(&self, id: u128, assignment: &ReceivableAssignment) -> Vec<ProposalEffect> {
         let receivable = self.receivables.get(&id);
-        let ledger = receivable.and_then(|document| u32::try_from(document["ledger"].as_u64()?).ok());
-        let ledger = ledger.unwrap_or_else(|| self.ledger_of_account(assignment.from.get()));
+        let ledger =
+            receivable.map_or_else(|| self.ledger_of_account(assignment.from.get()), |found| found.ledger);
         let holding_of = |account: AccountId| -> i128 {
-            let holdings =
-                receivable.and_then(|document| document["holdings"].as_array()).into_iter().flatten();
-            let expected = account.to_string();
-            let account_holdings =
-                holdings.filter(|holding| holding["account_id"].as_str() == Some(expected.as_str()));
-            account_holdings.filter_map(|holding| holding["amount"].as_str()?.parse::<i128>().ok()).sum()
+            let (holdings, expected) =
+                (receivable.into_iter().flat_map(|found| &found.holdings), account.to_string());
+            let account_holdings = holdings.filter(|holding| holding.account_id == expected);
+            account_holdings.filter_map(|holding| i128::try_from(holding.amount.0).ok()).sum()
         };
         let change = |account: AccountId, delta: i128| {
             let before = holding_of(account);

@@ -6,7 +6,6 @@ use crate::command_subjects::{agreement_operation, classify_loan_event, existing
 use crate::directory::command_content::CommandContent;
 use crate::error::ServeError;
 use crate::gateway::execute::to_wire_ids;
-use crate::gateway::reading_scope::loan_ledger_and_product;
 use crate::gateway::receivables::{as_receivable_command, referenced_accounts};
 use crate::gateway::{CallContext, Gateway};
 use crate::node::access::forbidden_error;
@@ -16,7 +15,8 @@ use fen_access::check::{EffectivePermissions, EventAttributes, ScopeCheckResult}
 use fen_access::{AccessDenial, EnforcementMode};
 use fen_api::wire;
 use fen_book::agreement::command::AgreementOrder;
-use fen_json::report::Report;
+use fen_json::loan_reply::LoanResponse;
+use fen_json::report::report_query;
 use fen_terms::shown::currency;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -63,12 +63,10 @@ impl Gateway {
             return Ok(Some(format!("loan {loan}")));
         }
         if !subjects.loans.is_empty() {
-            let found = self.lookup_loans(to_wire_ids(subjects.loans.iter().copied()), call).await?;
+            let visible = self.look_up_visible_loans(&subjects.loans, call).await?;
             let is_out_of_scope =
-                |json: &String| is_product_out_of_scope(loan_ledger_and_product(&directory, json).1);
-            let mut loans = subjects.loans.iter().zip(&found.found);
-            if let Some((loan, _)) = loans.find(|(_, found)| found.json.as_ref().is_none_or(is_out_of_scope))
-            {
+                |loan: &LoanResponse| is_product_out_of_scope(loan.product_id.parse().unwrap_or(0));
+            if let Some(loan) = subjects.loans.iter().find(|id| visible.get(id).is_none_or(is_out_of_scope)) {
                 return Ok(Some(format!("loan {loan}")));
             }
         }
@@ -99,19 +97,14 @@ impl Gateway {
         orders: &[AgreementOrder],
         call: &CallContext,
     ) -> Result<BTreeMap<u128, u128>, ServeError> {
-        let ids: BTreeSet<u128> =
+        let mut ids: BTreeSet<u128> =
             orders.iter().filter_map(|order| existing_loan_of_agreement(&order.act)).collect();
-        let (directory, mut products) = (self.node_context.shard_router.directory(), BTreeMap::new());
-        for report in [Report::Loans, Report::TakingsLoans] {
-            let unknown: Vec<u128> = ids.iter().copied().filter(|id| !products.contains_key(id)).collect();
-            if unknown.is_empty() {
-                break;
-            }
-            for part in self.collect_report_documents(&report(unknown.clone()), call).await? {
-                let found = unknown.iter().zip(part).filter_map(|(id, json)| Some((*id, json?)));
-                products.extend(found.map(|(id, json)| (id, loan_ledger_and_product(&directory, &json).1)));
-            }
-        }
+        let mut products = BTreeMap::new();
+        let loans = self.fetch_results_by_id(&ids, report_query::Loans, call).await?;
+        products.extend(loans.into_iter().map(|(id, loan)| (id, loan.product_id.parse().unwrap_or(0))));
+        ids.retain(|id| !products.contains_key(id));
+        let loans = self.fetch_results_by_id(&ids, report_query::TakingsLoans, call).await?;
+        products.extend(loans.into_iter().map(|(id, loan)| (id, loan.product_id.0)));
         Ok(products)
     }
 

@@ -2,14 +2,15 @@
 //! embedded ledger.
 
 use super::past::{ShardHistory, restrict_period};
-use super::{ShardReader, encode_json, encode_protobuf};
+use super::{ShardReader, encode_protobuf};
 use crate::error::ServeError;
+use crate::peer_request::local_responses::{respond, respond_with_json};
+use crate::peer_request::to_wire_documents;
 use bytes::Bytes;
 use fen_api::{feed, records, reports, statements, wire};
 use fen_book::clearing::{is_clearing, to_submitted_transfer};
 use fen_book::home::{Home, home};
 use fen_book::{Account, AccountId, Balances, Book, BusinessDate, Timestamp, TransferFlags, TransferId};
-use fen_json::reply::RawJson;
 use fen_json::report::Report;
 use fen_ledger::reports::TrialBalance;
 use fen_ledger::search::booking_timestamp_bounds;
@@ -53,14 +54,14 @@ impl ShardReader<'_> {
     pub(super) async fn read_transfer_submitters(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids: Vec<TransferId> =
             ids.ids.into_iter().map(|id| TransferId::new(records::u128_from_wire(Some(id)))).collect();
-        encode_json(&self.run_history_query(move |past| actor::requested_by(past, &ids)).await?)
+        respond_with_json(self.run_history_query(move |past| actor::requested_by(past, &ids)).await?)
     }
 
     /// Returns the callers that opened the given accounts, according to this shard's history.
     pub(super) async fn read_account_openers(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids: Vec<AccountId> =
             ids.ids.into_iter().map(|id| AccountId::new(records::u128_from_wire(Some(id)))).collect();
-        encode_json(&self.run_history_query(move |past| actor::opened_by(past, &ids)).await?)
+        respond_with_json(self.run_history_query(move |past| actor::opened_by(past, &ids)).await?)
     }
 
     /// Returns this shard's part of the statement of an internal bank account.
@@ -182,10 +183,7 @@ impl ShardReader<'_> {
             }
             None => self.read_state(move |machine| report.compute_results(machine.shard().book())).await?,
         };
-        let document = |found: Option<RawJson>| wire::FoundLoan { json: found.map(|document| document.0) };
-        Ok(encode_protobuf(&wire::LoanDocuments {
-            found: found.to_json_documents().into_iter().map(document).collect(),
-        }))
+        respond(found.into_documents(), |found| Ok(encode_protobuf(&to_wire_documents(found))))
     }
 
     pub(super) async fn day_end_status(&self) -> Result<Bytes, ServeError> {

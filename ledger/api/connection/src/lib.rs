@@ -17,7 +17,7 @@ mod query;
 mod texts;
 
 pub use error_code::{ErrorCode, RejectedRequest};
-pub use fen_json::report::{Report, report_query};
+pub use fen_json::report::{Report, ReportDocument, report_query};
 pub use lines::execute_command;
 pub use products::StoredProduct;
 pub use query::{ExportResponse, LoanEventAmounts, Query, QueryResponse};

@@ -35,10 +35,9 @@ pub fn execute_command(ledger: &Ledger, command: ExecCommand) -> Result<String, 
         ExecCommand::Agreements(_, operations) => {
             execute_write(ledger, op, Body::Agreements(AgreementCommand::Orders(operations).encode()))
         }
-        ExecCommand::Report(report) => Ok(format_response(
-            op,
-            &ledger.look(move |book| report.compute_results(book))?.to_json_documents(),
-        )),
+        ExecCommand::Report(report) => {
+            Ok(format_response(op, &ledger.look(move |book| report.compute_results(book))?.into_documents()))
+        }
         ExecCommand::DayEnd(through) => execute_day_end(ledger, op, through),
         ExecCommand::LookupProducts(ids) => Ok(format_response(op, &lookup_products(ledger, ids)?)),
         ExecCommand::LookupAccounts(ids) => Ok(format_response(op, &ledger.lookup_accounts(&ids)?)),

@@ -53,16 +53,6 @@ pub fn error_reply(line: u64, error: &FieldError, code: &str, code_field: Option
     out
 }
 
-/// A result that is already serialized as JSON.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct RawJson(pub String);
-
-impl JsonResponse for RawJson {
-    fn append_json(&self, out: &mut String) {
-        out.push_str(&self.0);
-    }
-}
-
 impl<T: JsonResponse> JsonResponse for Option<T> {
     fn append_json(&self, out: &mut String) {
         match self {

@@ -2,15 +2,20 @@
 //! portfolio, statements, searches, turnover, day-end status, change feed lines and export rows. Amounts are
 //! strings in minor units. Dates have the form 2026-03-02.
 
+mod document;
 pub mod export;
 pub mod feed;
+mod merge;
 pub mod models;
+mod owner;
 mod portfolio;
 mod queries;
 mod search;
 mod statement;
 
 pub use crate::report_request::{QueryParameter, ReportParameters};
+pub use document::{ReportDocument, ReportDocuments};
+pub use owner::ReportOwner;
 pub use portfolio::{PortfolioResponse, format_portfolio, format_portfolio_with_models};
 pub use queries::{Report, ReportResults, ReportRoute, ReportSubject, TypedReportQuery, report_query};
 pub use search::{

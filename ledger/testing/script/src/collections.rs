@@ -108,11 +108,11 @@ impl ScriptRunner<'_> {
         let document = self
             .ledger_under_test
             .report(report)
-            .to_json_documents()
+            .into_documents()
             .pop()
             .flatten()
             .ok_or("there is no result")?;
-        serde_json::from_str(&document.0).map_err(|error| error.to_string())
+        serde_json::from_str(&document.into_json()).map_err(|error| error.to_string())
     }
 
     fn show_report_rows(

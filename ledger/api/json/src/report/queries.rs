@@ -2,12 +2,16 @@
 //! its op, its REST path, its subject (which determines who may request it), its parameters, its result type,
 //! how the results of several shards are merged, and the function that computes it from a book. The
 //! `fen exec` commands, the REST API and its description, forwarding between nodes, authorisation, the audit
-//! stream and `connection.run_report(...)` in every tool are derived from that entry.
+//! stream and `connection.run_report(...)` in every tool are derived from that entry. A new result type also
+//! needs a line in `owner.rs`.
 //!
 //! An in-process ledger and a cluster return the same results: a gateway forwards the request to the
 //! shards and merges their results.
 
-use super::models::{self, ModelReport};
+use super::document::{ReportDocument, ReportDocuments};
+use super::merge;
+use super::models::ModelReport;
+use super::owner::{HasOwner, ReportOwner};
 use crate::agreement_reply::{AgreementsResponse, DepositProductResponse, DepositResponse};
 use crate::collections::{
     CollectionCase, LoanFilter, LoansDueSoonQuery, PortfolioQuality, PortfolioQuery, RollRates,
@@ -21,22 +25,18 @@ use crate::loan_queries::{
 use crate::loan_reply::{LoanResponse, LoanSummary};
 use crate::microfinance::{AccountSecurityResponse, LoanSecurityResponse, TakingsLoanResponse};
 use crate::receivables::ReceivableResponse;
-use crate::reply::{RawJson, to_json};
 use crate::report_request::{ReportParameters, ReportRequest};
 use crate::responses::HasSchema;
 use crate::{FieldError, FieldPath, expect_object, id, parse, parse_string, require_field};
 use fen_book::loan::order::LoanId;
 use fen_book::{AccountId, Book};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
-use std::collections::BTreeMap;
 use std::fmt::Display;
 
 /// The maximum number of entries that a list takes from each shard.
 const LIST_ENTRIES_PER_SHARD_MAX: usize = 100;
-
-/// The results of each shard, as JSON documents.
-type ShardJsonResults = Vec<Vec<Option<String>>>;
 
 /// The subject of a report. It determines who may request the report and how the audit stream names the
 /// requested resource.
@@ -76,7 +76,7 @@ pub struct ReportRoute {
 /// A report query with a statically typed result. [`report_query`] has one for each report.
 pub trait TypedReportQuery {
     /// The type of one result.
-    type Output;
+    type Output: DeserializeOwned + Send + 'static;
 
     /// Converts the query to the general request type, [`Report`].
     fn into_untyped_request(self) -> Report;
@@ -167,7 +167,7 @@ macro_rules! reports {
             /// queried.
             pub fn routing_account(&self) -> Option<AccountId> {
                 match self {
-                    $(Self::$name($request) => $request.routing_account().filter(|_| $merge.is_home_shard_only),)*
+                    $(Self::$name($request) => $request.routing_account().filter(|_| merge::$merge.is_home_shard_only),)*
                 }
             }
 
@@ -219,19 +219,25 @@ macro_rules! reports {
             ///
             /// # Errors
             /// Returns an error if a shard's result cannot be parsed.
-            pub fn merge_shard_results(&self, parts: ShardJsonResults) -> serde_json::Result<Vec<Option<RawJson>>> {
-                let merged = match self {
-                    $(Self::$name { .. } => ($merge.merge)(parts),)*
-                };
-                Ok(merged?.into_iter().map(|found| found.map(RawJson)).collect())
+            pub fn merge_shard_results(&self, parts: Vec<ReportDocuments>) -> serde_json::Result<ReportDocuments> {
+                match self {
+                    $(Self::$name { .. } => (merge::$merge.merge)(parts),)*
+                }
+            }
+
+            /// Returns the owner of one of this report's results, or `None` if it has none or cannot be parsed.
+            pub fn owner_of(&self, document: &ReportDocument) -> Option<ReportOwner> {
+                match self {
+                    $(Self::$name { .. } => document.inspect(<$found as HasOwner>::owner).ok()?,)*
+                }
             }
         }
 
         impl ReportResults {
-            /// Serializes each result as JSON.
-            pub fn to_json_documents(&self) -> Vec<Option<RawJson>> {
+            /// Converts the results to the form in which those of several shards are merged.
+            pub fn into_documents(self) -> ReportDocuments {
                 match self {
-                    $(Self::$name(found) => found.iter().map(|found| found.as_ref().map(to_raw_json)).collect(),)*
+                    $(Self::$name(found) => found.into_iter().map(|found| found.map(ReportDocument::from_value)).collect(),)*
                 }
             }
         }
@@ -392,10 +398,6 @@ impl Report {
     }
 }
 
-fn to_raw_json(value: &impl Serialize) -> RawJson {
-    RawJson(to_json(value))
-}
-
 fn parse_results<T: for<'de> Deserialize<'de>>(replies: &[String]) -> serde_json::Result<Vec<Option<T>>> {
     let mut all = Vec::new();
     for reply in replies {
@@ -412,98 +414,6 @@ fn lookup_each<I, V, T: for<'v> From<&'v V>>(ids: &[I], find: impl Fn(&I) -> Opt
 /// Converts every value to a result.
 fn convert_to_results<V, T: for<'v> From<&'v V>>(values: &[V]) -> Vec<Option<T>> {
     values.iter().map(|values| Some(T::from(values))).collect()
-}
-
-/// A strategy for merging the results of several shards.
-struct MergeStrategy {
-    merge: fn(ShardJsonResults) -> serde_json::Result<Vec<Option<String>>>,
-    /// Whether only the home shard of the requested account has results.
-    is_home_shard_only: bool,
-}
-
-/// For each requested id, takes the result of the shard that found it.
-const MERGE_BY_ID: MergeStrategy = MergeStrategy { merge: merge_by_id, is_home_shard_only: false };
-/// Concatenates the results of all shards.
-const MERGE_BY_CONCATENATION: MergeStrategy =
-    MergeStrategy { merge: concatenate_found_results, is_home_shard_only: false };
-/// Uses only the results of the account's home shard.
-const MERGE_HOME_SHARD_ONLY: MergeStrategy =
-    MergeStrategy { merge: concatenate_found_results, is_home_shard_only: true };
-/// Merges by model, because a model's decisions are stored on its customers' shards.
-const MERGE_BY_DECISION_MODEL: MergeStrategy =
-    MergeStrategy { merge: merge_credit_model_reports, is_home_shard_only: false };
-/// Takes the newest version of each product. Every shard has all products, except for a version that is still
-/// propagating.
-const MERGE_KEEPING_NEWEST_VERSION: MergeStrategy =
-    MergeStrategy { merge: keep_newest_versions, is_home_shard_only: false };
-/// Merges the shards' sorted pages of loans, and keeps as many as fit on one page.
-const MERGE_BY_CURSOR: MergeStrategy = MergeStrategy {
-    merge: |parts| merge_single_results(parts, WorkList::merge_shard_page),
-    is_home_shard_only: false,
-};
-/// Sums the matching portfolio quality rows of all shards.
-const MERGE_PORTFOLIO_QUALITY: MergeStrategy = MergeStrategy {
-    merge: |parts| merge_single_results(parts, PortfolioQuality::merge),
-    is_home_shard_only: false,
-};
-/// Sums the matching roll rate rows of all shards.
-const MERGE_ROLL_RATES: MergeStrategy =
-    MergeStrategy { merge: |parts| merge_single_results(parts, RollRates::merge), is_home_shard_only: false };
-/// Sums the matching vintage points of all shards.
-const MERGE_VINTAGE_CURVES: MergeStrategy = MergeStrategy {
-    merge: |parts| merge_single_results(parts, VintageCurves::merge),
-    is_home_shard_only: false,
-};
-
-/// Merges the single results of all shards into one.
-fn merge_single_results<T: Serialize + for<'de> Deserialize<'de>>(
-    parts: ShardJsonResults,
-    merge: fn(T, T) -> T,
-) -> serde_json::Result<Vec<Option<String>>> {
-    let parts = parts.into_iter().flatten().flatten().map(|json| serde_json::from_str::<T>(&json));
-    let merged = parts.collect::<Result<Vec<T>, _>>()?.into_iter().reduce(merge);
-    Ok(vec![merged.as_ref().map(serde_json::to_string).transpose()?])
-}
-
-#[allow(clippy::unnecessary_wraps, reason = "shares a signature with merge functions that parse their input")]
-fn merge_by_id(parts: ShardJsonResults) -> serde_json::Result<Vec<Option<String>>> {
-    let mut parts = parts.into_iter();
-    let mut merged = parts.next().unwrap_or_default();
-    for part in parts {
-        for (current, candidate) in merged.iter_mut().zip(part) {
-            *current = current.take().or(candidate);
-        }
-    }
-    Ok(merged)
-}
-
-#[allow(clippy::unnecessary_wraps, reason = "shares a signature with merge functions that parse their input")]
-fn concatenate_found_results(parts: ShardJsonResults) -> serde_json::Result<Vec<Option<String>>> {
-    Ok(parts.into_iter().flatten().flatten().map(Some).collect())
-}
-
-#[allow(
-    clippy::needless_pass_by_value,
-    reason = "shares a signature with merge functions that consume their input"
-)]
-fn merge_credit_model_reports(parts: ShardJsonResults) -> serde_json::Result<Vec<Option<String>>> {
-    let parts = parts.iter().flatten().flatten().map(|json| serde_json::from_str::<ModelReport>(json));
-    models::merge_shard_reports(parts.collect::<Result<Vec<_>, _>>()?)
-        .iter()
-        .map(|model| serde_json::to_string(model).map(Some))
-        .collect()
-}
-
-fn keep_newest_versions(parts: ShardJsonResults) -> serde_json::Result<Vec<Option<String>>> {
-    let mut newest: BTreeMap<u128, (u32, String)> = BTreeMap::new();
-    for json in parts.into_iter().flatten().flatten() {
-        let product: DepositProductResponse = serde_json::from_str(&json)?;
-        let current = newest.entry(product.product_id.parse().unwrap_or_default()).or_default();
-        if product.version > current.0 {
-            *current = (product.version, json);
-        }
-    }
-    Ok(newest.into_values().map(|(_, json)| Some(json)).collect())
 }
 
 impl ReportRequest for () {
@@ -634,7 +544,10 @@ mod tests {
 
     #[test]
     fn shard_results_are_merged() {
-        let found = |text: &str| Some(text.to_owned());
+        let found = |text: &str| Some(ReportDocument::from_json(text.to_owned()));
+        let to_json = |found: ReportDocuments| -> Vec<_> {
+            found.into_iter().map(|found| found.map(ReportDocument::into_json)).collect()
+        };
         let joined = |report: &Report| {
             let parts = vec![vec![None, found("1")], vec![found("2"), None]];
             format_response("x", &report.merge_shard_results(parts).unwrap())
@@ -646,8 +559,8 @@ mod tests {
             found(&format!(r#"{{"product_id":"{id}","version":{version},"ledger":156,"terms":{{}}}}"#))
         };
         let parts = vec![vec![product(10, 1), product(9, 1)], vec![product(10, 2), product(9, 1)]];
-        let newest = [product(9, 1), product(10, 2)].map(|found| found.map(RawJson)).to_vec();
-        assert_eq!(Report::DepositProducts(()).merge_shard_results(parts).unwrap(), newest);
+        let newest = to_json(vec![product(9, 1), product(10, 2)]);
+        assert_eq!(to_json(Report::DepositProducts(()).merge_shard_results(parts).unwrap()), newest);
         assert_eq!(
             Report::AccountReceivables(AccountId::new(5)).routing_account(),
             None,

@@ -7,7 +7,7 @@ use fen_book::snapshot::Restore;
 use fen_book::{Behaviour, Book, BusinessDate, Command, Prefetch, Reply, Timestamp};
 use fen_json::command::{ExecCommand, parse_command};
 use fen_json::loans::LoanEventRequest;
-use fen_json::report::Report;
+use fen_json::report::{Report, ReportDocument, ReportDocuments};
 use fen_terms::Day;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -112,14 +112,13 @@ impl Bank {
 /// Runs a query on each shard and merges the results, as a gateway does.
 pub(super) fn query(shards: &[Bank], request: &Value) -> Value {
     let report = Report::from_line(&request.to_string()).unwrap();
-    let documents = |shard: &Bank| -> Vec<Option<String>> {
-        report
-            .compute_results(&shard.book)
-            .to_json_documents()
-            .into_iter()
-            .map(|found| found.map(|found| found.0))
-            .collect()
+    // The first shard is local, and the others send JSON.
+    let documents = |(index, shard): (usize, &Bank)| -> ReportDocuments {
+        let send = |document: ReportDocument| ReportDocument::from_json(document.into_json());
+        let documents = report.compute_results(&shard.book).into_documents();
+        if index == 0 { documents } else { documents.into_iter().map(|found| found.map(send)).collect() }
     };
-    let merged = report.merge_shard_results(shards.iter().map(documents).collect()).unwrap().remove(0);
-    serde_json::from_str(&merged.unwrap().0).unwrap()
+    let merged =
+        report.merge_shard_results(shards.iter().enumerate().map(documents).collect()).unwrap().remove(0);
+    serde_json::from_str(&merged.unwrap().into_json()).unwrap()
 }
