@@ -8,10 +8,11 @@
 //! Such rounds start on a multiple of their interval by the wall clock. The requests of all source shards thus
 //! reach a target together and share its log entries. Clock skew only makes this less effective.
 //!
-//! A lone stream and large requests cause no pause.
+//! A lone stream and large requests cause no pause. A stream whose previous request is still in flight misses the round. With
+//! normal priority, it sends its request as soon as the response arrives.
 //!
-//! While requests queue on busy nodes (`congestion.rs`), the interval grows in proportion to that delay, up to the
-//! interval of bulk transfers. Latency is thus traded for capacity only when capacity is short.
+//! While requests queue on busy nodes (`congestion.rs`), the interval grows in proportion to that delay, up to
+//! half a second. Latency is thus traded for capacity only when capacity is short.
 //!
 //! Each [`Priority`] has its own streams. Those of bulk transfers have a much longer interval, even with few shards,
 //! and their large requests are sent at once.
@@ -27,7 +28,7 @@ use crate::shard::cross_shard_transfer::steps::TRANSFERS_PER_STEP_MAX;
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use fen_book::home::home;
 use fen_raft::GroupId;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -43,6 +44,8 @@ const TRANSFERS_PER_MS: usize = 128;
 const PACED_REQUESTS_MAX: u64 = 32;
 /// The longest pause with any configuration, in milliseconds. It is well below the timeouts of clients.
 const PAUSE_MS_MAX: u64 = 1_024;
+/// The longest pause that congestion causes. Requests are then so rare that a longer one would only add latency.
+const CONGESTION_PAUSE_MS_MAX: u64 = 512;
 /// The pause under congestion, as a multiple of the queueing delay. A higher one adds little capacity, and would leave
 /// the nodes idle between the rounds of clients that wait for their responses.
 const PAUSE_PER_QUEUEING_DELAY: u64 = 4;
@@ -96,6 +99,8 @@ pub(super) struct CrossShardStreams {
     waiting_transfers: BTreeMap<CrossShardStreamKey, VecDeque<CrossShardTransfer>>,
     /// The streams with a request in flight, and the round that sent it.
     in_flight_requests: BTreeMap<CrossShardStreamKey, CrossShardRequestRound>,
+    /// The streams that missed the last round because their previous request was still in flight.
+    late_streams: BTreeSet<CrossShardStreamKey>,
     rounds_started: u64,
     /// The number of requests in the last round whose response time was recorded.
     last_round_request_count: u64,
@@ -107,6 +112,8 @@ struct CrossShardRequestRound {
     number: u64,
     started_at: Instant,
     request_count: usize,
+    /// Whether the requests missed an earlier round. Their targets are slow, and say nothing about the others.
+    is_late: bool,
     /// How long a response waits for the others.
     response_batching_delay: Duration,
 }
@@ -117,7 +124,7 @@ impl CrossShardStreams {
             Priority::Normal => config.pacing_ms,
             Priority::Bulk => config.bulk_pacing_ms,
         };
-        let (waiting_transfers, in_flight_requests) = Default::default();
+        let (waiting_transfers, in_flight_requests, late_streams) = Default::default();
         Self {
             priority,
             pacing_ms,
@@ -126,6 +133,7 @@ impl CrossShardStreams {
             paused_until: None,
             waiting_transfers,
             in_flight_requests,
+            late_streams,
             rounds_started: 0,
             last_round_request_count: 0,
         }
@@ -145,7 +153,7 @@ impl CrossShardStreams {
     fn congestion_pause_ms(&self, request_count: u64, now: Instant) -> u64 {
         let delay_ms = self.congestion.queueing_delay_ms(now);
         let pause_ms_max = request_count.saturating_sub(1).min(PACED_REQUESTS_MAX) * self.congested_pacing_ms;
-        delay_ms.saturating_mul(PAUSE_PER_QUEUEING_DELAY).min(pause_ms_max).min(PAUSE_MS_MAX)
+        delay_ms.saturating_mul(PAUSE_PER_QUEUEING_DELAY).min(pause_ms_max).min(CONGESTION_PAUSE_MS_MAX)
     }
 
     /// Returns how long credits from other shards should wait for each other on this one. Other shards measure that wait as
@@ -159,16 +167,21 @@ impl CrossShardStreams {
     pub(super) fn take_due_requests(&mut self, now: Instant, wall_clock_ns: u64) -> Vec<StepRequest> {
         let has_paused = self.paused_until.take_if(|until| *until <= now).is_some();
         if self.paused_until.is_some() && self.priority == Priority::Normal {
-            return Vec::new();
+            return self.send_late_requests(now);
         }
         let interval_end = self.time_to_interval_end(now, wall_clock_ns).map(|pause| now + pause);
         // A pause is never extended.
         self.paused_until = interval_end.map(|end| self.paused_until.map_or(end, |until| until.min(end)));
         // A paced round starts only at the end of a pause, together with those of other shards.
         match (has_paused || interval_end.is_none(), self.priority) {
-            (true, _) => self.start_round(1, now),
+            (true, _) => {
+                let busy =
+                    self.waiting_transfers.keys().filter(|key| self.in_flight_requests.contains_key(*key));
+                self.late_streams = busy.copied().collect();
+                self.start_round(1, now)
+            }
             (false, Priority::Bulk) => self.start_round(SMALL_BULK_REQUEST_TRANSFERS, now),
-            (false, Priority::Normal) => Vec::new(),
+            (false, Priority::Normal) => self.send_late_requests(now),
         }
     }
 
@@ -189,8 +202,28 @@ impl CrossShardStreams {
         let idle = self.waiting_transfers.iter_mut().filter(|(key, queue)| {
             queue.len() >= transfers_min && !self.in_flight_requests.contains_key(*key)
         });
-        let requests: Vec<StepRequest> =
-            idle.map(|(key, queue)| (*key, take_transfers_for_request(queue))).collect();
+        let requests = idle.map(|(key, queue)| (*key, take_transfers_for_request(queue))).collect();
+        self.register_round(requests, false, now)
+    }
+
+    /// Returns a request for each stream that missed the last round and whose response has arrived since.
+    fn send_late_requests(&mut self, now: Instant) -> Vec<StepRequest> {
+        if self.late_streams.is_empty() {
+            return Vec::new();
+        }
+        let idle = self.late_streams.extract_if(.., |key| !self.in_flight_requests.contains_key(key));
+        let request = |key| Some((key, take_transfers_for_request(self.waiting_transfers.get_mut(&key)?)));
+        let requests = idle.filter_map(request).collect();
+        self.register_round(requests, true, now)
+    }
+
+    /// Records that these requests are in flight, and returns them.
+    fn register_round(
+        &mut self,
+        requests: Vec<StepRequest>,
+        is_late: bool,
+        now: Instant,
+    ) -> Vec<StepRequest> {
         self.waiting_transfers.retain(|_, queue| !queue.is_empty());
         let transfers: usize = requests.iter().map(|(_, transfers)| transfers.len()).sum();
         let delay_ms = requests.len() as u64 * self.pacing_ms + (transfers / TRANSFERS_PER_MS) as u64;
@@ -201,6 +234,7 @@ impl CrossShardStreams {
             number: self.rounds_started,
             started_at: now,
             request_count: requests.len(),
+            is_late,
             response_batching_delay: Duration::from_millis(delay_ms),
         };
         self.in_flight_requests.extend(requests.iter().map(|(key, _)| (*key, round)));
@@ -214,7 +248,7 @@ impl CrossShardStreams {
         let outstanding =
             self.in_flight_requests.values().filter(|other| other.number == round.number).count();
         // A lone request may be for a slow shard, and says nothing about the others.
-        if round.request_count > 1 && outstanding == round.request_count / 2 {
+        if round.request_count > 1 && !round.is_late && outstanding == round.request_count / 2 {
             self.congestion.record_round(round.started_at, now);
             self.last_round_request_count = round.request_count as u64;
         }
@@ -255,168 +289,4 @@ fn take_transfers_for_request(queue: &mut VecDeque<CrossShardTransfer>) -> Vec<C
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use fen_book::Transfer;
-
-    fn default_streams(priority: Priority) -> CrossShardStreams {
-        CrossShardStreams::new(priority, CrossShardConfig::default())
-    }
-
-    fn sample_stream_key(target: u32) -> CrossShardStreamKey {
-        CrossShardStreamKey {
-            payee_shard: GroupId(target),
-            is_payee_changing_shard: false,
-            source_and_target_shards: (1, target),
-            awaits_target_decision: true,
-        }
-    }
-
-    fn push(streams: &mut CrossShardStreams, target: u32) {
-        streams
-            .push(sample_stream_key(target), CrossShardTransfer::new_reserved(Transfer::default(), target));
-    }
-
-    /// Counts the requests for one second of load: each millisecond, 10 transfers to the next shards in turn.
-    fn simulate_request_count(shards: u32) -> usize {
-        let (mut streams, mut targets) = (default_streams(Priority::Normal), (2..=shards).cycle());
-        let (mut requests, mut paused_until) = (0, Duration::ZERO);
-        for now_ms in 0..1_000 {
-            targets.by_ref().take(10).for_each(|target| push(&mut streams, target));
-            let now = Duration::from_millis(now_ms);
-            if now >= paused_until {
-                paused_until = now
-                    + streams.time_to_interval_end(Instant::now(), now_ms * 1_000_000).unwrap_or_default();
-                let round = streams.start_round(1, Instant::now());
-                requests += round.len();
-                for (key, _) in round {
-                    streams.finish(key, Instant::now());
-                }
-            }
-        }
-        requests
-    }
-
-    #[test]
-    fn request_rate_does_not_grow_with_the_number_of_shards() {
-        let baseline = simulate_request_count(3);
-        for shards in [4, 6, 8, 12, 24, 48] {
-            let requests = simulate_request_count(shards);
-            assert!(requests * 4 <= baseline * 5, "{shards} shards: {requests} requests; 3: {baseline}");
-        }
-    }
-
-    #[test]
-    fn interval_follows_the_configured_pacing_up_to_a_second() {
-        let interval_ms = |shards: u32, pacing_ms: u64| {
-            let config = CrossShardConfig { pacing_ms, ..CrossShardConfig::default() };
-            let mut streams = CrossShardStreams::new(Priority::Normal, config);
-            (2..=shards).for_each(|target| push(&mut streams, target));
-            streams.time_to_interval_end(Instant::now(), 0).unwrap_or_default().as_millis()
-        };
-        assert_eq!([2, 8, 24, 200].map(|shards| interval_ms(shards, 2)), [0, 8, 32, 64]);
-        assert_eq!([2, 8, 24, 200].map(|shards| interval_ms(shards, 64)), [0, 256, 1_024, 1_024]);
-    }
-
-    #[test]
-    fn small_bulk_requests_wait_for_their_interval_and_large_ones_do_not() {
-        let (mut streams, start) = (default_streams(Priority::Bulk), Instant::now());
-        let due_targets = |streams: &mut CrossShardStreams, ms: u64| {
-            let requests = streams.take_due_requests(start + Duration::from_millis(ms), ms * 1_000_000);
-            requests.iter().map(|(key, _)| key.payee_shard.0).collect::<Vec<_>>()
-        };
-        (2..=6).for_each(|target| push(&mut streams, target));
-        assert_eq!(due_targets(&mut streams, 10), [0; 0]);
-        assert_eq!(streams.paused_until(), Some(start + Duration::from_millis(512)));
-        // More streams would mean a longer interval, but the waiting transfers keep their time.
-        (7..=24).for_each(|target| push(&mut streams, target));
-        (0..SMALL_BULK_REQUEST_TRANSFERS).for_each(|_| push(&mut streams, 3));
-        assert_eq!(due_targets(&mut streams, 511), [3]);
-        assert_eq!(due_targets(&mut streams, 512).len(), 22);
-        // A lone stream does not wait.
-        push(&mut streams, 25);
-        assert_eq!(due_targets(&mut streams, 513), [25]);
-    }
-
-    #[test]
-    fn responses_of_an_unpaced_round_wait_for_its_last() {
-        let mut streams = default_streams(Priority::Normal);
-        for target in [2, 3] {
-            (0..512).for_each(|_| push(&mut streams, target));
-        }
-        assert_eq!(streams.time_to_interval_end(Instant::now(), 0), None);
-        assert!(streams.start_round(1, Instant::now()).iter().all(|(_, transfers)| transfers.len() == 512));
-        assert_eq!(
-            [2, 3].map(|target| streams.finish(sample_stream_key(target), Instant::now()).as_millis()),
-            [12, 0]
-        );
-    }
-
-    /// Completes a round without load and three in which `slow_shards` of the 23 targets respond after `delay_ms`.
-    fn run_slow_rounds(
-        config: CrossShardConfig,
-        slow_shards: u32,
-        delay_ms: u64,
-    ) -> (CrossShardStreams, Instant) {
-        let (mut streams, mut now) = (CrossShardStreams::new(Priority::Normal, config), Instant::now());
-        for delay_ms in [0, delay_ms, delay_ms, delay_ms] {
-            (2..=24).for_each(|target| push(&mut streams, target));
-            streams.start_round(1, now);
-            for target in 2..=24 {
-                now += Duration::from_millis(if target == 25 - slow_shards { delay_ms } else { 0 });
-                streams.finish(sample_stream_key(target), now);
-            }
-        }
-        (streams, now)
-    }
-
-    fn interval_after_slow_rounds(config: CrossShardConfig, slow_shards: u32, delay_ms: u64) -> u128 {
-        let (mut streams, now) = run_slow_rounds(config, slow_shards, delay_ms);
-        (2..=24).for_each(|target| push(&mut streams, target));
-        streams.time_to_interval_end(now, 0).unwrap().as_millis()
-    }
-
-    #[test]
-    fn interval_follows_the_queueing_delay_up_to_that_of_bulk_transfers() {
-        let config = CrossShardConfig::default();
-        let intervals = [0, 10, 50, 200, 5_000].map(|ms| interval_after_slow_rounds(config, 23, ms));
-        assert_eq!(intervals, [32, 32, 128, 512, 1_024]);
-        let fixed = CrossShardConfig { bulk_pacing_ms: config.pacing_ms, ..config };
-        assert_eq!(interval_after_slow_rounds(fixed, 23, 5_000), 32);
-    }
-
-    #[test]
-    fn waiting_for_credits_does_not_sustain_congestion() {
-        // The only queueing delay that is left after an overload is the targets' wait for credits.
-        let next_delay_ms = |delay_ms: &u64| {
-            let (streams, now) = run_slow_rounds(CrossShardConfig::default(), 23, *delay_ms);
-            Some(streams.credit_batching_delay_ms(now))
-        };
-        let delays: Vec<u64> = std::iter::successors(Some(5_000), next_delay_ms).take(9).collect();
-        assert_eq!(delays, [5_000, 256, 128, 64, 32, 16, 8, 4, 0]);
-    }
-
-    #[test]
-    fn a_minority_of_slow_shards_does_not_lengthen_the_interval() {
-        let intervals =
-            [1, 11, 12].map(|slow| interval_after_slow_rounds(CrossShardConfig::default(), slow, 5_000));
-        assert_eq!(intervals, [32, 32, 1_024]);
-    }
-
-    #[test]
-    fn unresponsive_stream_delays_only_its_first_round() {
-        let mut streams = default_streams(Priority::Normal);
-        push(&mut streams, 2);
-        push(&mut streams, 3);
-        assert_eq!(streams.start_round(1, Instant::now()).len(), 2);
-        assert_eq!(streams.finish(sample_stream_key(3), Instant::now()), Duration::from_millis(4));
-        push(&mut streams, 2);
-        push(&mut streams, 3);
-        assert_eq!(streams.time_to_interval_end(Instant::now(), 0), None);
-        let round = streams.start_round(1, Instant::now());
-        assert_eq!(round.iter().map(|(key, _)| key.payee_shard.0).collect::<Vec<_>>(), [3]);
-        assert_eq!(streams.finish(sample_stream_key(3), Instant::now()), Duration::ZERO);
-        streams.finish(sample_stream_key(2), Instant::now());
-        assert_eq!(streams.start_round(1, Instant::now()).len(), 1, "the waiting transfer was kept");
-    }
-}
+mod tests;

@@ -29,6 +29,7 @@ type DeliveredResults = Vec<(usize, PackedResult)>;
 pub struct TransferOutcomeWaiter {
     all_waiting_listeners: Arc<Mutex<WaitingListeners>>,
     listener_id: u64,
+    priority: Priority,
     /// This listener's rows in the shared table.
     wait_table_rows: Vec<RowNumber>,
     inbox: Arc<OutcomeInbox>,
@@ -64,6 +65,7 @@ type RowNumber = NonZeroU32;
 struct WaitingListeners {
     inboxes: HashMap<u64, Arc<OutcomeInbox>>,
     last_listener_id: u64,
+    bulk_listener_count: usize,
     row_index_by_transfer_id: SlotIndex,
     awaited_milestones: Vec<AwaitedMilestone>,
     free_rows: Vec<RowNumber>,
@@ -206,6 +208,7 @@ impl CrossShardTracker {
         let mut waiting = lock_ignoring_poison(&self.waiting_listeners);
         waiting.preload_index(milestones.iter().map(|(id, _)| *id));
         waiting.last_listener_id += 1;
+        waiting.bulk_listener_count += usize::from(priority == Priority::Bulk);
         let listener_id = waiting.last_listener_id;
         waiting.inboxes.insert(listener_id, inbox.clone());
         let register = |(index_in_listener, (id, milestone)): (usize, &(TransferId, TransferMilestone))| {
@@ -224,6 +227,7 @@ impl CrossShardTracker {
         TransferOutcomeWaiter {
             all_waiting_listeners: self.waiting_listeners.clone(),
             listener_id,
+            priority,
             wait_table_rows,
             inbox,
         }
@@ -237,6 +241,10 @@ impl CrossShardTracker {
         mut visit: impl FnMut(&CrossShardTransfer, Priority),
     ) {
         let waiting = lock_ignoring_poison(&self.waiting_listeners);
+        if waiting.bulk_listener_count == 0 {
+            drop(waiting);
+            return transfers.for_each(|open| visit(open, Priority::Normal));
+        }
         waiting.preload_index(transfers.clone().map(|open| open.transfer.id));
         for open in transfers {
             let is_undecided = open.stage() == CrossShardStage::AwaitingTargetDecision;
@@ -310,6 +318,7 @@ impl Drop for TransferOutcomeWaiter {
     fn drop(&mut self) {
         let mut waiting = lock_ignoring_poison(&self.all_waiting_listeners);
         waiting.inboxes.remove(&self.listener_id);
+        waiting.bulk_listener_count -= usize::from(self.priority == Priority::Bulk);
         for row in &self.wait_table_rows {
             // Most results have been delivered, and their rows may now belong to another listener.
             if waiting.awaited_milestones[row_number_to_index(*row)].listener_id == self.listener_id {

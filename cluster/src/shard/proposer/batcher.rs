@@ -218,23 +218,32 @@ impl BatchBuilder {
         None
     }
 
+    /// Drains the queue until the batch is full, or until the time that `deadline` returns for its current content.
+    /// `None` means that it is ready. Returns the first command that does not fit.
+    async fn fill_until(
+        &mut self,
+        queue: &mut CommandQueues<QueuedCommand>,
+        deadline: impl Fn(&Self) -> Option<Instant>,
+    ) -> Option<QueuedCommand> {
+        loop {
+            if let Some(left_over) = self.fill_from_queue(queue) {
+                return Some(left_over);
+            }
+            let next = tokio::time::timeout_at(deadline(self)?, queue.recv()).await.ok()??;
+            if !self.has_capacity_for(&next) {
+                return Some(next);
+            }
+            self.add(next);
+        }
+    }
+
     /// Drains the queue until the deadline, or until the batch is full or has a command other than a credit.
     async fn fill_with_credits(
         &mut self,
         queue: &mut CommandQueues<QueuedCommand>,
         deadline: Instant,
     ) -> Option<QueuedCommand> {
-        loop {
-            let left_over = self.fill_from_queue(queue);
-            if left_over.is_some() || !self.has_only_credits {
-                return left_over;
-            }
-            match tokio::time::timeout_at(deadline, queue.recv()).await {
-                Ok(Some(next)) if self.has_capacity_for(&next) => self.add(next),
-                Ok(next) => return next,
-                Err(_elapsed) => return None,
-            }
-        }
+        self.fill_until(queue, |batch| batch.has_only_credits.then_some(deadline)).await
     }
 
     /// Drains the queue until the expected number of clients has arrived, the batch is large enough, or
@@ -246,20 +255,13 @@ impl BatchBuilder {
         last_commit: Duration,
     ) -> Option<QueuedCommand> {
         let started = Instant::now();
-        loop {
-            let left_over = self.fill_from_queue(queue);
-            if left_over.is_some() || self.client_command_count >= expected || !self.is_worth_filling() {
-                return left_over;
-            }
+        let deadline = |batch: &Self| {
             let delay_max =
-                if self.has_only_large_commands { BATCH_JOB_DELAY_MAX } else { BATCHING_DELAY_TIMEOUT };
-            let deadline = started + last_commit.clamp(BATCHING_DELAY_TIMEOUT, delay_max);
-            match tokio::time::timeout_at(deadline, queue.recv()).await {
-                Ok(Some(next)) if self.has_capacity_for(&next) => self.add(next),
-                Ok(Some(next)) => return Some(next),
-                Ok(None) | Err(_) => return None,
-            }
-        }
+                if batch.has_only_large_commands { BATCH_JOB_DELAY_MAX } else { BATCHING_DELAY_TIMEOUT };
+            let is_waiting = batch.client_command_count < expected && batch.is_worth_filling();
+            is_waiting.then(|| started + last_commit.clamp(BATCHING_DELAY_TIMEOUT, delay_max))
+        };
+        self.fill_until(queue, deadline).await
     }
 }
 

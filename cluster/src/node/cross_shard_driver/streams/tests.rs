@@ -1,0 +1,187 @@
+//! Tests the pacing of rounds, with simulated time.
+
+use super::*;
+use fen_book::Transfer;
+
+fn default_streams(priority: Priority) -> CrossShardStreams {
+    CrossShardStreams::new(priority, CrossShardConfig::default())
+}
+
+fn sample_stream_key(target: u32) -> CrossShardStreamKey {
+    CrossShardStreamKey {
+        payee_shard: GroupId(target),
+        is_payee_changing_shard: false,
+        source_and_target_shards: (1, target),
+        awaits_target_decision: true,
+    }
+}
+
+fn push(streams: &mut CrossShardStreams, target: u32) {
+    streams.push(sample_stream_key(target), CrossShardTransfer::new_reserved(Transfer::default(), target));
+}
+
+/// Counts the requests for one second of load: each millisecond, 10 transfers to the next shards in turn.
+fn simulate_request_count(shards: u32) -> usize {
+    let (mut streams, mut targets) = (default_streams(Priority::Normal), (2..=shards).cycle());
+    let (mut requests, mut paused_until) = (0, Duration::ZERO);
+    for now_ms in 0..1_000 {
+        targets.by_ref().take(10).for_each(|target| push(&mut streams, target));
+        let now = Duration::from_millis(now_ms);
+        if now >= paused_until {
+            paused_until =
+                now + streams.time_to_interval_end(Instant::now(), now_ms * 1_000_000).unwrap_or_default();
+            let round = streams.start_round(1, Instant::now());
+            requests += round.len();
+            for (key, _) in round {
+                streams.finish(key, Instant::now());
+            }
+        }
+    }
+    requests
+}
+
+#[test]
+fn request_rate_does_not_grow_with_the_number_of_shards() {
+    let baseline = simulate_request_count(3);
+    for shards in [4, 6, 8, 12, 24, 48] {
+        let requests = simulate_request_count(shards);
+        assert!(requests * 4 <= baseline * 5, "{shards} shards: {requests} requests; 3: {baseline}");
+    }
+}
+
+#[test]
+fn interval_follows_the_configured_pacing_up_to_a_second() {
+    let interval_ms = |shards: u32, pacing_ms: u64| {
+        let config = CrossShardConfig { pacing_ms, ..CrossShardConfig::default() };
+        let mut streams = CrossShardStreams::new(Priority::Normal, config);
+        (2..=shards).for_each(|target| push(&mut streams, target));
+        streams.time_to_interval_end(Instant::now(), 0).unwrap_or_default().as_millis()
+    };
+    assert_eq!([2, 8, 24, 200].map(|shards| interval_ms(shards, 2)), [0, 8, 32, 64]);
+    assert_eq!([2, 8, 24, 200].map(|shards| interval_ms(shards, 64)), [0, 256, 1_024, 1_024]);
+}
+
+#[test]
+fn small_bulk_requests_wait_for_their_interval_and_large_ones_do_not() {
+    let (mut streams, start) = (default_streams(Priority::Bulk), Instant::now());
+    let due_targets = |streams: &mut CrossShardStreams, ms: u64| {
+        let requests = streams.take_due_requests(start + Duration::from_millis(ms), ms * 1_000_000);
+        requests.iter().map(|(key, _)| key.payee_shard.0).collect::<Vec<_>>()
+    };
+    (2..=6).for_each(|target| push(&mut streams, target));
+    assert_eq!(due_targets(&mut streams, 10), [0; 0]);
+    assert_eq!(streams.paused_until(), Some(start + Duration::from_millis(512)));
+    // More streams would mean a longer interval, but the waiting transfers keep their time.
+    (7..=24).for_each(|target| push(&mut streams, target));
+    (0..SMALL_BULK_REQUEST_TRANSFERS).for_each(|_| push(&mut streams, 3));
+    assert_eq!(due_targets(&mut streams, 511), [3]);
+    assert_eq!(due_targets(&mut streams, 512).len(), 22);
+    // A lone stream does not wait.
+    push(&mut streams, 25);
+    assert_eq!(due_targets(&mut streams, 513), [25]);
+}
+
+#[test]
+fn responses_of_an_unpaced_round_wait_for_its_last() {
+    let mut streams = default_streams(Priority::Normal);
+    for target in [2, 3] {
+        (0..512).for_each(|_| push(&mut streams, target));
+    }
+    assert_eq!(streams.time_to_interval_end(Instant::now(), 0), None);
+    assert!(streams.start_round(1, Instant::now()).iter().all(|(_, transfers)| transfers.len() == 512));
+    assert_eq!(
+        [2, 3].map(|target| streams.finish(sample_stream_key(target), Instant::now()).as_millis()),
+        [12, 0]
+    );
+}
+
+/// Completes a round without load and three in which `slow_shards` of the 23 targets respond after `delay_ms`.
+fn run_slow_rounds(
+    config: CrossShardConfig,
+    slow_shards: u32,
+    delay_ms: u64,
+) -> (CrossShardStreams, Instant) {
+    let (mut streams, mut now) = (CrossShardStreams::new(Priority::Normal, config), Instant::now());
+    for delay_ms in [0, delay_ms, delay_ms, delay_ms] {
+        (2..=24).for_each(|target| push(&mut streams, target));
+        streams.start_round(1, now);
+        for target in 2..=24 {
+            now += Duration::from_millis(if target == 25 - slow_shards { delay_ms } else { 0 });
+            streams.finish(sample_stream_key(target), now);
+        }
+    }
+    (streams, now)
+}
+
+fn interval_after_slow_rounds(config: CrossShardConfig, slow_shards: u32, delay_ms: u64) -> u128 {
+    let (mut streams, now) = run_slow_rounds(config, slow_shards, delay_ms);
+    (2..=24).for_each(|target| push(&mut streams, target));
+    streams.time_to_interval_end(now, 0).unwrap().as_millis()
+}
+
+#[test]
+fn interval_follows_the_queueing_delay_up_to_half_a_second() {
+    let config = CrossShardConfig::default();
+    let intervals = [0, 10, 50, 200, 5_000].map(|ms| interval_after_slow_rounds(config, 23, ms));
+    assert_eq!(intervals, [32, 32, 128, 512, 512]);
+    let fixed = CrossShardConfig { bulk_pacing_ms: config.pacing_ms, ..config };
+    assert_eq!(interval_after_slow_rounds(fixed, 23, 5_000), 32);
+}
+
+#[test]
+fn waiting_for_credits_does_not_sustain_congestion() {
+    // The only queueing delay that is left after an overload is the targets' wait for credits.
+    let next_delay_ms = |delay_ms: &u64| {
+        let (streams, now) = run_slow_rounds(CrossShardConfig::default(), 23, *delay_ms);
+        Some(streams.credit_batching_delay_ms(now))
+    };
+    let delays: Vec<u64> = std::iter::successors(Some(5_000), next_delay_ms).take(8).collect();
+    assert_eq!(delays, [5_000, 128, 64, 32, 16, 8, 4, 0]);
+}
+
+#[test]
+fn a_minority_of_slow_shards_does_not_lengthen_the_interval() {
+    let intervals =
+        [1, 11, 12].map(|slow| interval_after_slow_rounds(CrossShardConfig::default(), slow, 5_000));
+    assert_eq!(intervals, [32, 32, 512]);
+}
+
+#[test]
+fn a_stream_that_missed_its_round_does_not_wait_for_the_next() {
+    let (mut streams, start) = (default_streams(Priority::Normal), Instant::now());
+    let at = |ms| start + Duration::from_millis(ms);
+    let due_targets = |streams: &mut CrossShardStreams, ms: u64| {
+        let requests = streams.take_due_requests(at(ms), ms * 1_000_000);
+        requests.iter().map(|(key, _)| key.payee_shard.0).collect::<Vec<_>>()
+    };
+    (2..=24).for_each(|target| push(&mut streams, target));
+    assert_eq!([1, 32].map(|ms| due_targets(&mut streams, ms).len()), [0, 23]);
+    for target in 3..=24 {
+        streams.finish(sample_stream_key(target), at(33));
+    }
+    (2..=24).for_each(|target| push(&mut streams, target));
+    assert_eq!([64, 65].map(|ms| due_targets(&mut streams, ms).len()), [22, 0]);
+    streams.finish(sample_stream_key(2), at(70));
+    assert_eq!(due_targets(&mut streams, 70), [2]);
+    // Its next request is paced again.
+    streams.finish(sample_stream_key(2), at(71));
+    push(&mut streams, 2);
+    assert_eq!(due_targets(&mut streams, 71), [0; 0]);
+}
+
+#[test]
+fn unresponsive_stream_delays_only_its_first_round() {
+    let mut streams = default_streams(Priority::Normal);
+    push(&mut streams, 2);
+    push(&mut streams, 3);
+    assert_eq!(streams.start_round(1, Instant::now()).len(), 2);
+    assert_eq!(streams.finish(sample_stream_key(3), Instant::now()), Duration::from_millis(4));
+    push(&mut streams, 2);
+    push(&mut streams, 3);
+    assert_eq!(streams.time_to_interval_end(Instant::now(), 0), None);
+    let round = streams.start_round(1, Instant::now());
+    assert_eq!(round.iter().map(|(key, _)| key.payee_shard.0).collect::<Vec<_>>(), [3]);
+    assert_eq!(streams.finish(sample_stream_key(3), Instant::now()), Duration::ZERO);
+    streams.finish(sample_stream_key(2), Instant::now());
+    assert_eq!(streams.start_round(1, Instant::now()).len(), 1, "the waiting transfer was kept");
+}
