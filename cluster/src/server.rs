@@ -35,6 +35,8 @@ use fen_net::{
 use fen_raft::{GroupId, GroupRegistry, LogWriter, ReplicationGroup, SnapshotInbox};
 use fen_store::disk_space::DiskSpace;
 use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
 use shard_supervisor::ShardStarter;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -168,10 +170,10 @@ impl Node {
             stale_tx,
         );
         let (config, archiver) = (builder.config.clone(), context.log_archiver.clone());
-        let background_tasks = tokio::spawn(async move {
-            let periodic_tasks = run_periodic_tasks(router, config, archiver, sampled_context);
-            tokio::join!(periodic_tasks, certificates, disk_full, stale_disks, failures, sites);
-        });
+        let mut loops = periodic_tasks(router, config, archiver, sampled_context);
+        loops.extend([certificates.boxed(), disk_full.boxed(), stale_disks.boxed(), failures.boxed()]);
+        loops.push(sites.boxed());
+        let background_tasks = tokio::spawn(run_concurrently(loops));
         let supported_versions = builder.environment.supported_versions;
         let shard_supervisor = tokio::spawn(builder.supervise_shards(cluster_directory_updates.clone()));
         Ok(Self {
@@ -331,47 +333,33 @@ impl ShardStarter {
     }
 }
 
-/// Runs reconciliation, archiving, monitoring and catch-up until the node stops. Metrics history and customer
+/// Runs background loops in the current task. Unlike `join!`, this polls only those whose timers have fired.
+async fn run_concurrently(loops: Vec<BoxFuture<'_, ()>>) {
+    loops.into_iter().collect::<FuturesUnordered<_>>().collect::<()>().await;
+}
+
+/// Returns the loops for reconciliation, archiving, monitoring and catch-up. Metrics history and customer
 /// catch-up run only with a `sampled_context`.
-async fn run_periodic_tasks(
+fn periodic_tasks(
     router: ShardRouter,
     config: Config,
     archiver: Option<LogArchiver>,
     sampled_context: Option<Arc<NodeContext>>,
-) {
-    let reconciliation = async {
-        let reconciler = reconciler::run(router.clone(), router.plan(), config.balancer);
-        tokio::join!(
-            reconciler,
-            zone::report_node_zone(router.clone(), config.zone),
-            security_courier::run_outbox_delivery(router.clone())
-        );
-    };
-    let archiving = async {
-        if let Some(archiver) = archiver {
-            archiver.run().await;
-        }
-    };
-    let sampling = async {
-        if let Some(context) = sampled_context {
-            tokio::join!(
-                last_hour::run_activity_sampler(context.clone()),
-                customers::maintain_keys_and_local_file(context)
-            );
-        }
-    };
-    let (texts, log_notice_task) = (
-        catch_up::sync_remittance_texts(router.clone()),
-        log_notices::log_leader_and_peer_changes(router.clone()),
-    );
-    tokio::join!(
-        reconciliation,
-        clock_monitor::monitor_clock_skew(router.clone()),
-        log_notice_task,
-        sampling,
-        texts,
-        archiving
-    );
+) -> Vec<BoxFuture<'static, ()>> {
+    let mut loops = vec![
+        reconciler::run(router.clone(), router.plan(), config.balancer).boxed(),
+        zone::report_node_zone(router.clone(), config.zone).boxed(),
+        security_courier::run_outbox_delivery(router.clone()).boxed(),
+        clock_monitor::monitor_clock_skew(router.clone()).boxed(),
+        log_notices::log_leader_and_peer_changes(router.clone()).boxed(),
+        catch_up::sync_remittance_texts(router).boxed(),
+    ];
+    if let Some(context) = sampled_context {
+        loops.push(last_hour::run_activity_sampler(context.clone()).boxed());
+        loops.push(customers::maintain_keys_and_local_file(context).boxed());
+    }
+    loops.extend(archiver.map(|archiver| async move { archiver.run().await }.boxed()));
+    loops
 }
 
 /// Opens the node's log and recovers the entries of all its groups.

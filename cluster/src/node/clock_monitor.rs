@@ -1,9 +1,10 @@
 //! Compares this node's clock with its peers' every second, and prevents the node from leading while its
 //! clock is skewed (`clocks.rs`). The same probes detect unresponsive peers.
 //!
-//! A node probes the nodes that share a shard with it and the directory's voters in every round, and the others in
-//! rotation, so its cost does not grow with the cluster. The directory's voters, which may have to run the
-//! balancer, rotate faster, so that they always have a usable sample of every node.
+//! A node probes the nodes that share a shard with it in every round, and the others in rotation, so its cost does not
+//! grow with the cluster. The directory's voters, which may have to run the balancer, rotate faster, so that they always
+//! have a usable sample of every node. Other nodes probe one of those voters in each round, and all of them before they
+//! accept a jump of their own clock.
 
 use super::clocks::{CLOCK_SKEW_MAX_NS, ClockSample, PeerClockMonitor, to_nanoseconds};
 use super::router::ShardRouter;
@@ -19,7 +20,7 @@ const CLOCK_COMPARE_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout for a peer to report its clock.
 const PEER_CLOCK_TIMEOUT: Duration = Duration::from_millis(400);
 /// The number of peers that are probed in rotation in each round.
-const ROTATING_PEERS_PER_ROUND: usize = 2;
+const ROTATING_PEERS_PER_ROUND: usize = 1;
 /// The directory's voters probe at least this many in each round, and every peer within [`VOTER_ROTATION_ROUNDS`].
 const VOTER_ROTATING_PEERS_MIN: usize = 8;
 const VOTER_ROTATION_ROUNDS: usize = 3;
@@ -41,11 +42,20 @@ fn peers_to_probe_in_round(
     watched.iter().chain(others.iter().cycle().skip(first).take(count)).copied().collect()
 }
 
+/// Returns the directory's voters that a node probes in a round if it is not one of them: each at least once within
+/// [`VOTER_ROTATION_ROUNDS`].
+fn voters_to_probe_in_round(voters: BTreeSet<NodeId>, round: usize) -> BTreeSet<NodeId> {
+    voters.into_iter().skip(round % VOTER_ROTATION_ROUNDS).step_by(VOTER_ROTATION_ROUNDS).collect()
+}
+
 /// Compares this node's clock with those of this round's peers.
 async fn compare_peer_clocks(clocks: &PeerClockMonitor, router: &ShardRouter, round: usize) {
     let (directory, local) = (router.directory(), router.node());
     let mut watched = router.directory_group().map(|group| group.status().voters).unwrap_or_default();
     let is_directory_voter = watched.is_empty() || watched.contains(&local);
+    if !is_directory_voter && !clocks.has_unaccepted_jump() {
+        watched = voters_to_probe_in_round(watched, round);
+    }
     for proposer in router.proposers() {
         let status = proposer.group().status();
         watched.extend(status.voters.into_iter().chain(status.learners));
@@ -159,6 +169,17 @@ mod tests {
                 reached.extend(selected);
             }
             assert!(reached.iter().eq(&peers));
+        }
+    }
+
+    #[test]
+    fn other_nodes_probe_each_directory_voter_once_in_three_rounds() {
+        for count in [1, 3, 5] {
+            let voters: BTreeSet<NodeId> = (1..=count).map(NodeId).collect();
+            let mut probed: Vec<NodeId> =
+                (7..10).flat_map(|round| voters_to_probe_in_round(voters.clone(), round)).collect();
+            probed.sort_unstable();
+            assert!(probed.iter().eq(&voters));
         }
     }
 

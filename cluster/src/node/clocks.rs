@@ -63,10 +63,7 @@ pub(super) fn to_nanoseconds(duration: Duration) -> u64 {
 impl ProposalClock for PeerClockMonitor {
     fn now(&self) -> u64 {
         let now = self.system_clock.now();
-        let (at, last_value) = *lock_ignoring_poison(&self.last_comparison);
-        let expected = last_value.saturating_add(to_nanoseconds(at.elapsed()));
-        let is_jump = now > expected.saturating_add(CLOCK_SKEW_MAX_NS.unsigned_abs());
-        if is_jump && !self.system_clock.may_jump() { expected } else { now }
+        self.time_without_jump(now).filter(|_| !self.system_clock.may_jump()).unwrap_or(now)
     }
 
     fn may_jump(&self) -> bool {
@@ -167,6 +164,18 @@ impl PeerClockMonitor {
         lock_ignoring_poison(&self.missed_responses_by_peer)
             .get(&node)
             .is_some_and(|missed| *missed >= MISSED_CLOCK_SAMPLES_MAX)
+    }
+
+    /// Returns whether the system clock has jumped forward since its value was last accepted.
+    pub(super) fn has_unaccepted_jump(&self) -> bool {
+        self.time_without_jump(self.system_clock.now()).is_some()
+    }
+
+    /// If the system clock's value `now` is the result of a forward jump, returns the value that it would have without it.
+    fn time_without_jump(&self, now: u64) -> Option<u64> {
+        let (at, last_value) = *lock_ignoring_poison(&self.last_comparison);
+        let expected = last_value.saturating_add(to_nanoseconds(at.elapsed()));
+        (now > expected.saturating_add(CLOCK_SKEW_MAX_NS.unsigned_abs())).then_some(expected)
     }
 
     /// Accepts the system clock's current value.
