@@ -28,6 +28,7 @@ mod plan;
 mod quota;
 mod render;
 mod report;
+mod sealing;
 mod turns;
 
 pub use plan::{CpuQuotaMechanism, ScaleMethod, ScalePlan, ScaleWorkload};
@@ -114,17 +115,18 @@ fn measure_cluster_size(
     if plan.workload == ScaleWorkload::Loans {
         loans::prepare_loan_workload(&mut load)?;
     }
-    let mut send = |workload, schedule: pace::SendSchedule| match workload {
+    let send = |load: &mut ClusterLoadGenerator<'_>, workload, schedule: pace::SendSchedule| match workload {
         ScaleWorkload::CrossShard if plan.uses_bulk_priority => {
             load.send_transfers(workload, schedule.allowing_bulk_priority_delay())
         }
-        ScaleWorkload::Loans => loans::run_loan_workload_window(&mut load, schedule),
+        ScaleWorkload::Loans => loans::run_loan_workload_window(load, schedule),
         ScaleWorkload::Transfers | ScaleWorkload::CrossShard | ScaleWorkload::HotMerchant => {
             load.send_transfers(workload, schedule)
         }
     };
     progress.step("warm-up", 1);
     send(
+        &mut load,
         plan.workload,
         pace::SendSchedule::at_rate(plan.shard_commands_per_second, plan.duration / 8, plan.p99_max),
     )?;
@@ -132,14 +134,14 @@ fn measure_cluster_size(
     drop(setup_turn);
     if plan.method != ScaleMethod::RateUnderCpuQuota {
         progress.step("accounting", 1);
-        let (cost, local_cost) = accounting::measure_node_costs(plan, cluster, turns, &mut send)?;
+        let (cost, local_cost) = accounting::measure_node_costs(plan, &mut load, turns, &send)?;
         (run.cost_per_operation, run.cost_per_local_transfer) = (Some(cost), local_cost);
     }
     if plan.method != ScaleMethod::UsagePerOperation {
         progress.step("capped", 1);
         run.rate_under_cpu_quota =
             Some(capped::measure_cpu_capped_rate(plan, cluster, turns, &mut |schedule| {
-                send(plan.workload, schedule)
+                send(&mut load, plan.workload, schedule)
             })?);
     }
     let _verification_turn = turns.wait_for_turn();

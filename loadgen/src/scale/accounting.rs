@@ -7,19 +7,19 @@
 //! The speed of a shared machine drifts, so each rate is measured in several short windows, which alternate with those
 //! of the other rate and of the workload that it is compared with.
 
-use super::counters::{self, MeteredWindow};
-use super::nodes::ScaleCluster;
+use super::counters::{self, DRAIN_TIME, MeteredWindow};
+use super::generator::ClusterLoadGenerator;
 use super::pace::{ScheduledSendResult, SendSchedule};
 use super::plan::{ScalePlan, ScaleWorkload};
 use super::report::{FixedRateWindow, NodeCost};
+use super::sealing::SealingUsage;
 use super::turns::MeasurementTurns;
 use crate::error::LoadResult;
 use crate::measure::{ratio_or_zero, to_f64};
 use crate::timing::ResponseTimings;
+use fen_book::CHUNK_RECORDS;
 use std::time::Duration;
 
-/// The wait at the end of each measurement window, so that followers and background threads finish its work.
-const DRAIN_TIME: Duration = Duration::from_millis(500);
 /// The latency limit of a measurement window. The window is abandoned as overloaded once its backlog amounts
 /// to twice this time.
 const LATENCY_MAX: Duration = Duration::from_secs(5);
@@ -28,12 +28,10 @@ const WINDOW_DURATION_MIN: Duration = Duration::from_secs(6);
 /// The minimum number of commands per shard in a measurement window: one for each of the loan workload's
 /// three kinds of command.
 const WINDOW_COMMANDS_MIN: f64 = 3.0;
-/// The maximum number of times that a measurement window is repeated because a node sealed a journal segment during it.
-const WINDOW_REPEATS_MAX: u32 = 2;
 
 /// A function that sends a workload on a schedule, for one measurement window.
-pub(super) type SendWorkloadFn<'a> =
-    dyn FnMut(ScaleWorkload, SendSchedule) -> LoadResult<ScheduledSendResult> + 'a;
+pub(super) type SendWorkloadFn<'a> = dyn Fn(&mut ClusterLoadGenerator<'_>, ScaleWorkload, SendSchedule) -> LoadResult<ScheduledSendResult>
+    + 'a;
 
 /// Each node's resource usage per second under one workload at one command rate.
 struct UsagePerSecondAtRate {
@@ -64,41 +62,41 @@ struct UsageTotalsAtRate {
 /// two rates would hide that cost, so both kinds of transfer are then compared with the idle cluster.
 pub(super) fn measure_node_costs(
     plan: &ScalePlan,
-    cluster: &ScaleCluster,
+    load: &mut ClusterLoadGenerator<'_>,
     turns: &MeasurementTurns,
-    send: &mut SendWorkloadFn<'_>,
+    send: &SendWorkloadFn<'_>,
 ) -> LoadResult<(NodeCost, Option<NodeCost>)> {
     let (workload, rate) = (plan.workload, plan.shard_commands_per_second);
     if workload != ScaleWorkload::CrossShard {
-        let [low, high] = measure_alternating_load_windows(
-            plan,
-            cluster,
-            turns,
-            [(workload, plan.lower_accounting_rate()), (workload, rate)],
-            send,
-        )?;
+        let loads = [(workload, plan.lower_accounting_rate()), (workload, rate)];
+        let ([low, high], _) = measure_alternating_load_windows(plan, load, turns, loads, send)?;
         return Ok((fit_node_cost(&low, &high), None));
     }
     let loads = [(ScaleWorkload::Transfers, rate), (workload, 0.0), (workload, rate)];
-    let [local, idle, cross_shard] = measure_alternating_load_windows(plan, cluster, turns, loads, send)?;
-    Ok((fit_node_cost(&idle, &cross_shard), Some(fit_node_cost(&idle, &local))))
+    let ([local, idle, cross_shard], sealing) =
+        measure_alternating_load_windows(plan, load, turns, loads, send)?;
+    let idle_cpus =
+        idle.usage_rate_by_node.iter().map(|[cpu, ..]| cpu).sum::<f64>() / f64::from(load.cluster.size());
+    let cost = |usage, records_per_transfer: f64| NodeCost {
+        sealing_cpu_us: Some(records_per_transfer * sealing.cpu_us_per_record(idle_cpus)),
+        ..fit_node_cost(&idle, usage)
+    };
+    Ok((cost(&cross_shard, 2.0), Some(cost(&local, 1.0))))
 }
 
-/// Measures the nodes' resource usage for each pair of a workload and its commands per second and shard.
-///
-/// Sealing a journal segment is rare at these rates, and would be charged to whichever workload was running.
-/// If workloads are compared, a window that includes it is therefore repeated.
+/// Measures the nodes' resource usage for each pair of a workload and its commands per second and shard. In a cross-shard
+/// run, no window includes sealing, and its usage is returned separately.
 fn measure_alternating_load_windows<const LOADS: usize>(
     plan: &ScalePlan,
-    cluster: &ScaleCluster,
+    load: &mut ClusterLoadGenerator<'_>,
     turns: &MeasurementTurns,
     loads: [(ScaleWorkload, f64); LOADS],
-    send: &mut SendWorkloadFn<'_>,
-) -> LoadResult<[UsagePerSecondAtRate; LOADS]> {
+    send: &SendWorkloadFn<'_>,
+) -> LoadResult<([UsagePerSecondAtRate; LOADS], SealingUsage)> {
+    let cluster = load.cluster;
     let mut totals = loads.map(|(workload, rate)| UsageTotalsAtRate::new(workload, rate, cluster.size()));
-    let rounds = windows_per_rate(plan);
-    let repeats_max =
-        if loads.iter().any(|(workload, _)| *workload != plan.workload) { WINDOW_REPEATS_MAX } else { 0 };
+    let (rounds, mut sealing) = (windows_per_rate(plan), SealingUsage::default());
+    let duration = plan.duration / rounds;
     for round in 0..rounds {
         let _turn = turns.wait_for_turn();
         // A scrape probes every shard, so it stays outside the interval in which CPU time is measured. Its
@@ -108,47 +106,54 @@ fn measure_alternating_load_windows<const LOADS: usize>(
             // Every other round is in reverse order, which cancels a steady drift.
             let index = if round % 2 == 0 { step } else { totals.len() - 1 - step };
             let (workload, rate) = (totals[index].workload, totals[index].rate);
-            for repeats in 0..=repeats_max {
-                let window = measure_load_window(cluster, (workload, rate), plan.duration / rounds, send)?;
-                let is_discarded = window.has_sealed_segment && repeats < repeats_max;
-                if is_discarded {
-                    counters::wait_until_sealed(cluster)?;
-                }
-                let earlier = std::mem::replace(&mut before, counters::scrape_node_counters(cluster)?);
-                if !is_discarded {
-                    totals[index].add_window(&window, &earlier, &before);
-                    break;
-                }
+            let schedule = (rate > 0.0).then(|| SendSchedule::at_rate(rate, duration, LATENCY_MAX));
+            if let Some(schedule) = schedule.filter(|_| plan.workload == ScaleWorkload::CrossShard)
+                && sealing.make_room(load, window_records_max(plan, workload, schedule))?
+            {
+                before = counters::scrape_node_counters(cluster)?;
             }
+            let window = counters::measure_duration_and_cpu(cluster, || {
+                let result = if let Some(schedule) = schedule {
+                    send(load, workload, schedule)?
+                } else {
+                    std::thread::sleep(duration);
+                    ScheduledSendResult::default()
+                };
+                counters::drain_deferred_work();
+                Ok(result)
+            })?;
+            let earlier = std::mem::replace(&mut before, counters::scrape_node_counters(cluster)?);
+            totals[index].add_window(&window, &earlier, &before);
         }
     }
-    Ok(totals.each_ref().map(UsageTotalsAtRate::per_second))
+    Ok((totals.each_ref().map(UsageTotalsAtRate::per_second), sealing))
 }
 
-/// Measures one window of a load, including the deferred work that follows it. At a rate of zero nothing is sent.
-fn measure_load_window(
-    cluster: &ScaleCluster,
-    (workload, rate): (ScaleWorkload, f64),
-    duration: Duration,
-    send: &mut SendWorkloadFn<'_>,
-) -> LoadResult<MeteredWindow> {
-    counters::measure_duration_and_cpu(cluster, || {
-        let result = if rate > 0.0 {
-            send(workload, SendSchedule::at_rate(rate, duration, LATENCY_MAX))?
-        } else {
-            std::thread::sleep(duration);
-            ScheduledSendResult::default()
-        };
-        std::thread::sleep(DRAIN_TIME);
-        Ok(result)
-    })
+/// Returns the number of records that a window of transfers may add to one shard. Payees are random, so a shard can
+/// get somewhat more credits than the mean.
+fn window_records_max(plan: &ScalePlan, workload: ScaleWorkload, schedule: SendSchedule) -> usize {
+    let transfers = u64::from(schedule.commands_per_shard) * u64::from(plan.batch_size);
+    let credits = if workload == ScaleWorkload::CrossShard { transfers + 6 * transfers.isqrt() } else { 0 };
+    usize::try_from(transfers + credits).unwrap_or(usize::MAX)
 }
 
-/// Returns the number of windows into which the time at each rate is divided.
+/// Returns the number of windows into which the time at each rate is divided. A window of cross-shard transfers fits
+/// into one journal segment.
 fn windows_per_rate(plan: &ScalePlan) -> u32 {
-    let window =
-        WINDOW_DURATION_MIN.max(Duration::from_secs_f64(WINDOW_COMMANDS_MIN / plan.lower_accounting_rate()));
-    u32::try_from(plan.duration.as_millis() / window.as_millis()).unwrap_or(1).max(1)
+    let count =
+        |window: Duration| u32::try_from(plan.duration.as_millis() / window.as_millis()).unwrap_or(1).max(1);
+    if plan.workload != ScaleWorkload::CrossShard {
+        return count(
+            WINDOW_DURATION_MIN
+                .max(Duration::from_secs_f64(WINDOW_COMMANDS_MIN / plan.lower_accounting_rate())),
+        );
+    }
+    let fits = |count: &u32| {
+        let schedule =
+            SendSchedule::at_rate(plan.shard_commands_per_second, plan.duration / *count, LATENCY_MAX);
+        window_records_max(plan, plan.workload, schedule) < CHUNK_RECORDS
+    };
+    (count(WINDOW_DURATION_MIN)..u32::MAX).find(fits).unwrap_or(1)
 }
 
 impl UsageTotalsAtRate {
@@ -230,6 +235,7 @@ fn fit_node_cost(low: &UsagePerSecondAtRate, high: &UsagePerSecondAtRate) -> Nod
         mean_cpu_us: node_cpu_us.iter().sum::<f64>() / to_f64(node_cpu_us.len() as u64),
         idle_cpu_percent_max: idle.fold(0.0, f64::max) * 100.0,
         node_cpu_us,
+        sealing_cpu_us: None,
         low_and_high_rate_windows: [low.summary, high.summary],
     }
 }
@@ -237,6 +243,16 @@ fn fit_node_cost(low: &UsagePerSecondAtRate, high: &UsagePerSecondAtRate) -> Nod
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_cross_shard_window_fits_into_one_segment() {
+        let windows = |batch_size, shard_commands_per_second| {
+            let plan = ScalePlan::for_workload(ScaleWorkload::CrossShard, vec![3]);
+            windows_per_rate(&ScalePlan { batch_size, shard_commands_per_second, ..plan })
+        };
+        // 24 s of these loads are 144,000, 144,000 and 1,440,000 records.
+        assert_eq!([windows(1_000, 3.0), windows(8_000, 0.375), windows(1_000, 30.0)], [4, 4, 23]);
+    }
 
     /// Node 1 has the highest total at both rates because of its idle cost, but node 2 costs more per operation.
     #[test]

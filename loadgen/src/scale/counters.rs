@@ -13,6 +13,8 @@ use std::time::{Duration, Instant};
 /// The maximum rounding error in the difference of two readings of a process's CPU time. The kernel reports
 /// user and system time in 10 ms ticks.
 const TICK_ERROR_MAX: Duration = Duration::from_millis(20);
+/// The time in which followers and background threads finish the work of the last commands.
+pub(super) const DRAIN_TIME: Duration = Duration::from_millis(500);
 const SCRAPE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The metrics for bytes sent to peers, frames sent to peers and durable log writes.
@@ -77,6 +79,11 @@ pub(super) fn measure_duration_and_cpu(
     let node_cpu_seconds =
         after.iter().zip(&before).map(|(after, before)| after.cpu_time_since(before).as_secs_f64()).collect();
     Ok(MeteredWindow { result, seconds, node_cpu_seconds, generator_cpu_seconds, has_sealed_segment })
+}
+
+/// Waits for [`DRAIN_TIME`].
+pub(super) fn drain_deferred_work() {
+    std::thread::sleep(DRAIN_TIME);
 }
 
 /// Waits until no node has worked on sealing a journal segment for [`INDEXING_INTERVAL`], so that the

@@ -38,6 +38,8 @@ pub(super) struct ClusterLoadGenerator<'a> {
     pub(super) rng: WorkloadRng,
     /// The number of transfer and loan ids issued for all shards.
     pub(super) issued_id_count: u64,
+    /// The number of journal records that the transfer workloads have added to each shard.
+    transfer_record_counts: Vec<usize>,
     /// The current business date, in days since 1 March 2026.
     pub(super) today: u64,
     /// The number of operations that failed, by status.
@@ -71,6 +73,7 @@ impl<'a> ClusterLoadGenerator<'a> {
             batch_size: plan.batch_size,
             rng: WorkloadRng::for_batch(plan.seed, 0),
             issued_id_count: 0,
+            transfer_record_counts: vec![0; usize::from(cluster.size())],
             today: 0,
             failures: BTreeMap::new(),
         };
@@ -141,6 +144,8 @@ impl<'a> ClusterLoadGenerator<'a> {
             ScaleWorkload::CrossShard => ((shard + 1 + self.random_index_below(shards - 1)) % shards, payee),
             ScaleWorkload::HotMerchant => (0, 0),
         };
+        self.transfer_record_counts[shard] += 1;
+        self.transfer_record_counts[credit.0] += usize::from(credit.0 != shard);
         let amount = 1 + self.rng.next_below(AMOUNT_MAX);
         self.build_and_record_transfer((shard, payer), credit, amount)
     }
@@ -148,14 +153,43 @@ impl<'a> ClusterLoadGenerator<'a> {
     /// Fills one journal segment on every shard. From then on, new ids are checked against sealed history and the
     /// scrubber runs, as in production. Otherwise those costs would start in the middle of a measurement.
     pub(super) fn fill_first_journal_segment(&mut self) -> LoadResult<()> {
-        for _ in 0..CHUNK_RECORDS.div_ceil(EVENTS_MAX) {
-            self.send_scheduled_commands(SendSchedule::one_command_per_shard(), &mut |load, shard, _| {
-                let transfers =
-                    (0..EVENTS_MAX).map(|_| load.random_transfer(ScaleWorkload::Transfers, shard));
-                ShardCommand::CreateTransfers(transfers.collect())
-            })?;
+        self.fill_open_segments()?;
+        self.close_full_segments()
+    }
+
+    /// Returns the number of records that still fit into a shard's open journal segment. A full segment stays open
+    /// until the next record.
+    fn free_segment_records(&self, shard: usize) -> usize {
+        let records = self.transfer_record_counts[shard];
+        records.max(1).next_multiple_of(CHUNK_RECORDS) - records
+    }
+
+    /// Returns the number of records that fit into the open journal segment of every shard.
+    pub(super) fn free_segment_records_min(&self) -> usize {
+        (0..self.accounts.len()).map(|shard| self.free_segment_records(shard)).min().unwrap_or(0)
+    }
+
+    /// Fills the open journal segment of every shard with local transfers.
+    pub(super) fn fill_open_segments(&mut self) -> LoadResult<()> {
+        while (0..self.accounts.len()).any(|shard| self.free_segment_records(shard) > 0) {
+            self.send_local_transfers(|load, shard| load.free_segment_records(shard).min(EVENTS_MAX))?;
         }
         Ok(())
+    }
+
+    /// Adds one record to every shard, which starts the sealing of a full segment.
+    pub(super) fn close_full_segments(&mut self) -> LoadResult<()> {
+        self.send_local_transfers(|_, _| 1)
+    }
+
+    /// Sends one command to each shard, with the number of local transfers that `count` returns for it.
+    fn send_local_transfers(&mut self, count: fn(&Self, usize) -> usize) -> LoadResult<()> {
+        self.send_scheduled_commands(SendSchedule::one_command_per_shard(), &mut |load, shard, _| {
+            let transfers =
+                (0..count(load, shard)).map(|_| load.random_transfer(ScaleWorkload::Transfers, shard));
+            ShardCommand::CreateTransfers(transfers.collect())
+        })
+        .map(drop)
     }
 
     /// Sends batches of random transfers to every shard on the given schedule.

@@ -166,6 +166,7 @@ async fn execute_shard_command(client: &Client, command: ShardCommand) -> LoadRe
             client.create_accounts(&accounts).await?.iter().map(|outcome| outcome.status.name()),
             [CreateAccountStatus::Created.name(), CreateAccountStatus::Exists.name()],
         ),
+        ShardCommand::CreateTransfers(transfers) if transfers.is_empty() => (0, Vec::new()),
         ShardCommand::CreateTransfers(transfers) => count_and_failed_statuses(
             client.create_transfers(&transfers).await?.iter().map(|outcome| outcome.status.name()),
             [CreateTransferStatus::Created.name(), CreateTransferStatus::Exists.name()],

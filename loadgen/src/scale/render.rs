@@ -43,7 +43,8 @@ impl ScaleReport {
                 (higher.p99_ms, 0),
             ];
             let figures = figures.map(|(value, decimals)| format_optional_number(Some(value), decimals));
-            [nodes.to_string()].into_iter().chain(figures).collect()
+            let sealing = format_optional_number(cost.sealing_cpu_us, 2);
+            [nodes.to_string()].into_iter().chain(figures).chain([sealing]).collect()
         };
         let title = format!("Accounting, {workload}: the busiest node, per operation of its own shard");
         let header = [
@@ -58,6 +59,7 @@ impl ScaleReport {
             "idle %",
             "offered/s",
             "p99 ms",
+            "plus sealing us",
         ];
         let curve = costs().map(|(nodes, cost)| [f64::from(nodes), cost.cpu_us, ideal]).collect();
         Some(ReportTable {

@@ -106,6 +106,10 @@ pub struct NodeCost {
     pub node_cpu_us: Vec<f64>,
     /// The CPU time per operation, averaged over all nodes.
     pub mean_cpu_us: f64,
+    /// In a cross-shard run, the mean CPU time for sealing and indexing an operation's records, which the other figures
+    /// exclude.
+    #[serde(default)]
+    pub sealing_cpu_us: Option<f64>,
     /// The highest estimated CPU usage of any node without load, as a percentage of one CPU.
     pub idle_cpu_percent_max: f64,
     /// The measurements at the two fixed rates from whose difference the usage per operation is derived. In a
