@@ -137,6 +137,15 @@ impl RealDisk {
     }
 }
 
+impl Drop for RealDisk {
+    /// Closing the file would not release the lock while a child process that is being started shares its descriptor.
+    fn drop(&mut self) {
+        if let Some(lock) = &self.lock {
+            let _released_on_close = rustix::fs::flock(lock, FlockOperation::Unlock);
+        }
+    }
+}
+
 impl Disk for RealDisk {
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
         // Shared files are written once and then only read, possibly by a process without write permission.
@@ -290,6 +299,15 @@ mod tests {
         assert!(error.to_string().contains("in use by process"));
         drop(disk);
         RealDisk::open(&path).unwrap();
+    }
+
+    #[test]
+    fn an_inherited_descriptor_does_not_keep_the_lock() {
+        let directory = tempfile::tempdir().unwrap();
+        let disk = RealDisk::open(directory.path()).unwrap();
+        let _inherited = disk.lock.as_ref().unwrap().try_clone().unwrap();
+        drop(disk);
+        RealDisk::open(directory.path()).unwrap();
     }
 
     #[test]
