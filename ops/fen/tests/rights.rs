@@ -212,10 +212,14 @@ impl Bank {
             page.fields.as_ref().map(|fields| format!("form={}&{fields}", self.users[name].form_token));
         let method = if form.is_some() { "POST" } else { "GET" };
         loop {
-            let (_, _, text) = self.browse(name, method, &page.path, form.as_deref().unwrap_or_default());
+            let (status, _, text) =
+                self.browse(name, method, &page.path, form.as_deref().unwrap_or_default());
             // Slow totals are still being calculated in the background.
             if !text.contains("data-live=\"soon\"") {
-                return Some((classify(false, &text), text));
+                let outcome = classify(false, &text);
+                let is_denial = matches!(outcome, ObservedOutcome::Rejected);
+                assert!(!is_denial || status < 500, "{}: a denial is no server error: {text}", page.path);
+                return Some((outcome, text));
             }
         }
     }

@@ -32,6 +32,8 @@ use fen_connection::ConnectionError;
 use fen_customers::payment_purpose_key;
 use fen_ledger::StatementLine;
 use fen_payments::file_store::{FileStoreError, format_registry_total};
+use fen_payments::ledger::LedgerError;
+use fen_payments::run::RunError;
 use fen_payments::run_at_low_priority;
 use fen_payments::uploads::UploadDirectory;
 use fen_payments::values::currency_code;
@@ -77,6 +79,10 @@ pub(super) async fn with_payment_files<T: Send + 'static>(
 fn file_error_to_page_error(page_error: &PaymentFilesError) -> Error {
     match page_error {
         PaymentFilesError::FileNotFound => Error::not_found(page_error.to_string()),
+        PaymentFilesError::Ledger(LedgerError::Rejected(rejected))
+        | PaymentFilesError::RunInterrupted(RunError::Ledger(LedgerError::Rejected(rejected))) => {
+            ConnectionError::Rejected(rejected.clone()).into()
+        }
         PaymentFilesError::Ledger(_) | PaymentFilesError::RunInterrupted(_) => {
             Error::service_unavailable(page_error.to_string())
         }
