@@ -63,7 +63,9 @@ struct IssueCardRequest {
 /// Parses a body. A parser's error quotes the offending value, so it is withheld if that may be a card number.
 fn parse_body<T: serde::de::DeserializeOwned>(request: &ApiRequest<'_>) -> Result<T, ApiError> {
     request.parse_json_body().map_err(|error| {
-        if error.to_string().split(['`', '"']).any(looks_like_card_number) {
+        // The second test does not depend on how the parser quotes a value.
+        let message = error.to_string();
+        if message.split(['`', '"']).any(looks_like_card_number) || looks_like_card_number(&message) {
             ApiError::Invalid("the body is invalid, and seems to contain a card number".to_owned())
         } else {
             error

@@ -201,9 +201,8 @@ impl DocumentSource<'_> {
                     .then(|| self.unnamed_counterparty_label(counterparty, &internal_accounts))
             });
             let purpose = file_purpose.or_else(|| manual_purposes.get(index).cloned().flatten());
-            let kind = self.describe_transfer_kind(transfer);
-            let is_plain = kind == labels.payment;
-            let parts = [Some(kind).filter(|_| !is_plain || (!is_known && purpose.is_none())), name, purpose];
+            let plain_kind = (!is_known && purpose.is_none()).then(|| labels.payment.to_owned());
+            let parts = [self.describe_special_kind(transfer).or(plain_kind), name, purpose];
             parts.into_iter().chain([mandate, creditor]).flatten().collect::<Vec<_>>().join(", ")
         };
         lines.iter().enumerate().map(text).collect()
@@ -235,18 +234,23 @@ impl DocumentSource<'_> {
 
     /// Returns a short description of a transfer's type.
     pub(crate) fn describe_transfer_kind(&self, transfer: &Transfer) -> String {
+        self.describe_special_kind(transfer)
+            .unwrap_or_else(|| DocumentLabels::of(self.language).payment.to_owned())
+    }
+
+    /// Describes a transfer's kind, unless it is an ordinary payment.
+    fn describe_special_kind(&self, transfer: &Transfer) -> Option<String> {
         let labels = DocumentLabels::of(self.language);
         if let Some(event) = fen_ledger::loan_posting(transfer) {
             let loan = fen_workflows::formatting::format_id(transfer.user_data_128);
-            return fill!(labels.loan_of, loan, event = localize_term(self.language, event));
+            return Some(fill!(labels.loan_of, loan, event = localize_term(self.language, event)));
         }
         if let Some((name, id)) = describe_interbank_payment(transfer) {
-            return format!("{} {id}", localize_term(self.language, name));
+            return Some(format!("{} {id}", localize_term(self.language, name)));
         }
-        let posting = fen_ledger::deposit_posting(transfer)
+        fen_ledger::deposit_posting(transfer)
             .or_else(|| describe_card_payment(transfer))
-            .map(|name| localize_term(self.language, name));
-        posting.unwrap_or_else(|| labels.payment.to_owned())
+            .map(|name| localize_term(self.language, name))
     }
 }
 
