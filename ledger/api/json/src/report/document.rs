@@ -95,7 +95,7 @@ mod tests {
     #[test]
     fn values_and_json_behave_alike() {
         let both = || [ReportDocument::from_value(vec![7_u8]), ReportDocument::from_json("[7]".to_owned())];
-        assert_eq!(both().map(|document| document.into_json()), ["[7]", "[7]"]);
+        assert_eq!(both().map(ReportDocument::into_json), ["[7]", "[7]"]);
         assert_eq!(both().map(|document| document.into_value::<Vec<u8>>().unwrap()), [[7], [7]]);
         assert_eq!(both().map(|document| document.inspect(Vec::<u8>::len).unwrap()), [1, 1]);
         assert!(both().into_iter().all(|document| document.inspect(String::len).is_err()));
