@@ -61,9 +61,13 @@ impl Browser {
         }
     }
 
-    /// Opens a page, follows redirects, and reloads until its totals are calculated.
+    /// Opens a page, follows redirects, and reloads until its totals are calculated. Each reload repeats the flash
+    /// message, because a browser replaces only the totals.
     pub async fn open(&mut self, path: &str) -> Page {
+        let flash = self.cookies.iter().find(|(name, _)| name.starts_with("fen_said"));
+        let flash = flash.map(|(name, value)| (name.clone(), value.clone()));
         loop {
+            self.cookies.extend(flash.clone());
             let page = self.get(path).await;
             if !page.text.contains("data-live=\"soon\"") {
                 return page;
