@@ -174,7 +174,7 @@ fn scale_runs_are_verified_and_reported() {
 #[test]
 fn shards_verifies_both_clusters() {
     let output = run(
-        &["bench", "shards", "--shards", "2", "--replicas", "1", "--server", "--loans", "600", "--json"],
+        &["bench", "shards", "--shards", "2", "--replicas", "1", "--server", "--loans", "6000", "--json"],
         b"",
     );
     assert_eq!(code(&output), 0, "{}", stderr_text(&output));

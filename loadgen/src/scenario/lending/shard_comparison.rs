@@ -145,7 +145,7 @@ pub fn compare_shards(
         loans: plan.loans,
         disbursement: verified.then_some(disbursement),
         repayment: verified.then_some(repayment),
-        goal_met: verified && repayment.ratio <= REPAYMENT_CPU_RATIO_MAX,
+        goal_met: verified && repayment.ratio > 0.0 && repayment.ratio <= REPAYMENT_CPU_RATIO_MAX,
         verified,
         verification_errors,
     })
