@@ -111,6 +111,11 @@ pub(crate) fn error_code_headers(code: ErrorCode) -> HeaderMap {
     headers
 }
 
+/// Returns the error for a shard's response that cannot be decoded.
+pub(crate) fn malformed_response() -> ServeError {
+    ServeError::Unavailable("cannot decode a shard's response".to_owned())
+}
+
 /// Returns the message that a client receives. In a debug build, `FEN_TEST_CODES_AS_MESSAGES` replaces it with
 /// the code, so that tests can show that no client depends on the wording.
 pub(crate) fn client_message(code: ErrorCode, message: &str) -> &str {

@@ -63,7 +63,7 @@ mod verify;
 
 pub(crate) use execute::ExecuteError;
 
-use crate::error::{ServeError, client_message, error_code_headers};
+use crate::error::{ServeError, client_message, error_code_headers, malformed_response};
 use crate::node::NodeContext;
 use crate::peer_request::Priority;
 use fen_api::{
@@ -245,10 +245,6 @@ fn not_bootstrapped_error() -> ServeError {
     let message = "this node does not belong to a cluster: run fen cluster status to see whether to bootstrap \
          the cluster or replace the node";
     ServeError::Unavailable(message.to_owned())
-}
-
-fn malformed_response() -> ServeError {
-    ServeError::Unavailable("cannot decode a shard's response".to_owned())
 }
 
 #[allow(clippy::needless_pass_by_value, reason = "passed to `map_err`")]

@@ -2,7 +2,7 @@
 //! by itself; for a reserved transfer, the reservation on the source is merged with the leg on the target.
 
 use super::transfer_search::{TransferMatchesByShard, search_transfers};
-use crate::error::ServeError;
+use crate::error::{ServeError, malformed_response};
 use crate::node::router::ShardRouter;
 use crate::peer_request::{self, PeerRequest, Priority, ShardQuery};
 use crate::shard::cross_shard_transfer::steps::{self, EventDisposition, LegDecision};
@@ -27,10 +27,6 @@ const POST_OR_VOID: TransferFlags =
 /// How long a lookup that has found every id waits for the other shards, so that an id which was used twice
 /// gives the same record each time.
 const DUPLICATE_ID_LOOKUP_WAIT: Duration = Duration::from_millis(100);
-
-fn malformed_response() -> ServeError {
-    ServeError::Unavailable("malformed response from a shard".to_owned())
-}
 
 /// Looks up records by id on all shards and returns them as stored.
 async fn lookup_records(

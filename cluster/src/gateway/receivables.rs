@@ -189,6 +189,9 @@ impl Gateway {
         accounts: BTreeSet<u128>,
         call: &CallContext,
     ) -> Result<BTreeMap<u128, u32>, ServeError> {
+        if accounts.is_empty() {
+            return Ok(BTreeMap::new());
+        }
         let ids = accounts.iter().map(|id| records::u128_to_wire(*id).unwrap_or_default()).collect();
         let ids = wire::Ids { ids };
         let found =

@@ -6,7 +6,7 @@
 //!
 //! **Invariant.** Within [`with_local_responses`], every response that [`respond`] builds is decoded with [`take_or_decode`].
 
-use crate::error::ServeError;
+use crate::error::{ServeError, malformed_response};
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -77,10 +77,6 @@ pub(crate) async fn collect_json_responses<T: DeserializeOwned + Any, K>(
         responses.await?.into_iter().map(|(_, response)| take_or_decode(response, parse)).collect()
     })
     .await
-}
-
-fn malformed_response() -> ServeError {
-    ServeError::Unavailable("malformed response from a shard".to_owned())
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use super::ShardRouter;
 use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
-use crate::error::ServeError;
+use crate::error::{ServeError, malformed_response};
 use crate::peer_request::{PeerRequest, ShardQuery};
 use crate::shard::caller::Caller;
 use crate::shard::id_entries::{
@@ -41,10 +41,6 @@ impl Directory {
     }
 }
 
-fn malformed_response_error() -> ServeError {
-    ServeError::Unavailable("malformed response from a shard".to_owned())
-}
-
 impl ShardRouter {
     /// Applies changes on their home shards, with one command for each shard. Returns the resulting presence
     /// of each id, in any order.
@@ -69,7 +65,7 @@ impl ShardRouter {
         }
         let mut results = Vec::new();
         for response in try_join_all(commands).await? {
-            results.extend(id_entries::decode::<IdPresence>(&response).ok_or_else(malformed_response_error)?);
+            results.extend(id_entries::decode::<IdPresence>(&response).ok_or_else(malformed_response)?);
         }
         Ok(results)
     }
@@ -97,6 +93,6 @@ impl ShardRouter {
         deadline: Instant,
     ) -> Result<IdQueryResponse, ServeError> {
         let response = self.request_from_leader(group, &PeerRequest::Read(query), deadline).await?;
-        IdQueryResponse::decode(&response.bytes).ok_or_else(malformed_response_error)
+        IdQueryResponse::decode(&response.bytes).ok_or_else(malformed_response)
     }
 }
