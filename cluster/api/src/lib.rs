@@ -44,6 +44,7 @@ pub mod statements;
 pub mod texts;
 mod tls_diagnosis;
 mod token;
+mod unary;
 
 /// The metadata key for the reason and reference of a call that may need maker-checker approval. The value is
 /// UTF-8.

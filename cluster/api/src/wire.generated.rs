@@ -2420,319 +2420,104 @@ pub mod ledger_client {
             &mut self,
             request: impl tonic::IntoRequest<super::CreateAccountsRequest>,
         ) -> std::result::Result<tonic::Response<super::Results>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Ledger/CreateAccounts",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.Ledger", "CreateAccounts"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/CreateAccounts", request.into_request()).await
         }
         /// Posts transfers. Returns one result for each, in order.
         pub async fn create_transfers(
             &mut self,
             request: impl tonic::IntoRequest<super::CreateTransfersRequest>,
         ) -> std::result::Result<tonic::Response<super::Results>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Ledger/CreateTransfers",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.Ledger", "CreateTransfers"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/CreateTransfers", request.into_request()).await
         }
         /// The fast path for the two calls above. Records are sent in the log's format and are not decoded in transit.
         pub async fn submit(
             &mut self,
             request: impl tonic::IntoRequest<super::PackedBatch>,
         ) -> std::result::Result<tonic::Response<super::PackedResults>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Ledger/Submit");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Ledger", "Submit"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/Submit", request.into_request()).await
         }
         /// Returns the current state of accounts. `found` marks the ids that do not exist.
         pub async fn lookup_accounts(
             &mut self,
             request: impl tonic::IntoRequest<super::Ids>,
         ) -> std::result::Result<tonic::Response<super::Accounts>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Ledger/LookupAccounts",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.Ledger", "LookupAccounts"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/LookupAccounts", request.into_request()).await
         }
         /// Returns the transfers with these ids.
         pub async fn lookup_transfers(
             &mut self,
             request: impl tonic::IntoRequest<super::Ids>,
         ) -> std::result::Result<tonic::Response<super::Transfers>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Ledger/LookupTransfers",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.Ledger", "LookupTransfers"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/LookupTransfers", request.into_request()).await
         }
         /// Returns an account's transfers.
         pub async fn get_account_transfers(
             &mut self,
             request: impl tonic::IntoRequest<super::AccountFilter>,
         ) -> std::result::Result<tonic::Response<super::Transfers>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Ledger/GetAccountTransfers",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.Ledger", "GetAccountTransfers"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/GetAccountTransfers", request.into_request()).await
         }
         /// Returns an account's balances after each of its transfers. The account must have the history flag.
         pub async fn get_account_balances(
             &mut self,
             request: impl tonic::IntoRequest<super::AccountFilter>,
         ) -> std::result::Result<tonic::Response<super::BalanceLines>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Ledger/GetAccountBalances",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.Ledger", "GetAccountBalances"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/GetAccountBalances", request.into_request()).await
         }
         /// Returns an account's balance and its open pending transfers at one point in time.
         pub async fn get_position(
             &mut self,
             request: impl tonic::IntoRequest<super::PositionRequest>,
         ) -> std::result::Result<tonic::Response<super::Position>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Ledger/GetPosition",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Ledger", "GetPosition"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/GetPosition", request.into_request()).await
         }
         /// Like GetPosition, for several accounts. `found` marks the ids that do not exist.
         pub async fn lookup_positions(
             &mut self,
             request: impl tonic::IntoRequest<super::Ids>,
         ) -> std::result::Result<tonic::Response<super::Positions>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Ledger/LookupPositions",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.Ledger", "LookupPositions"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/LookupPositions", request.into_request()).await
         }
         /// Return the accounts or transfers that match a filter, from all shards, in timestamp order.
         pub async fn query_accounts(
             &mut self,
             request: impl tonic::IntoRequest<super::QueryFilter>,
         ) -> std::result::Result<tonic::Response<super::Accounts>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Ledger/QueryAccounts",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.Ledger", "QueryAccounts"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/QueryAccounts", request.into_request()).await
         }
         pub async fn query_transfers(
             &mut self,
             request: impl tonic::IntoRequest<super::QueryFilter>,
         ) -> std::result::Result<tonic::Response<super::Transfers>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Ledger/QueryTransfers",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.Ledger", "QueryTransfers"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/QueryTransfers", request.into_request()).await
         }
         /// Like CreateTransfers, but each result includes both accounts' balances immediately after the transfer.
         pub async fn create_transfers_with_balances(
             &mut self,
             request: impl tonic::IntoRequest<super::CreateTransfersRequest>,
         ) -> std::result::Result<tonic::Response<super::Receipts>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Ledger/CreateTransfersWithBalances",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.Ledger", "CreateTransfersWithBalances"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/CreateTransfersWithBalances", request.into_request()).await
         }
         /// Opens accounts with limits and opening balances.
         pub async fn open_accounts(
             &mut self,
             request: impl tonic::IntoRequest<super::OpenAccountsRequest>,
         ) -> std::result::Result<tonic::Response<super::Openings>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Ledger/OpenAccounts",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.Ledger", "OpenAccounts"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/OpenAccounts", request.into_request()).await
         }
         /// Sets overdraft limits: the amount by which an account may exceed the balance restriction of its flag.
         pub async fn set_limits(
             &mut self,
             request: impl tonic::IntoRequest<super::SetLimitsRequest>,
         ) -> std::result::Result<tonic::Response<super::Results>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Ledger/SetLimits");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Ledger", "SetLimits"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/SetLimits", request.into_request()).await
         }
         /// Posts or voids whole chains of pending transfers.
         pub async fn end_chains(
             &mut self,
             request: impl tonic::IntoRequest<super::EndChainsRequest>,
         ) -> std::result::Result<tonic::Response<super::ChainResults>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Ledger/EndChains");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Ledger", "EndChains"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/EndChains", request.into_request()).await
         }
         /// The fast path for loan events, products and day-ends, encoded in the log's format. Other clients send them as JSON
         /// with Execute.
@@ -2740,100 +2525,35 @@ pub mod ledger_client {
             &mut self,
             request: impl tonic::IntoRequest<super::LoanBatch>,
         ) -> std::result::Result<tonic::Response<super::LoanReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Ledger/Loans");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Ledger", "Loans"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/Loans", request.into_request()).await
         }
         /// Returns loans as of the business date. `found` marks the ids that do not exist.
         pub async fn lookup_loans(
             &mut self,
             request: impl tonic::IntoRequest<super::Ids>,
         ) -> std::result::Result<tonic::Response<super::LoanDocuments>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Ledger/LookupLoans",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Ledger", "LookupLoans"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/LookupLoans", request.into_request()).await
         }
         /// Returns the loans and credit lines of these accounts, including undrawn ones.
         pub async fn loans_of(
             &mut self,
             request: impl tonic::IntoRequest<super::Ids>,
         ) -> std::result::Result<tonic::Response<super::Ids>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Ledger/LoansOf");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Ledger", "LoansOf"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/LoansOf", request.into_request()).await
         }
         /// Runs any `fen exec` command, given as JSON. The reply is the line that `fen exec` prints.
         pub async fn execute(
             &mut self,
             request: impl tonic::IntoRequest<super::Command>,
         ) -> std::result::Result<tonic::Response<super::CommandReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Ledger/Execute");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Ledger", "Execute"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/Execute", request.into_request()).await
         }
         /// Returns the totals of each ledger across all shards.
         pub async fn get_trial_balance(
             &mut self,
             request: impl tonic::IntoRequest<super::TrialBalanceRequest>,
         ) -> std::result::Result<tonic::Response<super::TrialBalance>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Ledger/GetTrialBalance",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.Ledger", "GetTrialBalance"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/GetTrialBalance", request.into_request()).await
         }
         /// Returns a page of an account's statement: its entries in a period, with the balance after each. A bank-owned
         /// account has a part on every shard. Its entries are merged by timestamp, with the sum of the parts after each.
@@ -2841,110 +2561,35 @@ pub mod ledger_client {
             &mut self,
             request: impl tonic::IntoRequest<super::StatementRequest>,
         ) -> std::result::Result<tonic::Response<super::Statement>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Ledger/GetStatement",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.Ledger", "GetStatement"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/GetStatement", request.into_request()).await
         }
         /// Returns the postings of one loan's events.
         pub async fn get_loan_statement(
             &mut self,
             request: impl tonic::IntoRequest<super::LoanStatementRequest>,
         ) -> std::result::Result<tonic::Response<super::LoanStatement>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Ledger/GetLoanStatement",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.Ledger", "GetLoanStatement"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/GetLoanStatement", request.into_request()).await
         }
         /// Returns account totals by ledger and code, either now or at the end of a business date.
         pub async fn get_general_ledger(
             &mut self,
             request: impl tonic::IntoRequest<super::GeneralLedgerRequest>,
         ) -> std::result::Result<tonic::Response<super::GeneralLedger>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Ledger/GetGeneralLedger",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.Ledger", "GetGeneralLedger"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/GetGeneralLedger", request.into_request()).await
         }
         /// Returns the loan portfolio by product.
         pub async fn get_portfolio(
             &mut self,
             request: impl tonic::IntoRequest<super::PortfolioRequest>,
         ) -> std::result::Result<tonic::Response<super::Portfolio>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Ledger/GetPortfolio",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.Ledger", "GetPortfolio"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/GetPortfolio", request.into_request()).await
         }
         /// Returns the progress of day-end, which is that of the least advanced shard.
         pub async fn get_day_end_status(
             &mut self,
             request: impl tonic::IntoRequest<super::DayEndStatusRequest>,
         ) -> std::result::Result<tonic::Response<super::DayEndStatus>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Ledger/GetDayEndStatus",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.Ledger", "GetDayEndStatus"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/GetDayEndStatus", request.into_request()).await
         }
         /// Streams changes from any position, in order within each shard. A consumer that resumes from the position of the
         /// last change it processed receives every change at least once. A slow consumer causes backpressure; nothing is read
@@ -3201,1101 +2846,87 @@ pub mod ledger_server {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            let settings = crate::unary::ServerSettings {
+                accepted_compression: self.accept_compression_encodings,
+                sent_compression: self.send_compression_encodings,
+                request_bytes_max: self.max_decoding_message_size,
+                response_bytes_max: self.max_encoding_message_size,
+            };
             match req.uri().path() {
                 "/fen.v1.Ledger/CreateAccounts" => {
-                    #[allow(non_camel_case_types)]
-                    struct CreateAccountsSvc<T: Ledger>(pub Arc<T>);
-                    impl<
-                        T: Ledger,
-                    > tonic::server::UnaryService<super::CreateAccountsRequest>
-                    for CreateAccountsSvc<T> {
-                        type Response = super::Results;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::CreateAccountsRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ledger>::create_accounts(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = CreateAccountsSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.create_accounts(request))
                 }
                 "/fen.v1.Ledger/CreateTransfers" => {
-                    #[allow(non_camel_case_types)]
-                    struct CreateTransfersSvc<T: Ledger>(pub Arc<T>);
-                    impl<
-                        T: Ledger,
-                    > tonic::server::UnaryService<super::CreateTransfersRequest>
-                    for CreateTransfersSvc<T> {
-                        type Response = super::Results;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::CreateTransfersRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ledger>::create_transfers(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = CreateTransfersSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.create_transfers(request))
                 }
                 "/fen.v1.Ledger/Submit" => {
-                    #[allow(non_camel_case_types)]
-                    struct SubmitSvc<T: Ledger>(pub Arc<T>);
-                    impl<T: Ledger> tonic::server::UnaryService<super::PackedBatch>
-                    for SubmitSvc<T> {
-                        type Response = super::PackedResults;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::PackedBatch>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ledger>::submit(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = SubmitSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.submit(request))
                 }
                 "/fen.v1.Ledger/LookupAccounts" => {
-                    #[allow(non_camel_case_types)]
-                    struct LookupAccountsSvc<T: Ledger>(pub Arc<T>);
-                    impl<T: Ledger> tonic::server::UnaryService<super::Ids>
-                    for LookupAccountsSvc<T> {
-                        type Response = super::Accounts;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::Ids>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ledger>::lookup_accounts(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = LookupAccountsSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.lookup_accounts(request))
                 }
                 "/fen.v1.Ledger/LookupTransfers" => {
-                    #[allow(non_camel_case_types)]
-                    struct LookupTransfersSvc<T: Ledger>(pub Arc<T>);
-                    impl<T: Ledger> tonic::server::UnaryService<super::Ids>
-                    for LookupTransfersSvc<T> {
-                        type Response = super::Transfers;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::Ids>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ledger>::lookup_transfers(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = LookupTransfersSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.lookup_transfers(request))
                 }
                 "/fen.v1.Ledger/GetAccountTransfers" => {
-                    #[allow(non_camel_case_types)]
-                    struct GetAccountTransfersSvc<T: Ledger>(pub Arc<T>);
-                    impl<T: Ledger> tonic::server::UnaryService<super::AccountFilter>
-                    for GetAccountTransfersSvc<T> {
-                        type Response = super::Transfers;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::AccountFilter>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ledger>::get_account_transfers(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = GetAccountTransfersSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.get_account_transfers(request))
                 }
                 "/fen.v1.Ledger/GetAccountBalances" => {
-                    #[allow(non_camel_case_types)]
-                    struct GetAccountBalancesSvc<T: Ledger>(pub Arc<T>);
-                    impl<T: Ledger> tonic::server::UnaryService<super::AccountFilter>
-                    for GetAccountBalancesSvc<T> {
-                        type Response = super::BalanceLines;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::AccountFilter>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ledger>::get_account_balances(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = GetAccountBalancesSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.get_account_balances(request))
                 }
                 "/fen.v1.Ledger/GetPosition" => {
-                    #[allow(non_camel_case_types)]
-                    struct GetPositionSvc<T: Ledger>(pub Arc<T>);
-                    impl<T: Ledger> tonic::server::UnaryService<super::PositionRequest>
-                    for GetPositionSvc<T> {
-                        type Response = super::Position;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::PositionRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ledger>::get_position(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = GetPositionSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.get_position(request))
                 }
                 "/fen.v1.Ledger/LookupPositions" => {
-                    #[allow(non_camel_case_types)]
-                    struct LookupPositionsSvc<T: Ledger>(pub Arc<T>);
-                    impl<T: Ledger> tonic::server::UnaryService<super::Ids>
-                    for LookupPositionsSvc<T> {
-                        type Response = super::Positions;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::Ids>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ledger>::lookup_positions(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = LookupPositionsSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.lookup_positions(request))
                 }
                 "/fen.v1.Ledger/QueryAccounts" => {
-                    #[allow(non_camel_case_types)]
-                    struct QueryAccountsSvc<T: Ledger>(pub Arc<T>);
-                    impl<T: Ledger> tonic::server::UnaryService<super::QueryFilter>
-                    for QueryAccountsSvc<T> {
-                        type Response = super::Accounts;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::QueryFilter>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ledger>::query_accounts(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = QueryAccountsSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.query_accounts(request))
                 }
                 "/fen.v1.Ledger/QueryTransfers" => {
-                    #[allow(non_camel_case_types)]
-                    struct QueryTransfersSvc<T: Ledger>(pub Arc<T>);
-                    impl<T: Ledger> tonic::server::UnaryService<super::QueryFilter>
-                    for QueryTransfersSvc<T> {
-                        type Response = super::Transfers;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::QueryFilter>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ledger>::query_transfers(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = QueryTransfersSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.query_transfers(request))
                 }
                 "/fen.v1.Ledger/CreateTransfersWithBalances" => {
-                    #[allow(non_camel_case_types)]
-                    struct CreateTransfersWithBalancesSvc<T: Ledger>(pub Arc<T>);
-                    impl<
-                        T: Ledger,
-                    > tonic::server::UnaryService<super::CreateTransfersRequest>
-                    for CreateTransfersWithBalancesSvc<T> {
-                        type Response = super::Receipts;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::CreateTransfersRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ledger>::create_transfers_with_balances(
-                                        &inner,
-                                        request,
-                                    )
-                                    .await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = CreateTransfersWithBalancesSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.create_transfers_with_balances(request))
                 }
                 "/fen.v1.Ledger/OpenAccounts" => {
-                    #[allow(non_camel_case_types)]
-                    struct OpenAccountsSvc<T: Ledger>(pub Arc<T>);
-                    impl<
-                        T: Ledger,
-                    > tonic::server::UnaryService<super::OpenAccountsRequest>
-                    for OpenAccountsSvc<T> {
-                        type Response = super::Openings;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::OpenAccountsRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ledger>::open_accounts(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = OpenAccountsSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.open_accounts(request))
                 }
                 "/fen.v1.Ledger/SetLimits" => {
-                    #[allow(non_camel_case_types)]
-                    struct SetLimitsSvc<T: Ledger>(pub Arc<T>);
-                    impl<T: Ledger> tonic::server::UnaryService<super::SetLimitsRequest>
-                    for SetLimitsSvc<T> {
-                        type Response = super::Results;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::SetLimitsRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ledger>::set_limits(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = SetLimitsSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.set_limits(request))
                 }
                 "/fen.v1.Ledger/EndChains" => {
-                    #[allow(non_camel_case_types)]
-                    struct EndChainsSvc<T: Ledger>(pub Arc<T>);
-                    impl<T: Ledger> tonic::server::UnaryService<super::EndChainsRequest>
-                    for EndChainsSvc<T> {
-                        type Response = super::ChainResults;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::EndChainsRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ledger>::end_chains(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = EndChainsSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.end_chains(request))
                 }
                 "/fen.v1.Ledger/Loans" => {
-                    #[allow(non_camel_case_types)]
-                    struct LoansSvc<T: Ledger>(pub Arc<T>);
-                    impl<T: Ledger> tonic::server::UnaryService<super::LoanBatch>
-                    for LoansSvc<T> {
-                        type Response = super::LoanReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::LoanBatch>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ledger>::loans(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = LoansSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.loans(request))
                 }
                 "/fen.v1.Ledger/LookupLoans" => {
-                    #[allow(non_camel_case_types)]
-                    struct LookupLoansSvc<T: Ledger>(pub Arc<T>);
-                    impl<T: Ledger> tonic::server::UnaryService<super::Ids>
-                    for LookupLoansSvc<T> {
-                        type Response = super::LoanDocuments;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::Ids>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ledger>::lookup_loans(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = LookupLoansSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.lookup_loans(request))
                 }
                 "/fen.v1.Ledger/LoansOf" => {
-                    #[allow(non_camel_case_types)]
-                    struct LoansOfSvc<T: Ledger>(pub Arc<T>);
-                    impl<T: Ledger> tonic::server::UnaryService<super::Ids>
-                    for LoansOfSvc<T> {
-                        type Response = super::Ids;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::Ids>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ledger>::loans_of(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = LoansOfSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.loans_of(request))
                 }
                 "/fen.v1.Ledger/Execute" => {
-                    #[allow(non_camel_case_types)]
-                    struct ExecuteSvc<T: Ledger>(pub Arc<T>);
-                    impl<T: Ledger> tonic::server::UnaryService<super::Command>
-                    for ExecuteSvc<T> {
-                        type Response = super::CommandReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::Command>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ledger>::execute(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = ExecuteSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.execute(request))
                 }
                 "/fen.v1.Ledger/GetTrialBalance" => {
-                    #[allow(non_camel_case_types)]
-                    struct GetTrialBalanceSvc<T: Ledger>(pub Arc<T>);
-                    impl<
-                        T: Ledger,
-                    > tonic::server::UnaryService<super::TrialBalanceRequest>
-                    for GetTrialBalanceSvc<T> {
-                        type Response = super::TrialBalance;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::TrialBalanceRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ledger>::get_trial_balance(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = GetTrialBalanceSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.get_trial_balance(request))
                 }
                 "/fen.v1.Ledger/GetStatement" => {
-                    #[allow(non_camel_case_types)]
-                    struct GetStatementSvc<T: Ledger>(pub Arc<T>);
-                    impl<T: Ledger> tonic::server::UnaryService<super::StatementRequest>
-                    for GetStatementSvc<T> {
-                        type Response = super::Statement;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::StatementRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ledger>::get_statement(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = GetStatementSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.get_statement(request))
                 }
                 "/fen.v1.Ledger/GetLoanStatement" => {
-                    #[allow(non_camel_case_types)]
-                    struct GetLoanStatementSvc<T: Ledger>(pub Arc<T>);
-                    impl<
-                        T: Ledger,
-                    > tonic::server::UnaryService<super::LoanStatementRequest>
-                    for GetLoanStatementSvc<T> {
-                        type Response = super::LoanStatement;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::LoanStatementRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ledger>::get_loan_statement(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = GetLoanStatementSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.get_loan_statement(request))
                 }
                 "/fen.v1.Ledger/GetGeneralLedger" => {
-                    #[allow(non_camel_case_types)]
-                    struct GetGeneralLedgerSvc<T: Ledger>(pub Arc<T>);
-                    impl<
-                        T: Ledger,
-                    > tonic::server::UnaryService<super::GeneralLedgerRequest>
-                    for GetGeneralLedgerSvc<T> {
-                        type Response = super::GeneralLedger;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::GeneralLedgerRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ledger>::get_general_ledger(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = GetGeneralLedgerSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.get_general_ledger(request))
                 }
                 "/fen.v1.Ledger/GetPortfolio" => {
-                    #[allow(non_camel_case_types)]
-                    struct GetPortfolioSvc<T: Ledger>(pub Arc<T>);
-                    impl<T: Ledger> tonic::server::UnaryService<super::PortfolioRequest>
-                    for GetPortfolioSvc<T> {
-                        type Response = super::Portfolio;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::PortfolioRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ledger>::get_portfolio(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = GetPortfolioSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.get_portfolio(request))
                 }
                 "/fen.v1.Ledger/GetDayEndStatus" => {
-                    #[allow(non_camel_case_types)]
-                    struct GetDayEndStatusSvc<T: Ledger>(pub Arc<T>);
-                    impl<
-                        T: Ledger,
-                    > tonic::server::UnaryService<super::DayEndStatusRequest>
-                    for GetDayEndStatusSvc<T> {
-                        type Response = super::DayEndStatus;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::DayEndStatusRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Ledger>::get_day_end_status(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = GetDayEndStatusSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.get_day_end_status(request))
                 }
                 "/fen.v1.Ledger/Feed" => {
                     #[allow(non_camel_case_types)]
@@ -4483,125 +3114,41 @@ pub mod history_client {
             &mut self,
             request: impl tonic::IntoRequest<super::TransferSearch>,
         ) -> std::result::Result<tonic::Response<super::FoundTransfers>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.History/SearchTransfers",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.History", "SearchTransfers"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.History/SearchTransfers", request.into_request()).await
         }
         pub async fn search_accounts(
             &mut self,
             request: impl tonic::IntoRequest<super::AccountSearch>,
         ) -> std::result::Result<tonic::Response<super::FoundAccounts>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.History/SearchAccounts",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.History", "SearchAccounts"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.History/SearchAccounts", request.into_request()).await
         }
         /// Returns sums and counts by ledger and code, for a period or per day. A cross-shard transfer counts once.
         pub async fn get_turnover(
             &mut self,
             request: impl tonic::IntoRequest<super::TurnoverRequest>,
         ) -> std::result::Result<tonic::Response<super::Turnovers>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.History/GetTurnover",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.History", "GetTurnover"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.History/GetTurnover", request.into_request()).await
         }
         /// Returns all records in a range, shard by shard, as of the time of the first page.
         pub async fn export(
             &mut self,
             request: impl tonic::IntoRequest<super::ExportRequest>,
         ) -> std::result::Result<tonic::Response<super::ExportPage>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.History/Export");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.History", "Export"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.History/Export", request.into_request()).await
         }
         /// Returns each shard's entry for a digest.
         pub async fn get_heads(
             &mut self,
             request: impl tonic::IntoRequest<super::HeadsRequest>,
         ) -> std::result::Result<tonic::Response<super::Heads>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.History/GetHeads");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.History", "GetHeads"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.History/GetHeads", request.into_request()).await
         }
         /// Proves that a transfer is among a given number of a shard's first records.
         pub async fn prove_inclusion(
             &mut self,
             request: impl tonic::IntoRequest<super::InclusionRequest>,
         ) -> std::result::Result<tonic::Response<super::InclusionReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.History/ProveInclusion",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.History", "ProveInclusion"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.History/ProveInclusion", request.into_request()).await
         }
         /// Proves that a shard's earlier history is a prefix of its later history.
         pub async fn prove_consistency(
@@ -4611,22 +3158,7 @@ pub mod history_client {
             tonic::Response<super::ConsistencyReply>,
             tonic::Status,
         > {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.History/ProveConsistency",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.History", "ProveConsistency"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.History/ProveConsistency", request.into_request()).await
         }
     }
 }
@@ -4760,309 +3292,33 @@ pub mod history_server {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            let settings = crate::unary::ServerSettings {
+                accepted_compression: self.accept_compression_encodings,
+                sent_compression: self.send_compression_encodings,
+                request_bytes_max: self.max_decoding_message_size,
+                response_bytes_max: self.max_encoding_message_size,
+            };
             match req.uri().path() {
                 "/fen.v1.History/SearchTransfers" => {
-                    #[allow(non_camel_case_types)]
-                    struct SearchTransfersSvc<T: History>(pub Arc<T>);
-                    impl<T: History> tonic::server::UnaryService<super::TransferSearch>
-                    for SearchTransfersSvc<T> {
-                        type Response = super::FoundTransfers;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::TransferSearch>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as History>::search_transfers(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = SearchTransfersSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.search_transfers(request))
                 }
                 "/fen.v1.History/SearchAccounts" => {
-                    #[allow(non_camel_case_types)]
-                    struct SearchAccountsSvc<T: History>(pub Arc<T>);
-                    impl<T: History> tonic::server::UnaryService<super::AccountSearch>
-                    for SearchAccountsSvc<T> {
-                        type Response = super::FoundAccounts;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::AccountSearch>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as History>::search_accounts(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = SearchAccountsSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.search_accounts(request))
                 }
                 "/fen.v1.History/GetTurnover" => {
-                    #[allow(non_camel_case_types)]
-                    struct GetTurnoverSvc<T: History>(pub Arc<T>);
-                    impl<T: History> tonic::server::UnaryService<super::TurnoverRequest>
-                    for GetTurnoverSvc<T> {
-                        type Response = super::Turnovers;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::TurnoverRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as History>::get_turnover(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = GetTurnoverSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.get_turnover(request))
                 }
                 "/fen.v1.History/Export" => {
-                    #[allow(non_camel_case_types)]
-                    struct ExportSvc<T: History>(pub Arc<T>);
-                    impl<T: History> tonic::server::UnaryService<super::ExportRequest>
-                    for ExportSvc<T> {
-                        type Response = super::ExportPage;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::ExportRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as History>::export(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = ExportSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.export(request))
                 }
                 "/fen.v1.History/GetHeads" => {
-                    #[allow(non_camel_case_types)]
-                    struct GetHeadsSvc<T: History>(pub Arc<T>);
-                    impl<T: History> tonic::server::UnaryService<super::HeadsRequest>
-                    for GetHeadsSvc<T> {
-                        type Response = super::Heads;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::HeadsRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as History>::get_heads(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = GetHeadsSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.get_heads(request))
                 }
                 "/fen.v1.History/ProveInclusion" => {
-                    #[allow(non_camel_case_types)]
-                    struct ProveInclusionSvc<T: History>(pub Arc<T>);
-                    impl<T: History> tonic::server::UnaryService<super::InclusionRequest>
-                    for ProveInclusionSvc<T> {
-                        type Response = super::InclusionReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::InclusionRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as History>::prove_inclusion(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = ProveInclusionSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.prove_inclusion(request))
                 }
                 "/fen.v1.History/ProveConsistency" => {
-                    #[allow(non_camel_case_types)]
-                    struct ProveConsistencySvc<T: History>(pub Arc<T>);
-                    impl<
-                        T: History,
-                    > tonic::server::UnaryService<super::ConsistencyRequest>
-                    for ProveConsistencySvc<T> {
-                        type Response = super::ConsistencyReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::ConsistencyRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as History>::prove_consistency(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = ProveConsistencySvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.prove_consistency(request))
                 }
                 _ => {
                     Box::pin(async move {
@@ -5201,38 +3457,14 @@ pub mod cluster_client {
             &mut self,
             request: impl tonic::IntoRequest<super::StatusRequest>,
         ) -> std::result::Result<tonic::Response<super::StatusReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/Status");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "Status"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Status", request.into_request()).await
         }
         /// Probes from this node whether each group can commit now, and reports the health of the node's machine.
         pub async fn health(
             &mut self,
             request: impl tonic::IntoRequest<super::HealthRequest>,
         ) -> std::result::Result<tonic::Response<super::HealthReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/Health");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "Health"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Health", request.into_request()).await
         }
         /// Initialises the cluster with the given nodes and number of shards. Send it once, to one node. A retry has no
         /// effect.
@@ -5240,19 +3472,7 @@ pub mod cluster_client {
             &mut self,
             request: impl tonic::IntoRequest<super::InitRequest>,
         ) -> std::result::Result<tonic::Response<super::InitReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/Init");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "Init"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Init", request.into_request()).await
         }
         /// Transfers a group's leadership to another of its replicas. Any node accepts this call.
         pub async fn transfer_leader(
@@ -5262,22 +3482,7 @@ pub mod cluster_client {
             tonic::Response<super::TransferLeaderReply>,
             tonic::Status,
         > {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Cluster/TransferLeader",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.Cluster", "TransferLeader"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/TransferLeader", request.into_request()).await
         }
         /// Membership changes. Each is recorded in the cluster directory, whose leader then carries it out step by step. The
         /// call returns once the change is recorded, and GetPlan reports its progress. These calls are idempotent.
@@ -5286,204 +3491,70 @@ pub mod cluster_client {
             &mut self,
             request: impl tonic::IntoRequest<super::Node>,
         ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/AddNode");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "AddNode"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/AddNode", request.into_request()).await
         }
         /// Replaces a lost node with a new one. The lost node's id can never rejoin.
         pub async fn replace_node(
             &mut self,
             request: impl tonic::IntoRequest<super::ReplaceNodeRequest>,
         ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Cluster/ReplaceNode",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.Cluster", "ReplaceNode"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/ReplaceNode", request.into_request()).await
         }
         /// Moves all replicas off a running node and removes it permanently.
         pub async fn remove_node(
             &mut self,
             request: impl tonic::IntoRequest<super::RemoveNodeRequest>,
         ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Cluster/RemoveNode",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "RemoveNode"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/RemoveNode", request.into_request()).await
         }
         /// Changes a node's addresses. It must respond at the new addresses and not at the old ones.
         pub async fn move_node(
             &mut self,
             request: impl tonic::IntoRequest<super::Node>,
         ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/MoveNode");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "MoveNode"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/MoveNode", request.into_request()).await
         }
         /// Moves a group's replica to another node.
         pub async fn move_replica(
             &mut self,
             request: impl tonic::IntoRequest<super::MoveReplicaRequest>,
         ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Cluster/MoveReplica",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.Cluster", "MoveReplica"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/MoveReplica", request.into_request()).await
         }
         /// Adds a shard on the given nodes.
         pub async fn add_shard(
             &mut self,
             request: impl tonic::IntoRequest<super::AddShardRequest>,
         ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/AddShard");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "AddShard"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/AddShard", request.into_request()).await
         }
         /// Cancels a split that has not taken effect yet. This call and the next two need behaviour version 6.
         pub async fn cancel_split(
             &mut self,
             request: impl tonic::IntoRequest<super::CancelSplitRequest>,
         ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Cluster/CancelSplit",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.Cluster", "CancelSplit"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/CancelSplit", request.into_request()).await
         }
         /// Runs, pauses or resumes the balancer.
         pub async fn rebalance(
             &mut self,
             request: impl tonic::IntoRequest<super::RebalanceRequest>,
         ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/Rebalance");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "Rebalance"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Rebalance", request.into_request()).await
         }
         /// Returns the placement of replicas and leaders, and the moves that would balance it.
         pub async fn get_rebalance_plan(
             &mut self,
             request: impl tonic::IntoRequest<super::RebalancePlanRequest>,
         ) -> std::result::Result<tonic::Response<super::RebalancePlan>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Cluster/GetRebalancePlan",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.Cluster", "GetRebalancePlan"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/GetRebalancePlan", request.into_request()).await
         }
         /// Returns the remaining steps. There are none once the cluster has reached its desired state.
         pub async fn get_plan(
             &mut self,
             request: impl tonic::IntoRequest<super::PlanRequest>,
         ) -> std::result::Result<tonic::Response<super::PlanReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/GetPlan");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "GetPlan"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/GetPlan", request.into_request()).await
         }
         /// Every replica of every shard recomputes its ledger, except for loan histories. A replica applies no commands
         /// meanwhile.
@@ -5491,19 +3562,7 @@ pub mod cluster_client {
             &mut self,
             request: impl tonic::IntoRequest<super::VerifyRequest>,
         ) -> std::result::Result<tonic::Response<super::VerifyReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/Verify");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "Verify"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Verify", request.into_request()).await
         }
         /// A replica recomputes some of its loans from their events. Repeat until all are checked. Payments continue between
         /// calls.
@@ -5514,41 +3573,14 @@ pub mod cluster_client {
             tonic::Response<super::VerifyLoansReply>,
             tonic::Status,
         > {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Cluster/VerifyLoans",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.Cluster", "VerifyLoans"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/VerifyLoans", request.into_request()).await
         }
         /// Every replica of every shard moves journal segments older than a date to its `archive` directory.
         pub async fn archive(
             &mut self,
             request: impl tonic::IntoRequest<super::ArchiveRequest>,
         ) -> std::result::Result<tonic::Response<super::ArchiveReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/Archive");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "Archive"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Archive", request.into_request()).await
         }
         /// Like Archive, but from now on archives are stored under a directory that exists on every node, such as another disk's
         /// mount point.
@@ -5556,38 +3588,14 @@ pub mod cluster_client {
             &mut self,
             request: impl tonic::IntoRequest<super::ArchiveToRequest>,
         ) -> std::result::Result<tonic::Response<super::ArchiveReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/ArchiveTo");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "ArchiveTo"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/ArchiveTo", request.into_request()).await
         }
         /// Returns the versions that each node supports.
         pub async fn releases(
             &mut self,
             request: impl tonic::IntoRequest<super::ReleasesRequest>,
         ) -> std::result::Result<tonic::Response<super::ReleasesReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/Releases");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "Releases"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Releases", request.into_request()).await
         }
         /// Upgrades the cluster to the given behaviour version, or to the newest that its nodes support. If any nodes do not support
         /// it, the call is rejected and names them. GetPlan reports the progress.
@@ -5595,38 +3603,14 @@ pub mod cluster_client {
             &mut self,
             request: impl tonic::IntoRequest<super::UpgradeRequest>,
         ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/Upgrade");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "Upgrade"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Upgrade", request.into_request()).await
         }
         /// The receiving node responds, shuts down gracefully and restarts with the binary that is installed at that time.
         pub async fn restart(
             &mut self,
             request: impl tonic::IntoRequest<super::RestartRequest>,
         ) -> std::result::Result<tonic::Response<super::RestartReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/Restart");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "Restart"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Restart", request.into_request()).await
         }
         /// Promotes a standby site to take over from the site it follows. If grants are enforced, a second person must send the same request.
         /// With the metadata `fen-accept-data-loss: 1`, the site takes over despite the reason in StandbyStatus.data_loss.
@@ -5635,76 +3619,28 @@ pub mod cluster_client {
             &mut self,
             request: impl tonic::IntoRequest<super::PromoteRequest>,
         ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/Promote");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "Promote"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Promote", request.into_request()).await
         }
         /// Permanently stops this site from serving clients, because another site is taking over.
         pub async fn fence(
             &mut self,
             request: impl tonic::IntoRequest<super::FenceRequest>,
         ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/Fence");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "Fence"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Fence", request.into_request()).await
         }
         /// Returns pages of what a fenced site committed after a feed position, to identify the payments lost in the failover.
         pub async fn list_lost(
             &mut self,
             request: impl tonic::IntoRequest<super::LostRequest>,
         ) -> std::result::Result<tonic::Response<super::LostReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/ListLost");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "ListLost"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/ListLost", request.into_request()).await
         }
         /// Runs a JSON command on grants, the audit stream or pending approvals. docs/access.md lists the commands.
         pub async fn access(
             &mut self,
             request: impl tonic::IntoRequest<super::AccessRequest>,
         ) -> std::result::Result<tonic::Response<super::AccessReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/Access");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "Access"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Access", request.into_request()).await
         }
         /// Takes a consistent snapshot of all shards and the cluster directory for a backup. It is retained for ten minutes
         /// after its last read, or until a new one replaces it.
@@ -5712,64 +3648,21 @@ pub mod cluster_client {
             &mut self,
             request: impl tonic::IntoRequest<super::BackupRequest>,
         ) -> std::result::Result<tonic::Response<super::BackupReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Cluster/BeginBackup",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut()
-                .insert(GrpcMethod::new("fen.v1.Cluster", "BeginBackup"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/BeginBackup", request.into_request()).await
         }
         /// Returns a chunk of one shard's snapshot.
         pub async fn read_backup(
             &mut self,
             request: impl tonic::IntoRequest<super::BackupPieceRequest>,
         ) -> std::result::Result<tonic::Response<super::BackupPiece>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Cluster/ReadBackup",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "ReadBackup"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/ReadBackup", request.into_request()).await
         }
         /// Records that a backup is complete, so that the node's metrics report its age. The backup command calls this on every node.
         pub async fn note_backup(
             &mut self,
             request: impl tonic::IntoRequest<super::BackupTakenRequest>,
         ) -> std::result::Result<tonic::Response<super::BackupNoted>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Cluster/NoteBackup",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "NoteBackup"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/NoteBackup", request.into_request()).await
         }
     }
 }
@@ -6028,1228 +3921,96 @@ pub mod cluster_server {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            let settings = crate::unary::ServerSettings {
+                accepted_compression: self.accept_compression_encodings,
+                sent_compression: self.send_compression_encodings,
+                request_bytes_max: self.max_decoding_message_size,
+                response_bytes_max: self.max_encoding_message_size,
+            };
             match req.uri().path() {
                 "/fen.v1.Cluster/Status" => {
-                    #[allow(non_camel_case_types)]
-                    struct StatusSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::StatusRequest>
-                    for StatusSvc<T> {
-                        type Response = super::StatusReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::StatusRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::status(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = StatusSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.status(request))
                 }
                 "/fen.v1.Cluster/Health" => {
-                    #[allow(non_camel_case_types)]
-                    struct HealthSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::HealthRequest>
-                    for HealthSvc<T> {
-                        type Response = super::HealthReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::HealthRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::health(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = HealthSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.health(request))
                 }
                 "/fen.v1.Cluster/Init" => {
-                    #[allow(non_camel_case_types)]
-                    struct InitSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::InitRequest>
-                    for InitSvc<T> {
-                        type Response = super::InitReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::InitRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::init(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = InitSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.init(request))
                 }
                 "/fen.v1.Cluster/TransferLeader" => {
-                    #[allow(non_camel_case_types)]
-                    struct TransferLeaderSvc<T: Cluster>(pub Arc<T>);
-                    impl<
-                        T: Cluster,
-                    > tonic::server::UnaryService<super::TransferLeaderRequest>
-                    for TransferLeaderSvc<T> {
-                        type Response = super::TransferLeaderReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::TransferLeaderRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::transfer_leader(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = TransferLeaderSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.transfer_leader(request))
                 }
                 "/fen.v1.Cluster/AddNode" => {
-                    #[allow(non_camel_case_types)]
-                    struct AddNodeSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::Node>
-                    for AddNodeSvc<T> {
-                        type Response = super::ChangeReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::Node>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::add_node(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = AddNodeSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.add_node(request))
                 }
                 "/fen.v1.Cluster/ReplaceNode" => {
-                    #[allow(non_camel_case_types)]
-                    struct ReplaceNodeSvc<T: Cluster>(pub Arc<T>);
-                    impl<
-                        T: Cluster,
-                    > tonic::server::UnaryService<super::ReplaceNodeRequest>
-                    for ReplaceNodeSvc<T> {
-                        type Response = super::ChangeReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::ReplaceNodeRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::replace_node(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = ReplaceNodeSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.replace_node(request))
                 }
                 "/fen.v1.Cluster/RemoveNode" => {
-                    #[allow(non_camel_case_types)]
-                    struct RemoveNodeSvc<T: Cluster>(pub Arc<T>);
-                    impl<
-                        T: Cluster,
-                    > tonic::server::UnaryService<super::RemoveNodeRequest>
-                    for RemoveNodeSvc<T> {
-                        type Response = super::ChangeReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::RemoveNodeRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::remove_node(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = RemoveNodeSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.remove_node(request))
                 }
                 "/fen.v1.Cluster/MoveNode" => {
-                    #[allow(non_camel_case_types)]
-                    struct MoveNodeSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::Node>
-                    for MoveNodeSvc<T> {
-                        type Response = super::ChangeReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::Node>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::move_node(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = MoveNodeSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.move_node(request))
                 }
                 "/fen.v1.Cluster/MoveReplica" => {
-                    #[allow(non_camel_case_types)]
-                    struct MoveReplicaSvc<T: Cluster>(pub Arc<T>);
-                    impl<
-                        T: Cluster,
-                    > tonic::server::UnaryService<super::MoveReplicaRequest>
-                    for MoveReplicaSvc<T> {
-                        type Response = super::ChangeReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::MoveReplicaRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::move_replica(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = MoveReplicaSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.move_replica(request))
                 }
                 "/fen.v1.Cluster/AddShard" => {
-                    #[allow(non_camel_case_types)]
-                    struct AddShardSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::AddShardRequest>
-                    for AddShardSvc<T> {
-                        type Response = super::ChangeReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::AddShardRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::add_shard(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = AddShardSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.add_shard(request))
                 }
                 "/fen.v1.Cluster/CancelSplit" => {
-                    #[allow(non_camel_case_types)]
-                    struct CancelSplitSvc<T: Cluster>(pub Arc<T>);
-                    impl<
-                        T: Cluster,
-                    > tonic::server::UnaryService<super::CancelSplitRequest>
-                    for CancelSplitSvc<T> {
-                        type Response = super::ChangeReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::CancelSplitRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::cancel_split(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = CancelSplitSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.cancel_split(request))
                 }
                 "/fen.v1.Cluster/Rebalance" => {
-                    #[allow(non_camel_case_types)]
-                    struct RebalanceSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::RebalanceRequest>
-                    for RebalanceSvc<T> {
-                        type Response = super::ChangeReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::RebalanceRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::rebalance(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = RebalanceSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.rebalance(request))
                 }
                 "/fen.v1.Cluster/GetRebalancePlan" => {
-                    #[allow(non_camel_case_types)]
-                    struct GetRebalancePlanSvc<T: Cluster>(pub Arc<T>);
-                    impl<
-                        T: Cluster,
-                    > tonic::server::UnaryService<super::RebalancePlanRequest>
-                    for GetRebalancePlanSvc<T> {
-                        type Response = super::RebalancePlan;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::RebalancePlanRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::get_rebalance_plan(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = GetRebalancePlanSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.get_rebalance_plan(request))
                 }
                 "/fen.v1.Cluster/GetPlan" => {
-                    #[allow(non_camel_case_types)]
-                    struct GetPlanSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::PlanRequest>
-                    for GetPlanSvc<T> {
-                        type Response = super::PlanReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::PlanRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::get_plan(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = GetPlanSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.get_plan(request))
                 }
                 "/fen.v1.Cluster/Verify" => {
-                    #[allow(non_camel_case_types)]
-                    struct VerifySvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::VerifyRequest>
-                    for VerifySvc<T> {
-                        type Response = super::VerifyReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::VerifyRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::verify(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = VerifySvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.verify(request))
                 }
                 "/fen.v1.Cluster/VerifyLoans" => {
-                    #[allow(non_camel_case_types)]
-                    struct VerifyLoansSvc<T: Cluster>(pub Arc<T>);
-                    impl<
-                        T: Cluster,
-                    > tonic::server::UnaryService<super::VerifyLoansRequest>
-                    for VerifyLoansSvc<T> {
-                        type Response = super::VerifyLoansReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::VerifyLoansRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::verify_loans(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = VerifyLoansSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.verify_loans(request))
                 }
                 "/fen.v1.Cluster/Archive" => {
-                    #[allow(non_camel_case_types)]
-                    struct ArchiveSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::ArchiveRequest>
-                    for ArchiveSvc<T> {
-                        type Response = super::ArchiveReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::ArchiveRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::archive(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = ArchiveSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.archive(request))
                 }
                 "/fen.v1.Cluster/ArchiveTo" => {
-                    #[allow(non_camel_case_types)]
-                    struct ArchiveToSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::ArchiveToRequest>
-                    for ArchiveToSvc<T> {
-                        type Response = super::ArchiveReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::ArchiveToRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::archive_to(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = ArchiveToSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.archive_to(request))
                 }
                 "/fen.v1.Cluster/Releases" => {
-                    #[allow(non_camel_case_types)]
-                    struct ReleasesSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::ReleasesRequest>
-                    for ReleasesSvc<T> {
-                        type Response = super::ReleasesReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::ReleasesRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::releases(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = ReleasesSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.releases(request))
                 }
                 "/fen.v1.Cluster/Upgrade" => {
-                    #[allow(non_camel_case_types)]
-                    struct UpgradeSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::UpgradeRequest>
-                    for UpgradeSvc<T> {
-                        type Response = super::ChangeReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::UpgradeRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::upgrade(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = UpgradeSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.upgrade(request))
                 }
                 "/fen.v1.Cluster/Restart" => {
-                    #[allow(non_camel_case_types)]
-                    struct RestartSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::RestartRequest>
-                    for RestartSvc<T> {
-                        type Response = super::RestartReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::RestartRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::restart(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = RestartSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.restart(request))
                 }
                 "/fen.v1.Cluster/Promote" => {
-                    #[allow(non_camel_case_types)]
-                    struct PromoteSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::PromoteRequest>
-                    for PromoteSvc<T> {
-                        type Response = super::ChangeReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::PromoteRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::promote(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = PromoteSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.promote(request))
                 }
                 "/fen.v1.Cluster/Fence" => {
-                    #[allow(non_camel_case_types)]
-                    struct FenceSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::FenceRequest>
-                    for FenceSvc<T> {
-                        type Response = super::ChangeReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::FenceRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::fence(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = FenceSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.fence(request))
                 }
                 "/fen.v1.Cluster/ListLost" => {
-                    #[allow(non_camel_case_types)]
-                    struct ListLostSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::LostRequest>
-                    for ListLostSvc<T> {
-                        type Response = super::LostReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::LostRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::list_lost(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = ListLostSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.list_lost(request))
                 }
                 "/fen.v1.Cluster/Access" => {
-                    #[allow(non_camel_case_types)]
-                    struct AccessSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::AccessRequest>
-                    for AccessSvc<T> {
-                        type Response = super::AccessReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::AccessRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::access(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = AccessSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.access(request))
                 }
                 "/fen.v1.Cluster/BeginBackup" => {
-                    #[allow(non_camel_case_types)]
-                    struct BeginBackupSvc<T: Cluster>(pub Arc<T>);
-                    impl<T: Cluster> tonic::server::UnaryService<super::BackupRequest>
-                    for BeginBackupSvc<T> {
-                        type Response = super::BackupReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::BackupRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::begin_backup(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = BeginBackupSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.begin_backup(request))
                 }
                 "/fen.v1.Cluster/ReadBackup" => {
-                    #[allow(non_camel_case_types)]
-                    struct ReadBackupSvc<T: Cluster>(pub Arc<T>);
-                    impl<
-                        T: Cluster,
-                    > tonic::server::UnaryService<super::BackupPieceRequest>
-                    for ReadBackupSvc<T> {
-                        type Response = super::BackupPiece;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::BackupPieceRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::read_backup(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = ReadBackupSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.read_backup(request))
                 }
                 "/fen.v1.Cluster/NoteBackup" => {
-                    #[allow(non_camel_case_types)]
-                    struct NoteBackupSvc<T: Cluster>(pub Arc<T>);
-                    impl<
-                        T: Cluster,
-                    > tonic::server::UnaryService<super::BackupTakenRequest>
-                    for NoteBackupSvc<T> {
-                        type Response = super::BackupNoted;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::BackupTakenRequest>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Cluster>::note_backup(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = NoteBackupSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.note_backup(request))
                 }
                 _ => {
                     Box::pin(async move {
@@ -7389,76 +4150,28 @@ pub mod batches_client {
             &mut self,
             request: impl tonic::IntoRequest<super::BatchOrder>,
         ) -> std::result::Result<tonic::Response<super::BatchReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Batches/Order");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Batches", "Order"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Batches/Order", request.into_request()).await
         }
         /// Returns a page of the registered files, and the business date.
         pub async fn list(
             &mut self,
             request: impl tonic::IntoRequest<super::BatchQuery>,
         ) -> std::result::Result<tonic::Response<super::BatchList>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Batches/List");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Batches", "List"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Batches/List", request.into_request()).await
         }
         /// Returns the amounts that some of a loan's events moved, and the loan's account.
         pub async fn moved(
             &mut self,
             request: impl tonic::IntoRequest<super::MovedQuery>,
         ) -> std::result::Result<tonic::Response<super::MovedReply>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Batches/Moved");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Batches", "Moved"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Batches/Moved", request.into_request()).await
         }
         /// Returns a page of standing instructions, and the days on which any are due.
         pub async fn standing(
             &mut self,
             request: impl tonic::IntoRequest<super::StandingQuery>,
         ) -> std::result::Result<tonic::Response<super::StandingList>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Batches/Standing");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Batches", "Standing"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Batches/Standing", request.into_request()).await
         }
         /// Stores the payers' texts of a file: names, accounts and remittance information. They are stored on every node, outside the ledger
         /// and all logs, so that they can be erased. The file's submitter sends them in consecutive chunks.
@@ -7466,78 +4179,28 @@ pub mod batches_client {
             &mut self,
             request: impl tonic::IntoRequest<super::TextsPiece>,
         ) -> std::result::Result<tonic::Response<super::TextsNodes>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Batches/KeepTexts");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Batches", "KeepTexts"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Batches/KeepTexts", request.into_request()).await
         }
         /// Reads a chunk of a file's texts from any node that has them.
         pub async fn read_texts(
             &mut self,
             request: impl tonic::IntoRequest<super::TextsQuery>,
         ) -> std::result::Result<tonic::Response<super::TextsPiece>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Batches/ReadTexts");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Batches", "ReadTexts"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Batches/ReadTexts", request.into_request()).await
         }
         /// Returns the keys of the files whose texts are stored.
         pub async fn list_texts(
             &mut self,
             request: impl tonic::IntoRequest<super::TextsQuery>,
         ) -> std::result::Result<tonic::Response<super::Ids>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static("/fen.v1.Batches/ListTexts");
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Batches", "ListTexts"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Batches/ListTexts", request.into_request()).await
         }
         /// Erases a file's texts on every node, either entirely or by overwriting a range with zeros.
         pub async fn erase_texts(
             &mut self,
             request: impl tonic::IntoRequest<super::TextsQuery>,
         ) -> std::result::Result<tonic::Response<super::TextsNodes>, tonic::Status> {
-            self.inner
-                .ready()
-                .await
-                .map_err(|e| {
-                    tonic::Status::unknown(
-                        format!("Service was not ready: {}", e.into()),
-                    )
-                })?;
-            let codec = tonic_prost::ProstCodec::default();
-            let path = http::uri::PathAndQuery::from_static(
-                "/fen.v1.Batches/EraseTexts",
-            );
-            let mut req = request.into_request();
-            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Batches", "EraseTexts"));
-            self.inner.unary(req, path, codec).await
+            crate::unary::call(&mut self.inner, "/fen.v1.Batches/EraseTexts", request.into_request()).await
         }
     }
 }
@@ -7673,350 +4336,36 @@ pub mod batches_server {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            let settings = crate::unary::ServerSettings {
+                accepted_compression: self.accept_compression_encodings,
+                sent_compression: self.send_compression_encodings,
+                request_bytes_max: self.max_decoding_message_size,
+                response_bytes_max: self.max_encoding_message_size,
+            };
             match req.uri().path() {
                 "/fen.v1.Batches/Order" => {
-                    #[allow(non_camel_case_types)]
-                    struct OrderSvc<T: Batches>(pub Arc<T>);
-                    impl<T: Batches> tonic::server::UnaryService<super::BatchOrder>
-                    for OrderSvc<T> {
-                        type Response = super::BatchReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::BatchOrder>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Batches>::order(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = OrderSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.order(request))
                 }
                 "/fen.v1.Batches/List" => {
-                    #[allow(non_camel_case_types)]
-                    struct ListSvc<T: Batches>(pub Arc<T>);
-                    impl<T: Batches> tonic::server::UnaryService<super::BatchQuery>
-                    for ListSvc<T> {
-                        type Response = super::BatchList;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::BatchQuery>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Batches>::list(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = ListSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.list(request))
                 }
                 "/fen.v1.Batches/Moved" => {
-                    #[allow(non_camel_case_types)]
-                    struct MovedSvc<T: Batches>(pub Arc<T>);
-                    impl<T: Batches> tonic::server::UnaryService<super::MovedQuery>
-                    for MovedSvc<T> {
-                        type Response = super::MovedReply;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::MovedQuery>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Batches>::moved(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = MovedSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.moved(request))
                 }
                 "/fen.v1.Batches/Standing" => {
-                    #[allow(non_camel_case_types)]
-                    struct StandingSvc<T: Batches>(pub Arc<T>);
-                    impl<T: Batches> tonic::server::UnaryService<super::StandingQuery>
-                    for StandingSvc<T> {
-                        type Response = super::StandingList;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::StandingQuery>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Batches>::standing(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = StandingSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.standing(request))
                 }
                 "/fen.v1.Batches/KeepTexts" => {
-                    #[allow(non_camel_case_types)]
-                    struct KeepTextsSvc<T: Batches>(pub Arc<T>);
-                    impl<T: Batches> tonic::server::UnaryService<super::TextsPiece>
-                    for KeepTextsSvc<T> {
-                        type Response = super::TextsNodes;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::TextsPiece>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Batches>::keep_texts(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = KeepTextsSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.keep_texts(request))
                 }
                 "/fen.v1.Batches/ReadTexts" => {
-                    #[allow(non_camel_case_types)]
-                    struct ReadTextsSvc<T: Batches>(pub Arc<T>);
-                    impl<T: Batches> tonic::server::UnaryService<super::TextsQuery>
-                    for ReadTextsSvc<T> {
-                        type Response = super::TextsPiece;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::TextsQuery>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Batches>::read_texts(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = ReadTextsSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.read_texts(request))
                 }
                 "/fen.v1.Batches/ListTexts" => {
-                    #[allow(non_camel_case_types)]
-                    struct ListTextsSvc<T: Batches>(pub Arc<T>);
-                    impl<T: Batches> tonic::server::UnaryService<super::TextsQuery>
-                    for ListTextsSvc<T> {
-                        type Response = super::Ids;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::TextsQuery>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Batches>::list_texts(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = ListTextsSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.list_texts(request))
                 }
                 "/fen.v1.Batches/EraseTexts" => {
-                    #[allow(non_camel_case_types)]
-                    struct EraseTextsSvc<T: Batches>(pub Arc<T>);
-                    impl<T: Batches> tonic::server::UnaryService<super::TextsQuery>
-                    for EraseTextsSvc<T> {
-                        type Response = super::TextsNodes;
-                        type Future = BoxFuture<
-                            tonic::Response<Self::Response>,
-                            tonic::Status,
-                        >;
-                        fn call(
-                            &mut self,
-                            request: tonic::Request<super::TextsQuery>,
-                        ) -> Self::Future {
-                            let inner = Arc::clone(&self.0);
-                            let fut = async move {
-                                <T as Batches>::erase_texts(&inner, request).await
-                            };
-                            Box::pin(fut)
-                        }
-                    }
-                    let accept_compression_encodings = self.accept_compression_encodings;
-                    let send_compression_encodings = self.send_compression_encodings;
-                    let max_decoding_message_size = self.max_decoding_message_size;
-                    let max_encoding_message_size = self.max_encoding_message_size;
-                    let inner = self.inner.clone();
-                    let fut = async move {
-                        let method = EraseTextsSvc(inner);
-                        let codec = tonic_prost::ProstCodec::default();
-                        let mut grpc = tonic::server::Grpc::new(codec)
-                            .apply_compression_config(
-                                accept_compression_encodings,
-                                send_compression_encodings,
-                            )
-                            .apply_max_message_size_config(
-                                max_decoding_message_size,
-                                max_encoding_message_size,
-                            );
-                        let res = grpc.unary(method, req).await;
-                        Ok(res)
-                    };
-                    Box::pin(fut)
+                    crate::unary::serve(settings, req, &self.inner, |server, request| server.erase_texts(request))
                 }
                 _ => {
                     Box::pin(async move {

@@ -5,6 +5,9 @@
 //! contains a hash of the protocol that `fen-api` verifies at compile time, so changing only the protocol
 //! fails the build with an explanation.
 
+mod rewrite;
+
+use crate::rewrite::ServiceMethod;
 use prost::Message as _;
 use prost_types::field_descriptor_proto::Label;
 use prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorSet};
@@ -58,46 +61,46 @@ pub fn generate_rust_code() -> Result<String, GenerateError> {
         "// Generated from `proto/fen.proto` by `cargo xtask proto`. Do not edit.\n\
          /// The hash of the protocol file from which this code was generated.\n\
          pub(super) const MADE_FROM: u64 = {hash:#018x};\n{}",
-        with_default_methods(text?)?
+        rewrite_services(&text?)?
     ))
 }
 
-/// Lists the service and the Rust name of each method.
-fn list_service_methods(protocol: &Path) -> Result<Vec<(String, String)>, GenerateError> {
+fn list_service_methods(protocol: &Path) -> Result<Vec<ServiceMethod>, GenerateError> {
     let mut methods = Vec::new();
-    for service in compile_proto_file(protocol)?.file.iter().flat_map(|file| &file.service) {
-        for method in &service.method {
-            let mut name = String::new();
-            for character in method.name().chars() {
-                if character.is_ascii_uppercase() && !name.is_empty() {
-                    name.push('_');
-                }
-                name.push(character.to_ascii_lowercase());
-            }
-            methods.push((service.name().to_owned(), name));
+    for file in compile_proto_file(protocol)?.file {
+        for service in &file.service {
+            methods.extend(service.method.iter().map(|method| ServiceMethod {
+                service: service.name().to_owned(),
+                rust_name: to_snake_case(method.name()),
+                path: format!("/{}.{}/{}", file.package(), service.name(), method.name()),
+                is_unary: !method.client_streaming() && !method.server_streaming(),
+            }));
         }
     }
     Ok(methods)
 }
 
-/// Gives each server method that release 0.3.0 lacks a default body, so that programs which implement that
-/// release's service traits still compile.
-fn with_default_methods(mut code: String) -> Result<String, GenerateError> {
-    const UNIMPLEMENTED_METHOD_BODY: &str = r#" {
-            drop(request);
-            Err(tonic::Status::unimplemented("not implemented by this server"))
-        }"#;
-    let released = list_service_methods(&api_crate_directory().join("../../compat/0.3.0/fen.proto"))?;
-    for (service, method) in
-        list_service_methods(&proto_file_path())?.iter().filter(|method| !released.contains(method))
-    {
-        let mut end = 0;
-        for marker in [format!("pub trait {service}:"), format!("async fn {method}("), ";".to_owned()] {
-            end += code[end..]
-                .find(marker.as_str())
-                .ok_or_else(|| format!("the generated code lacks `{marker}`"))?;
+fn to_snake_case(camel_case: &str) -> String {
+    let mut name = String::new();
+    for character in camel_case.chars() {
+        if character.is_ascii_uppercase() && !name.is_empty() {
+            name.push('_');
         }
-        code.replace_range(end..=end, UNIMPLEMENTED_METHOD_BODY);
+        name.push(character.to_ascii_lowercase());
+    }
+    name
+}
+
+fn rewrite_services(code: &str) -> Result<String, GenerateError> {
+    let released = list_service_methods(&api_crate_directory().join("../../compat/0.3.0/fen.proto"))?;
+    let mut code = rewrite::define_server_settings(code);
+    for method in list_service_methods(&proto_file_path())? {
+        if !released.contains(&method) {
+            rewrite::add_default_body(&mut code, &method)?;
+        }
+        if method.is_unary {
+            rewrite::share_unary_request_path(&mut code, &method)?;
+        }
     }
     Ok(code)
 }

@@ -208,7 +208,7 @@ impl Client {
     /// Sends an administrative command.
     fn admin_call<'a, T, F, A>(&'a self, call: F) -> ClientFuture<'a, ()>
     where
-        T: Send + 'a,
+        T: Send + 'static,
         F: FnMut(AuthChannel) -> A + Send + 'a,
         A: Future<Output = Result<Response<T>, Status>> + Send + 'a,
     {

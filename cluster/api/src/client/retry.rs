@@ -13,6 +13,8 @@ use crate::{
     ACCEPTS_MERGED_BATCHES_METADATA_KEY, LEADER_ADDRESS_METADATA_KEY, RESPONSE_AGE_METADATA_KEY,
     RETRY_DELAY_METADATA_KEY,
 };
+use futures_util::future::BoxFuture;
+use std::any::Any;
 use std::sync::PoisonError;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -24,13 +26,18 @@ const SLOW_CALL_TIMEOUT: Duration = Duration::from_mins(3);
 const BACKOFF_INITIAL: Duration = Duration::from_millis(5);
 const BACKOFF_MAX: Duration = Duration::from_millis(200);
 
+/// The reply of any call. The retry loop does not know its type, so it is compiled once.
+type AnyReply = Box<dyn Any + Send>;
+type Attempt<'a> = BoxFuture<'a, Result<Response<AnyReply>, Status>>;
+
 impl Client {
     /// Like [`Client::call_with_retry`], with longer timeouts for slow calls, where a retry would only double the
     /// duration.
     pub(crate) async fn call_with_long_timeout<T, F, A>(&self, call: F) -> Result<T, ClientError>
     where
-        F: FnMut(AuthChannel) -> A,
-        A: Future<Output = Result<Response<T>, Status>>,
+        T: Send + 'static,
+        F: FnMut(AuthChannel) -> A + Send,
+        A: Future<Output = Result<Response<T>, Status>> + Send,
     {
         let options = &self.shared.options;
         self.call_with_timeouts(
@@ -45,8 +52,9 @@ impl Client {
     /// others in turn.
     pub(crate) async fn call_with_retry<T, F, A>(&self, call: F) -> Result<T, ClientError>
     where
-        F: FnMut(AuthChannel) -> A,
-        A: Future<Output = Result<Response<T>, Status>>,
+        T: Send + 'static,
+        F: FnMut(AuthChannel) -> A + Send,
+        A: Future<Output = Result<Response<T>, Status>> + Send,
     {
         let options = &self.shared.options;
         self.call_with_timeouts(options.patience, options.attempt, call).await
@@ -55,13 +63,38 @@ impl Client {
     pub(super) async fn call_with_timeouts<T, F, A>(
         &self,
         timeout: Duration,
-        mut attempt_timeout: Duration,
+        attempt_timeout: Duration,
         mut call: F,
     ) -> Result<T, ClientError>
     where
-        F: FnMut(AuthChannel) -> A,
-        A: Future<Output = Result<Response<T>, Status>>,
+        T: Send + 'static,
+        F: FnMut(AuthChannel) -> A + Send,
+        A: Future<Output = Result<Response<T>, Status>> + Send,
     {
+        let mut call = |connection| -> Attempt<'_> {
+            let response = call(connection);
+            Box::pin(async move { Ok(response.await?.map(|reply| Box::new(reply) as AnyReply)) })
+        };
+        let reply = self.retry_boxed(timeout, attempt_timeout, &mut call).await?;
+        Ok(*reply.downcast().expect("the reply has the type of the call"))
+    }
+
+    /// Hides the future's type, which keeps callers' futures small and quick to compile.
+    fn retry_boxed<'a, 'call>(
+        &'a self,
+        timeout: Duration,
+        attempt_timeout: Duration,
+        call: &'a mut (dyn FnMut(AuthChannel) -> Attempt<'call> + Send),
+    ) -> BoxFuture<'a, Result<AnyReply, ClientError>> {
+        Box::pin(self.retry(timeout, attempt_timeout, call))
+    }
+
+    async fn retry<'call>(
+        &self,
+        timeout: Duration,
+        mut attempt_timeout: Duration,
+        call: &mut (dyn FnMut(AuthChannel) -> Attempt<'call> + Send),
+    ) -> Result<AnyReply, ClientError> {
         let started = Instant::now();
         let deadline = started + timeout;
         let (mut backoff, mut probe_timeout) = (BACKOFF_INITIAL, PROBE_TIMEOUT);
@@ -70,8 +103,7 @@ impl Client {
             let (index, mut connection) = self.preferred_node();
             let remaining = deadline.saturating_duration_since(Instant::now());
             connection.server_side_timeout = server_side_timeout(remaining);
-            // Boxed, because callers embed this function's future in their own.
-            let attempt_future = Box::pin(async {
+            let attempt_future = async {
                 // A repeated request may get a different response, so first probe a node that has not
                 // responded yet.
                 if !self.with_node_pool(|nodes| nodes.is_responsive(index))
@@ -89,7 +121,7 @@ impl Client {
                     result = tokio::time::timeout(attempt_timeout.min(remaining), call(connection.clone())) => result.ok(),
                     () = detect_hang(connection.clone(), other), if has_other => None,
                 }
-            });
+            };
             let result = tokio::select! {
                 biased;
                 result = attempt_future => result,
@@ -140,7 +172,7 @@ impl Client {
                 || is_shard_timed_out
                 || self.shared.first_contact_timeout.is_timed_out(started)
             {
-                let last_error = Box::pin(self.diagnose_certificate_error()).await.unwrap_or(last_error);
+                let last_error = self.diagnose_certificate_error().await.unwrap_or(last_error);
                 let endpoints = self.with_node_pool(|nodes| nodes.addresses().join(", "));
                 let seconds = (started.elapsed() + Duration::from_millis(500)).as_secs();
                 return Err(
