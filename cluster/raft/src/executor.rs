@@ -9,6 +9,7 @@
 //! senders are dropped and it has processed every job sent.
 
 use crate::any_result::{AnyResult, downcast_result};
+use crate::task;
 use crossbeam_channel::{Receiver, Select, Sender, TryRecvError};
 use fen_store::background::lower_priority;
 use std::future::Future;
@@ -81,7 +82,7 @@ impl Executor {
             Self::Threads => {
                 std::thread::Builder::new().name(name.to_owned()).spawn(move || block_on(work))?;
             }
-            Self::AsyncRuntimeTasks(_) => drop(tokio::spawn(work)),
+            Self::AsyncRuntimeTasks(_) => drop(task::spawn(work)),
         }
         Ok(())
     }
@@ -120,7 +121,7 @@ impl Executor {
         work: Box<dyn FnOnce() -> AnyResult + Send>,
     ) -> io::Result<AnyResult> {
         match self {
-            Self::Threads => tokio::task::spawn_blocking(work).await.map_err(io::Error::other),
+            Self::Threads => task::spawn_blocking_erased(work).await.map_err(io::Error::other),
             Self::AsyncRuntimeTasks(latency) => {
                 tokio::time::sleep(latency.job_delay("aside")).await;
                 Ok(work())

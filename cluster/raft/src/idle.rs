@@ -11,6 +11,7 @@
 //! before the group accepts any write. Reads always confirm a quorum through the library.
 
 use crate::codec;
+use crate::task;
 use crate::types::{GroupId, IdleGroup};
 use fen_net::{FrameKind, Link, NodeId};
 use std::collections::BTreeMap;
@@ -154,7 +155,7 @@ impl IdleGroups {
             let is_new = !by_follower.contains_key(follower);
             by_follower.entry(follower.clone()).or_default().insert(idle.group, (idle, activity.clone()));
             if is_new {
-                tokio::spawn(self.clone().send_heartbeats(follower.clone(), link.clone(), schedule));
+                task::spawn(self.clone().send_heartbeats(follower.clone(), link.clone(), schedule));
             }
         }
         drop(by_follower);

@@ -52,6 +52,7 @@ mod replica;
 mod state_machine;
 mod status;
 mod tail;
+pub mod task;
 mod term_starts;
 mod types;
 mod witness;

@@ -11,6 +11,7 @@ use crate::idle::HeartbeatActivity;
 use crate::inbox;
 use crate::state_machine::StateSnapshotContent;
 use crate::tail::SharedLogTail;
+use crate::task;
 use crate::types::{GroupId, LogPosition, Peer, RaftTypes, Vote};
 use bytes::{Bytes, BytesMut};
 use fen_net::{FrameBody, FrameKind, Link, LinkCall, LinkPool, NetError, NodeId, StreamKind};
@@ -284,7 +285,7 @@ impl SendTask {
         S: Stream<Item = AppendEntriesRequest<RaftTypes>> + Send + Unpin + 'static,
     {
         let mut input = input.fuse();
-        Self(tokio::spawn(async move {
+        Self(task::spawn(async move {
             let (mut notices, mut announced) = (CommitNotificationState::default(), None);
             let send = async |request: AppendEntriesRequest<RaftTypes>| {
                 window.send(!request.entries.is_empty()).await.is_ok()

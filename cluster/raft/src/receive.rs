@@ -7,6 +7,7 @@ use crate::inbox::SnapshotInbox;
 use crate::network::{self, kind};
 use crate::replica::Replica;
 use crate::state_machine::{StateMachine, StateMachineJob, StateSnapshotContent};
+use crate::task;
 use crate::term_starts::TermStartIndexes;
 use crate::types::{GroupId, IdleGroup, LogPosition, RaftTypes, Vote};
 use bytes::Bytes;
@@ -191,7 +192,7 @@ impl PeerSession {
                 // Handled in a separate task: a vote waits for the disk and must not block other requests on
                 // the connection.
                 let (replica, commits_are_durable) = (self.replica(group)?, self.announces_durable_commits);
-                tokio::spawn(async move {
+                task::spawn(async move {
                     match replica.handle_request(frame_kind, message, commits_are_durable).await {
                         Ok(body) => drop(reply.send(frame_kind, body).await),
                         Err(error) => reply.send_failure(&error.to_string()).await,
@@ -224,7 +225,7 @@ impl PeerSession {
             }
             let (requests, queue) = mpsc::channel(STREAM_REQUESTS_MAX);
             self.append_streams.insert(id, requests);
-            tokio::spawn(async move { replica.append(queue, reply).await });
+            task::spawn(async move { replica.append(queue, reply).await });
         }
         if let Some(requests) = self.append_streams.get(&id) {
             // If the stream has failed, requests that the leader already sent are dropped.
@@ -246,7 +247,7 @@ impl PeerSession {
         let (frames, queue) = mpsc::channel(STATE_SNAPSHOT_FRAMES_MAX);
         self.snapshot_streams.insert(reply.request_id, frames);
         let inbox = self.group_registry.snapshot_inbox.clone();
-        tokio::spawn(async move {
+        task::spawn(async move {
             let result = SnapshotReceiver { replica, inbox, reply_target: reply.clone(), frames: queue }
                 .run(header)
                 .await;
@@ -259,11 +260,11 @@ impl PeerSession {
 
     fn serve_forwarded_request(&self, group: GroupId, message: Bytes, reply: ReplyTarget) {
         let Ok(permit) = self.group_registry.forwarded_request_permits.clone().try_acquire_owned() else {
-            tokio::spawn(async move { reply.send_failure(fen_net::OVERLOADED_REASON).await });
+            task::spawn(async move { reply.send_failure(fen_net::OVERLOADED_REASON).await });
             return;
         };
         let serving = self.group_registry.forward_handler.serve(group, message);
-        tokio::spawn(async move {
+        task::spawn(async move {
             match serving.await {
                 Ok(response) => drop(reply.send(kind::FORWARD, FrameBody::from(response)).await),
                 Err(error) => reply.send_failure(&error.to_string()).await,

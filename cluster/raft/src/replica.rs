@@ -18,6 +18,7 @@ use crate::network::PeerClientFactory;
 use crate::replay::ReplayBacklog;
 use crate::state_machine::{ReadQuery, StateMachine, StateMachineHandle};
 use crate::status::{GroupError, GroupStatus};
+use crate::task;
 use crate::types::{
     CommittedEntry, ENTRY_BATCH_BYTES_MAX, EntryBatch, GroupId, LogId, LogPosition, MachineResponse, Peer,
     RaftTypes, Vote,
@@ -106,7 +107,7 @@ impl Replica {
                 timing: context.timing,
                 disk_stalled: stalled.clone(),
             };
-            tokio::spawn(clock.run_until_stopped());
+            task::spawn(clock.run_until_stopped());
             let replica = Self {
                 group_id,
                 raft,
@@ -117,7 +118,7 @@ impl Replica {
                 heartbeat_activity,
                 halt_reason: Arc::default(),
             };
-            tokio::spawn(snapshot_loop(replica.clone(), replay, context.snapshot_inbox.clone()));
+            task::spawn(snapshot_loop(replica.clone(), replay, context.snapshot_inbox.clone()));
             Ok(replica)
         })
     }
@@ -299,7 +300,7 @@ impl Replica {
         if self.halt_reason.set(reason.clone()).is_ok() {
             tracing::error!(group = self.group_id.0, %reason, "replica halted");
             let raft = self.raft.clone();
-            tokio::spawn(async move { raft.shutdown().await });
+            task::spawn(async move { raft.shutdown().await });
         }
         Err(io::Error::other(reason))
     }

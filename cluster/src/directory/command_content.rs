@@ -482,20 +482,24 @@ impl DecodedProposal {
         let from_hex = |text: &str| {
             HEXLOWER.decode(text.as_bytes()).map_err(|_| ProposalDecodeError::FromDifferentRelease)
         };
-        Ok(match serde_json::from_str(content).map_err(|_| ProposalDecodeError::FromDifferentRelease)? {
-            ProposedCommand::PackedRecords { kind, records } => {
-                Self::PackedRecords(kind, Bytes::from(from_hex(&records)?))
-            }
-            ProposedCommand::Agreements(bytes) => Self::Agreements(
-                AgreementCommand::decode(&from_hex(&bytes)?)
-                    .map_err(|error| ProposalDecodeError::MalformedCommand(error.into()))?,
-            ),
-            ProposedCommand::Loans(bytes) => Self::Loans(
-                LoanCommand::decode(&from_hex(&bytes)?)
-                    .map_err(|error| ProposalDecodeError::MalformedCommand(error.into()))?,
-            ),
-            ProposedCommand::DirectoryChange(change) => Self::DirectoryChange(change),
-        })
+        Ok(
+            match serde_json::from_slice(content.as_bytes())
+                .map_err(|_| ProposalDecodeError::FromDifferentRelease)?
+            {
+                ProposedCommand::PackedRecords { kind, records } => {
+                    Self::PackedRecords(kind, Bytes::from(from_hex(&records)?))
+                }
+                ProposedCommand::Agreements(bytes) => Self::Agreements(
+                    AgreementCommand::decode(&from_hex(&bytes)?)
+                        .map_err(|error| ProposalDecodeError::MalformedCommand(error.into()))?,
+                ),
+                ProposedCommand::Loans(bytes) => Self::Loans(
+                    LoanCommand::decode(&from_hex(&bytes)?)
+                        .map_err(|error| ProposalDecodeError::MalformedCommand(error.into()))?,
+                ),
+                ProposedCommand::DirectoryChange(change) => Self::DirectoryChange(change),
+            },
+        )
     }
 
     /// Returns the command as it was submitted, or `None` for a kind that is never stored for approval, such as

@@ -22,6 +22,7 @@ use fen_access::{AccessChange, AccessDenial, EnforcementMode, Operation, Princip
 use fen_book::Behaviour;
 use fen_book::payment_files::BatchOrder;
 use fen_terms::shown::{currency, unsigned_money};
+use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
 /// Why a merged batch is rejected.
@@ -109,67 +110,69 @@ impl Gateway {
 
     /// Authorises everything in a command. A command that needs maker-checker approval is stored as a
     /// proposal.
-    pub(super) async fn authorise_command(
-        &self,
-        content: CommandContent<'_>,
-        call: &CallContext,
-    ) -> Result<(), ServeError> {
-        let Some(caller) = Caller::current() else { return Ok(()) };
-        let operation = content.access_operation();
-        let directory = self.node_context.shard_router.directory();
-        let mode = directory.access_control.enforcement_mode();
-        if mode == EnforcementMode::Unrestricted || caller.has_second_user_approval {
-            caller.record_operation(operation, String::new);
-            return Ok(());
-        }
-        if caller.is_merged_batch && !may_merge_calls(&directory, &caller) {
-            return Err(forbidden_error(MERGED_BATCH_REJECTION));
-        }
-        // Transfers by programs are only recorded in the ledger; those by people are also described in the
-        // audit stream.
-        let is_person =
-            caller.principal.as_ref().is_some_and(|principal| principal.kind() == PrincipalKind::Person);
-        let is_described = operation != Operation::CreateTransfers || is_person;
-        let description = if is_described && caller.lock_audit_details().operation.is_none() {
-            self.describe_command(&content, call).await
-        } else {
-            String::new()
-        };
-        caller.record_operation(operation, || description);
-        let revealed = if operation == Operation::CreateAccounts {
-            Box::pin(self.check_customer_data_exposure(&content, call)).await?
-        } else {
-            None
-        };
-        let decision = match (&caller.principal, revealed) {
-            (Some(principal), None) if mode == EnforcementMode::Enforced => {
-                let check = Box::pin(self.authorise_daily_limit(
-                    &directory,
-                    &content,
-                    (principal, ApprovalRole::Maker),
-                    call,
-                ));
-                let (decision, allowed) = check.await?;
-                caller.set_allowance(allowed);
-                decision
+    pub(super) fn authorise_command<'a>(
+        &'a self,
+        content: CommandContent<'a>,
+        call: &'a CallContext,
+    ) -> BoxFuture<'a, Result<(), ServeError>> {
+        Box::pin(async move {
+            let Some(caller) = Caller::current() else { return Ok(()) };
+            let operation = content.access_operation();
+            let directory = self.node_context.shard_router.directory();
+            let mode = directory.access_control.enforcement_mode();
+            if mode == EnforcementMode::Unrestricted || caller.has_second_user_approval {
+                caller.record_operation(operation, String::new);
+                return Ok(());
             }
-            (principal, revealed) => content
-                .authorise(
-                    &GatewayAuthorisationFacts::from_directory(&directory)
-                        .authoriser_for(principal.as_ref(), ApprovalRole::Maker),
-                )
-                .and(revealed.map_or(Ok(()), Err)),
-        };
-        let grants = directory.access_control.grants_version();
-        if let (Err(rejection @ AccessDenial::NeedsApproval { .. }), EnforcementMode::Enforced, Some(_)) =
-            (&decision, mode, &caller.principal)
-        {
-            let approver = self.require_approval(&content, &rejection.to_string(), call).await?;
-            caller.record_authorisation(grants, Some(&approver));
-            return Ok(());
-        }
-        caller.record_authorisation(grants, None);
-        self.enforce_access_decision(&caller, mode, decision)
+            if caller.is_merged_batch && !may_merge_calls(&directory, &caller) {
+                return Err(forbidden_error(MERGED_BATCH_REJECTION));
+            }
+            // Transfers by programs are only recorded in the ledger; those by people are also described in the
+            // audit stream.
+            let is_person =
+                caller.principal.as_ref().is_some_and(|principal| principal.kind() == PrincipalKind::Person);
+            let is_described = operation != Operation::CreateTransfers || is_person;
+            let description = if is_described && caller.lock_audit_details().operation.is_none() {
+                self.describe_command(&content, call).await
+            } else {
+                String::new()
+            };
+            caller.record_operation(operation, || description);
+            let revealed = if operation == Operation::CreateAccounts {
+                Box::pin(self.check_customer_data_exposure(&content, call)).await?
+            } else {
+                None
+            };
+            let decision = match (&caller.principal, revealed) {
+                (Some(principal), None) if mode == EnforcementMode::Enforced => {
+                    let check = Box::pin(self.authorise_daily_limit(
+                        &directory,
+                        &content,
+                        (principal, ApprovalRole::Maker),
+                        call,
+                    ));
+                    let (decision, allowed) = check.await?;
+                    caller.set_allowance(allowed);
+                    decision
+                }
+                (principal, revealed) => content
+                    .authorise(
+                        &GatewayAuthorisationFacts::from_directory(&directory)
+                            .authoriser_for(principal.as_ref(), ApprovalRole::Maker),
+                    )
+                    .and(revealed.map_or(Ok(()), Err)),
+            };
+            let grants = directory.access_control.grants_version();
+            if let (Err(rejection @ AccessDenial::NeedsApproval { .. }), EnforcementMode::Enforced, Some(_)) =
+                (&decision, mode, &caller.principal)
+            {
+                let approver = self.require_approval(&content, &rejection.to_string(), call).await?;
+                caller.record_authorisation(grants, Some(&approver));
+                return Ok(());
+            }
+            caller.record_authorisation(grants, None);
+            self.enforce_access_decision(&caller, mode, decision)
+        })
     }
 
     /// Authorises and executes a command. Facts that only the ledger knows, such as a loan's owner or the

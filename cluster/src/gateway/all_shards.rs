@@ -3,6 +3,7 @@
 use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
 use crate::error::ServeError;
 use crate::gateway::cross_shard_transfers;
+use crate::join::join_all;
 use crate::node::router::gather::{
     IsResultDetermined, PendingShardRead, ShardResponses, require_all_shard_results,
 };
@@ -16,34 +17,37 @@ use fen_book::{AccountId, Behaviour, EVENTS_MAX, Transfer, TransferId};
 use fen_json::report::{Report, ReportDocuments};
 use fen_raft::GroupId;
 use futures_util::FutureExt;
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::BoxFuture;
 use prost::Message;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 impl Gateway {
     /// Reads from a shard's leader, or from any replica if the caller allows that.
-    pub(super) async fn read_shard(
-        &self,
+    pub(super) fn read_shard<'a>(
+        &'a self,
         group: GroupId,
-        query: &ShardQuery,
-        call: &CallContext,
-    ) -> Result<Bytes, ServeError> {
-        if !call.allows_replica_reads && query.blocks_commands() {
-            return self.node_context.shard_router.read_from_follower(group, query, call.deadline).await;
-        }
-        if !call.allows_replica_reads {
-            let query = PeerRequest::Read(query.clone());
-            return Ok(self
-                .node_context
-                .shard_router
-                .request_from_leader(group, &query, call.deadline)
-                .await?
-                .bytes);
-        }
-        let (bytes, age_ms) = self.node_context.shard_router.stale_read(group, query, call.deadline).await?;
-        call.record_staleness(age_ms);
-        Ok(bytes)
+        query: &'a ShardQuery,
+        call: &'a CallContext,
+    ) -> BoxFuture<'a, Result<Bytes, ServeError>> {
+        Box::pin(async move {
+            if !call.allows_replica_reads && query.blocks_commands() {
+                return self.node_context.shard_router.read_from_follower(group, query, call.deadline).await;
+            }
+            if !call.allows_replica_reads {
+                let query = PeerRequest::Read(query.clone());
+                return Ok(self
+                    .node_context
+                    .shard_router
+                    .request_from_leader(group, &query, call.deadline)
+                    .await?
+                    .bytes);
+            }
+            let (bytes, age_ms) =
+                self.node_context.shard_router.stale_read(group, query, call.deadline).await?;
+            call.record_staleness(age_ms);
+            Ok(bytes)
+        })
     }
 
     /// Prepares the same read for each of the shards.
@@ -154,10 +158,9 @@ impl Gateway {
     async fn query_home_shards<M: Message + Default>(
         &self,
         ids: &wire::Ids,
-        make_query: impl Fn(wire::Ids) -> ShardQuery,
+        make_query: fn(wire::Ids) -> ShardQuery,
         call: &CallContext,
     ) -> Result<Vec<(Vec<usize>, M)>, ServeError> {
-        let make_query = &make_query;
         let requests = self.indexes_by_shard(ids)?.into_iter().map(|(group, indexes)| async move {
             let ids = wire::Ids { ids: indexes.iter().map(|index| ids.ids[*index]).collect() };
             let response = self.read_shard(group, &make_query(ids), call).await?;

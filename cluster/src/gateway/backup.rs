@@ -5,12 +5,12 @@ use super::clearing_check::{self, ClearingImbalances, ConsistentCutsByShard};
 use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
 use crate::directory::DirectoryBackup;
 use crate::error::ServeError;
+use crate::join::join_all;
 use crate::node::router::RoutedResponse;
 use crate::peer_request::{self, PeerRequest, ShardQuery};
 use fen_api::wire::{self, PictureMove};
 use fen_net::NodeId;
 use fen_raft::GroupId;
-use futures_util::future::join_all;
 use std::time::Duration;
 use tokio::time::Instant;
 

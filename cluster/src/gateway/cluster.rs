@@ -13,6 +13,7 @@ use fen_api::wire;
 use fen_api::wire::cluster_server::Cluster;
 use fen_net::NodeId;
 use fen_raft::GroupId;
+use futures_util::future::BoxFuture;
 use tonic::{Request, Response, Status};
 
 type RpcReply<T> = Result<Response<T>, Status>;
@@ -211,7 +212,7 @@ async_service! {
         async fn access(&self, request: Request<wire::AccessRequest>) -> RpcReply<wire::AccessReply> {
             let call = CallContext::from_metadata(request.metadata());
             let json = request.into_inner().json;
-            if let Ok(request) = serde_json::from_str(&json) {
+            if let Ok(request) = serde_json::from_slice(json.as_bytes()) {
                 let json = Box::pin(self.run_diagnostics(request)).await.map_err(to_grpc_status)?;
                 return Ok(Response::new(wire::AccessReply { json }));
             }
@@ -264,18 +265,20 @@ fn node_entry_to_wire(node: u64, entry: &NodeEntry) -> wire::Node {
 }
 
 impl Gateway {
-    async fn change_directory(
-        &self,
-        change: &DirectoryChange,
-        call: &CallContext,
-    ) -> RpcReply<wire::ChangeReply> {
-        self.check_involved_nodes_reachable(change, call).await.map_err(member_check_status)?;
-        self.authorise_command(CommandContent::DirectoryChange(change), call)
-            .await
-            .map_err(to_grpc_status)?;
-        self.node_context.commit_directory_change(change, call.deadline).await.map_err(to_grpc_status)?;
-        self.record_operator_action(&change.describe());
-        Ok(Response::new(wire::ChangeReply {}))
+    fn change_directory<'a>(
+        &'a self,
+        change: &'a DirectoryChange,
+        call: &'a CallContext,
+    ) -> BoxFuture<'a, RpcReply<wire::ChangeReply>> {
+        Box::pin(async move {
+            self.check_involved_nodes_reachable(change, call).await.map_err(member_check_status)?;
+            self.authorise_command(CommandContent::DirectoryChange(change), call)
+                .await
+                .map_err(to_grpc_status)?;
+            self.node_context.commit_directory_change(change, call.deadline).await.map_err(to_grpc_status)?;
+            self.record_operator_action(&change.describe());
+            Ok(Response::new(wire::ChangeReply {}))
+        })
     }
 
     /// Records an operator's action in the console's event list.

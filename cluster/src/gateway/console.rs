@@ -7,6 +7,7 @@
 
 use super::admission::{ClientPeer, PresentedCredential, authenticate_caller};
 use crate::error::ServeError;
+use crate::join::join_all;
 use crate::node::NodeContext;
 use axum::Router;
 use axum::http::{Extensions, HeaderMap, HeaderValue, Uri, header};
@@ -17,7 +18,8 @@ use fen_api::report::{ClusterReport, NodeReport};
 use fen_api::{Client, ClientOptions, Network, wire};
 use fen_console::{AuthenticationError, Credential, Host, Login, User, all_permissions};
 use fen_net::CertificateId;
-use futures_util::future::{BoxFuture, join_all};
+use fen_raft::task;
+use futures_util::future::BoxFuture;
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
@@ -110,7 +112,7 @@ impl NodeConsoleHost {
         let services = self.api_router.clone();
         let connect = tower::service_fn(move |_address: Uri| {
             let (client, server) = tokio::io::duplex(IN_MEMORY_PIPE_BYTES);
-            tokio::spawn(serve(server, services.clone(), peer.clone(), headers.clone()));
+            task::spawn(serve(server, services.clone(), peer.clone(), headers.clone()));
             async move { Ok::<_, Infallible>(TokioIo::new(client)) }
         });
         let endpoint = Endpoint::from_static("http://console")

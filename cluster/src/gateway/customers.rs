@@ -9,6 +9,7 @@ use super::{CallContext, Gateway};
 use crate::command_subjects::iter_packed_records;
 use crate::directory::command_content::CommandContent;
 use crate::error::ServeError;
+use crate::join::try_join_all;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::kind;
 use fen_access::request::AccessReply;
@@ -17,7 +18,7 @@ use fen_api::wire;
 use fen_book::{Account, AccountOpening};
 use fen_customers::{ClusterCustomerRequest, CustomerMatches, CustomerReply, CustomerRequest};
 use fen_ledger::lookup::customer_of;
-use futures_util::future::try_join_all;
+use futures_util::future::BoxFuture;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -80,42 +81,44 @@ impl Gateway {
     }
 
     /// Authorises and executes a query or change of the customer file.
-    pub(super) async fn execute_customer_request(
-        &self,
+    pub(super) fn execute_customer_request<'a>(
+        &'a self,
         request: CustomerRequest,
-        call: &CallContext,
-    ) -> Result<CustomerReply, ServeError> {
-        if let Some(error) = request.validation_error() {
-            return Err(ServeError::rejected(error));
-        }
-        let operation = match &request {
-            CustomerRequest::Names(_) | CustomerRequest::Find { .. } | CustomerRequest::Read(_) => {
-                Operation::ReadNames
+        call: &'a CallContext,
+    ) -> BoxFuture<'a, Result<CustomerReply, ServeError>> {
+        Box::pin(async move {
+            if let Some(error) = request.validation_error() {
+                return Err(ServeError::rejected(error));
             }
-            CustomerRequest::Change(_) => Operation::ChangeNames,
-            CustomerRequest::Erase(_) => Operation::EraseCustomer,
-            CustomerRequest::ReadPaymentPurposes(_) => Operation::ReadTexts,
-            CustomerRequest::SetPaymentPurpose { .. } => Operation::KeepTexts,
-            CustomerRequest::ExportBucket(_) => Operation::BackUp,
-        };
-        self.authorize_current_caller(operation)?;
-        Self::set_audit_subject(|| describe_request_subject(&request));
-        match &request {
-            CustomerRequest::Change(_)
-            | CustomerRequest::Erase(_)
-            | CustomerRequest::SetPaymentPurpose { .. } => {
-                self.change_customers(operation, request, call).await
+            let operation = match &request {
+                CustomerRequest::Names(_) | CustomerRequest::Find { .. } | CustomerRequest::Read(_) => {
+                    Operation::ReadNames
+                }
+                CustomerRequest::Change(_) => Operation::ChangeNames,
+                CustomerRequest::Erase(_) => Operation::EraseCustomer,
+                CustomerRequest::ReadPaymentPurposes(_) => Operation::ReadTexts,
+                CustomerRequest::SetPaymentPurpose { .. } => Operation::KeepTexts,
+                CustomerRequest::ExportBucket(_) => Operation::BackUp,
+            };
+            self.authorize_current_caller(operation)?;
+            Self::set_audit_subject(|| describe_request_subject(&request));
+            match &request {
+                CustomerRequest::Change(_)
+                | CustomerRequest::Erase(_)
+                | CustomerRequest::SetPaymentPurpose { .. } => {
+                    self.change_customers(operation, request, call).await
+                }
+                CustomerRequest::Names(_)
+                | CustomerRequest::ReadPaymentPurposes(_)
+                | CustomerRequest::Find { .. }
+                | CustomerRequest::Read(_)
+                | CustomerRequest::ExportBucket(_) => {
+                    let unfiltered =
+                        self.node_context.execute_customer_request(request.clone(), call.deadline).await?;
+                    self.filter_visible(&request, unfiltered, call).await
+                }
             }
-            CustomerRequest::Names(_)
-            | CustomerRequest::ReadPaymentPurposes(_)
-            | CustomerRequest::Find { .. }
-            | CustomerRequest::Read(_)
-            | CustomerRequest::ExportBucket(_) => {
-                let unfiltered =
-                    self.node_context.execute_customer_request(request.clone(), call.deadline).await?;
-                self.filter_visible(&request, unfiltered, call).await
-            }
-        }
+        })
     }
 
     /// Authorises a search, and returns the matching customers that the caller may see.

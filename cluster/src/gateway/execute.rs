@@ -13,6 +13,7 @@ use fen_json::loans::LoanEventRequest;
 use fen_json::reply::{JsonResponse, format_response};
 use fen_json::{FieldError, FieldPath, parse_request};
 use fen_terms::Day;
+use futures_util::future::BoxFuture;
 use std::fmt::Write as _;
 use zerocopy::{Immutable, IntoBytes};
 
@@ -105,84 +106,88 @@ impl Gateway {
     }
 
     /// Executes a parsed command and returns its reply.
-    pub(crate) async fn dispatch_command(
-        &self,
+    pub(crate) fn dispatch_command<'a>(
+        &'a self,
         command: ExecCommand,
-        call: &CallContext,
-    ) -> Result<String, ExecuteError> {
-        if let Some(operation) = read_operation_for_command(&command) {
-            self.authorize_current_caller(operation)?;
-        }
-        let op = command.op();
-        Ok(match command {
-            ExecCommand::CreateAccounts(events) => {
-                let (response, _) =
-                    self.submit_records(kind::CREATE_ACCOUNTS, pack_records(&events), call).await?;
-                format_response(op, &decode_outcomes(&response, CreateAccountStatus::from_number)?)
+        call: &'a CallContext,
+    ) -> BoxFuture<'a, Result<String, ExecuteError>> {
+        Box::pin(async move {
+            if let Some(operation) = read_operation_for_command(&command) {
+                self.authorize_current_caller(operation)?;
             }
-            ExecCommand::CreateTransfers(events) => {
-                let (response, _) =
-                    self.submit_records(kind::CREATE_TRANSFERS, pack_records(&events), call).await?;
-                format_response(op, &decode_outcomes(&response, CreateTransferStatus::from_number)?)
-            }
-            ExecCommand::CreateTransfersWithBalances(events) => {
-                let receipts = self.submit_with_receipts(pack_records(&events), call).await?.receipts;
-                format_response(op, &require_decoded(receipts.iter().map(replies::receipt).collect())?)
-            }
-            ExecCommand::CreateAccountsWithOpening(events) => {
-                let openings = self.submit_account_openings(pack_records(&events), call).await?.openings;
-                format_response(op, &require_decoded(openings.iter().map(replies::opening).collect())?)
-            }
-            ExecCommand::SetLimits(events) => {
-                let results = self.submit_limit_changes(pack_records(&events), call).await?.results;
-                format_response(op, &require_decoded(results.iter().map(replies::limit).collect())?)
-            }
-            ExecCommand::PostPendingChains(events) | ExecCommand::VoidPendingChains(events) => {
-                let results = self.submit_chain_ends(pack_records(&events), call).await?.results;
-                format_response(op, &require_decoded(results.iter().map(replies::chain).collect())?)
-            }
-            ExecCommand::PutProducts(products) => {
-                let mut results = Vec::with_capacity(products.len());
-                for product in &products {
-                    results.push(ResultWithStatusName(self.put_product(product, call).await?));
+            let op = command.op();
+            Ok(match command {
+                ExecCommand::CreateAccounts(events) => {
+                    let (response, _) =
+                        self.submit_records(kind::CREATE_ACCOUNTS, pack_records(&events), call).await?;
+                    format_response(op, &decode_outcomes(&response, CreateAccountStatus::from_number)?)
                 }
-                format_response(op, &results)
-            }
-            ExecCommand::PutDepositProducts(products) => {
-                let mut results = Vec::with_capacity(products.len());
-                for product in &products {
-                    results.push(ResultWithStatusName(self.put_deposit_product(product, call).await?));
+                ExecCommand::CreateTransfers(events) => {
+                    let (response, _) =
+                        self.submit_records(kind::CREATE_TRANSFERS, pack_records(&events), call).await?;
+                    format_response(op, &decode_outcomes(&response, CreateTransferStatus::from_number)?)
                 }
-                format_response(op, &results)
-            }
-            ExecCommand::Agreements(_, orders) => format_response(
-                op,
-                &self
-                    .apply_agreements(orders, call)
-                    .await?
-                    .into_iter()
-                    .map(ResultWithStatusName)
-                    .collect::<Vec<_>>(),
-            ),
-            ExecCommand::Report(report) => {
-                format_response(op, &self.run_report_filtered_by_grants(&report, call).await?)
-            }
-            ExecCommand::LoanEvents(_, events) => self.submit_loan_events(op, events, call).await?,
-            ExecCommand::DayEnd(through) => {
-                format_response(op, &[DayEndJsonResponse(self.run_day_end(through, call).await?)])
-            }
-            ExecCommand::AdvanceClock(_) => {
-                let reason = "tick moves the clock of an in-memory ledger only";
-                return Err(ExecuteError::Invalid(FieldPath::Root.field("op").field_error(reason)));
-            }
-            ExecCommand::LookupProducts(requested) => format_response(op, &self.lookup_products(&requested)),
-            query @ (ExecCommand::LookupAccounts(_)
-            | ExecCommand::LookupTransfers(_)
-            | ExecCommand::LookupPositions(_)
-            | ExecCommand::AccountTransfers(_)
-            | ExecCommand::AccountBalances(_)
-            | ExecCommand::QueryAccounts(_)
-            | ExecCommand::QueryTransfers(_)) => self.execute_read_command(op, query, call).await?,
+                ExecCommand::CreateTransfersWithBalances(events) => {
+                    let receipts = self.submit_with_receipts(pack_records(&events), call).await?.receipts;
+                    format_response(op, &require_decoded(receipts.iter().map(replies::receipt).collect())?)
+                }
+                ExecCommand::CreateAccountsWithOpening(events) => {
+                    let openings = self.submit_account_openings(pack_records(&events), call).await?.openings;
+                    format_response(op, &require_decoded(openings.iter().map(replies::opening).collect())?)
+                }
+                ExecCommand::SetLimits(events) => {
+                    let results = self.submit_limit_changes(pack_records(&events), call).await?.results;
+                    format_response(op, &require_decoded(results.iter().map(replies::limit).collect())?)
+                }
+                ExecCommand::PostPendingChains(events) | ExecCommand::VoidPendingChains(events) => {
+                    let results = self.submit_chain_ends(pack_records(&events), call).await?.results;
+                    format_response(op, &require_decoded(results.iter().map(replies::chain).collect())?)
+                }
+                ExecCommand::PutProducts(products) => {
+                    let mut results = Vec::with_capacity(products.len());
+                    for product in &products {
+                        results.push(ResultWithStatusName(self.put_product(product, call).await?));
+                    }
+                    format_response(op, &results)
+                }
+                ExecCommand::PutDepositProducts(products) => {
+                    let mut results = Vec::with_capacity(products.len());
+                    for product in &products {
+                        results.push(ResultWithStatusName(self.put_deposit_product(product, call).await?));
+                    }
+                    format_response(op, &results)
+                }
+                ExecCommand::Agreements(_, orders) => format_response(
+                    op,
+                    &self
+                        .apply_agreements(orders, call)
+                        .await?
+                        .into_iter()
+                        .map(ResultWithStatusName)
+                        .collect::<Vec<_>>(),
+                ),
+                ExecCommand::Report(report) => {
+                    format_response(op, &self.run_report_filtered_by_grants(&report, call).await?)
+                }
+                ExecCommand::LoanEvents(_, events) => self.submit_loan_events(op, events, call).await?,
+                ExecCommand::DayEnd(through) => {
+                    format_response(op, &[DayEndJsonResponse(self.run_day_end(through, call).await?)])
+                }
+                ExecCommand::AdvanceClock(_) => {
+                    let reason = "tick moves the clock of an in-memory ledger only";
+                    return Err(ExecuteError::Invalid(FieldPath::Root.field("op").field_error(reason)));
+                }
+                ExecCommand::LookupProducts(requested) => {
+                    format_response(op, &self.lookup_products(&requested))
+                }
+                query @ (ExecCommand::LookupAccounts(_)
+                | ExecCommand::LookupTransfers(_)
+                | ExecCommand::LookupPositions(_)
+                | ExecCommand::AccountTransfers(_)
+                | ExecCommand::AccountBalances(_)
+                | ExecCommand::QueryAccounts(_)
+                | ExecCommand::QueryTransfers(_)) => self.execute_read_command(op, query, call).await?,
+            })
         })
     }
 

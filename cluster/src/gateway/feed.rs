@@ -20,6 +20,7 @@ use fen_access::{EnforcementMode, Operation};
 use fen_api::wire;
 use fen_ledger::FeedPosition;
 use fen_raft::GroupId;
+use fen_raft::task;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
@@ -121,8 +122,8 @@ impl Gateway {
             let stream = self.clone().stream_shard_changes(*shard, request, parts_tx.clone());
             // The shard checks each page against its own grants.
             match Caller::current() {
-                Some(caller) => tokio::spawn(caller.run_in_scope(stream)),
-                None => tokio::spawn(stream),
+                Some(caller) => task::spawn(caller.run_in_scope(stream)),
+                None => task::spawn(stream),
             };
         }
         let (pages, pages_rx) = mpsc::channel(1);
@@ -130,8 +131,8 @@ impl Gateway {
         let merged = MergedFeed { cursor, shards, caught_up_shards: BTreeSet::new() };
         let stream = merge(merged, parts, changes, pages, move || gateway.authorise_feed(ledger));
         match Caller::current() {
-            Some(caller) => tokio::spawn(caller.run_in_scope(stream)),
-            None => tokio::spawn(stream),
+            Some(caller) => task::spawn(caller.run_in_scope(stream)),
+            None => task::spawn(stream),
         };
         Ok(pages_rx)
     }

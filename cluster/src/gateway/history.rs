@@ -10,6 +10,7 @@
 use super::{CallContext, Gateway, malformed_response, to_grpc_status};
 use crate::error::ServeError;
 use crate::gateway::all_shards::sum_bank_account_parts;
+use crate::join::join_all;
 use crate::node::access::forbidden_error;
 use crate::node::router::gather::require_all_shard_results;
 use crate::peer_request::{self, ShardQuery};
@@ -21,7 +22,6 @@ use fen_book::AccountId;
 use fen_book::home::{Home, home};
 use fen_ledger::{Turnover, Turnovers};
 use fen_raft::GroupId;
-use futures_util::future::join_all;
 use sha2::{Digest, Sha256};
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -150,7 +150,7 @@ impl Gateway {
     async fn query_each_shard(
         &self,
         only: Option<GroupId>,
-        query: impl Fn(u32) -> ShardQuery,
+        query: &(dyn Fn(u32) -> ShardQuery + Sync),
         call: &CallContext,
     ) -> Result<Vec<(u32, bytes::Bytes)>, ServeError> {
         let directory = self.context().shard_router.directory();
@@ -194,7 +194,7 @@ impl Gateway {
             ShardQuery::SearchTransfers(wire::TransferSearch { after, ..request.clone() })
         };
         let (mut found, mut errors) = (Vec::new(), Vec::new());
-        for (shard, response) in self.query_each_shard(None, query_for_shard, call).await? {
+        for (shard, response) in self.query_each_shard(None, &query_for_shard, call).await? {
             let part: wire::FoundTransfers = peer_request::decode_message(response)?;
             errors.extend(part.faults.iter().map(|error| format!("shard {shard}: {error}")));
             let with_position =
@@ -231,7 +231,7 @@ impl Gateway {
             request.customer.and_then(|customer| directory.shard_of_slot(OwningCustomer(customer).slot()?));
         // The highest customer number is also that of the bank, whose accounts are on every shard.
         let customer_shard = customer_shard.filter(|_| request.customer != Some(u64::MAX));
-        for (shard, response) in self.query_each_shard(customer_shard, query_for_shard, call).await? {
+        for (shard, response) in self.query_each_shard(customer_shard, &query_for_shard, call).await? {
             let part: wire::AccountsPart = peer_request::decode_message(response)?;
             let with_position =
                 |account: wire::Account| (SearchCursor { timestamp: account.timestamp, shard }, account);
@@ -333,7 +333,7 @@ impl Gateway {
         let mut cursor = if request.after.is_empty() {
             // A request that starts after the last record returns only the end position.
             let mut end_record_by_shard = BTreeMap::new();
-            for (shard, response) in self.query_each_shard(None, |_| part(u64::MAX, None), call).await? {
+            for (shard, response) in self.query_each_shard(None, &|_| part(u64::MAX, None), call).await? {
                 let exported: wire::ExportPart = peer_request::decode_message(response)?;
                 end_record_by_shard.insert(shard, exported.below_record);
             }

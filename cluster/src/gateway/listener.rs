@@ -35,6 +35,7 @@ use fen_api::wire::cluster_server::ClusterServer;
 use fen_api::wire::history_server::HistoryServer;
 use fen_api::wire::ledger_server::LedgerServer;
 use fen_net::{ClientAcceptor, Credentials};
+use fen_raft::task;
 use grpc_health::HealthService;
 use overload::OverloadControl;
 use std::net::SocketAddr;
@@ -149,7 +150,7 @@ impl GatewayListener {
             let router = monitoring
                 .into_router()
                 .layer(middleware::from_fn_with_state(names, cross_site::reject_cross_site_requests));
-            tasks.push(tokio::spawn(async move {
+            tasks.push(task::spawn(async move {
                 let router = axum::serve(listener, router).with_graceful_shutdown(shutdown_signal);
                 if let Err(error) = router.await {
                     tracing::error!(%error, "metrics listener stopped");

@@ -9,6 +9,7 @@ use crate::clock::ProposalClock as _;
 use crate::directory::command_content::CommandContent;
 use crate::directory::{Directory, DirectoryChange, ProductEntry};
 use crate::error::ServeError;
+use crate::join::join_all;
 use crate::node::router::gather::ShardResponses;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::caller::Caller;
@@ -30,7 +31,6 @@ use fen_book::loan::status::LoanStatus;
 use fen_book::{Behaviour, BusinessDate, Timestamp};
 use fen_json::product_reply::ProductResponse;
 use fen_raft::GroupId;
-use futures_util::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

@@ -47,7 +47,7 @@ fn summarize_statuses(names: impl Iterator<Item = String>) -> ProposalOutcome {
 
 /// Returns the effects of a proposal that changes grants.
 fn grant_effects(directory: &Directory, proposal: &Proposal) -> Vec<ProposalEffect> {
-    let order = serde_json::from_str::<AccessCommand>(&proposal.encoded_request);
+    let order = serde_json::from_slice::<AccessCommand>(proposal.encoded_request.as_bytes());
     order.map_or_else(|_| Vec::new(), |order| effects_of_grant(&directory.access_control, &order))
 }
 
@@ -285,7 +285,7 @@ impl Gateway {
         }
         tracing::info!(proposal = id, operation = proposal.operation, made_by = %proposal.requester, released_by = %approver, "proposal approved");
         let Some(decoded) = decoded else {
-            let order = serde_json::from_str(&proposal.encoded_request)
+            let order = serde_json::from_slice(proposal.encoded_request.as_bytes())
                 .map_err(|error| ServeError::InvalidRequest(error.to_string()))?;
             let change = AccessChange::GrantOrRevokeRole {
                 command: order,

@@ -6,6 +6,7 @@ use super::reading_scope::ReadingScope;
 use super::{CallContext, Gateway, malformed_response};
 use crate::directory::command_content::read_operation_for_report;
 use crate::error::ServeError;
+use crate::join::join_all;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::new_ids::IdKind;
 use bytes::Bytes;
@@ -17,7 +18,6 @@ use fen_json::responses::MinorUnits;
 use fen_ledger::reports::{Portfolio, TrialBalance};
 use fen_ledger::statement::LINES_MAX;
 use fen_raft::GroupId;
-use futures_util::future::join_all;
 use prost::Message;
 use std::collections::BTreeMap;
 

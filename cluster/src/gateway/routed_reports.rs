@@ -3,6 +3,7 @@
 use super::locate::should_locate_by_home_shard;
 use super::{CallContext, Gateway, malformed_response};
 use crate::error::ServeError;
+use crate::join::join_all;
 use crate::node::router::gather::require_all_shard_results;
 use crate::peer_request::local_responses::{take_or_decode, with_local_responses};
 use crate::peer_request::{self, ShardQuery};
@@ -12,11 +13,11 @@ use fen_api::wire;
 use fen_book::AccountId;
 use fen_json::report::{Report, ReportDocument, ReportDocuments, TypedReportQuery};
 use fen_raft::GroupId;
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 
 /// Builds a report about some ids.
-type ReportConstructor = fn(Vec<u128>) -> Report;
+type ReportForIds<'a> = dyn Fn(Vec<u128>) -> Report + Sync + 'a;
 
 /// Returns the query for a report.
 fn report_to_shard_query(report: &Report) -> ShardQuery {
@@ -79,43 +80,43 @@ impl Gateway {
         let responses = match report {
             Report::Deposits(ids) if is_sharded => {
                 return self
-                    .fetch_documents_by_account(ids, |ids| Report::Deposits(to_account_ids(ids)), call)
+                    .fetch_documents_by_account(ids, &|ids| Report::Deposits(to_account_ids(ids)), call)
                     .await;
             }
             Report::Rules(ids) if is_sharded => {
                 return self
-                    .fetch_documents_by_account(ids, |ids| Report::Rules(to_account_ids(ids)), call)
+                    .fetch_documents_by_account(ids, &|ids| Report::Rules(to_account_ids(ids)), call)
                     .await;
             }
             Report::Loans(ids) if should_locate_by_home_shard(&directory) => {
-                return self.fetch_documents_by_id(IdKind::Loan, ids, Report::Loans, call).await;
+                return self.fetch_documents_by_id(IdKind::Loan, ids, &Report::Loans, call).await;
             }
             Report::LoanQuote(request) if should_locate_by_home_shard(&directory) => {
                 return self
-                    .fetch_documents_by_id(IdKind::Loan, &[request.loan_id], |_| report.clone(), call)
+                    .fetch_documents_by_id(IdKind::Loan, &[request.loan_id], &|_| report.clone(), call)
                     .await;
             }
             Report::LoanPreview(request) if should_locate_by_home_shard(&directory) => {
                 return self
-                    .fetch_documents_by_id(IdKind::Loan, &[request.loan_id], |_| report.clone(), call)
+                    .fetch_documents_by_id(IdKind::Loan, &[request.loan_id], &|_| report.clone(), call)
                     .await;
             }
             Report::TakingsLoans(ids) if should_locate_by_home_shard(&directory) => {
-                return self.fetch_documents_by_id(IdKind::Loan, ids, Report::TakingsLoans, call).await;
+                return self.fetch_documents_by_id(IdKind::Loan, ids, &Report::TakingsLoans, call).await;
             }
             Report::LoanSecurity(ids) if should_locate_by_home_shard(&directory) => {
-                return self.fetch_documents_by_id(IdKind::Loan, ids, Report::LoanSecurity, call).await;
+                return self.fetch_documents_by_id(IdKind::Loan, ids, &Report::LoanSecurity, call).await;
             }
             Report::CollectionCases(ids) if should_locate_by_home_shard(&directory) => {
-                return self.fetch_documents_by_id(IdKind::Loan, ids, Report::CollectionCases, call).await;
+                return self.fetch_documents_by_id(IdKind::Loan, ids, &Report::CollectionCases, call).await;
             }
             Report::Decisions(ids) if should_locate_by_home_shard(&directory) => {
                 return self
-                    .fetch_documents_by_id(IdKind::CreditDecision, ids, Report::Decisions, call)
+                    .fetch_documents_by_id(IdKind::CreditDecision, ids, &Report::Decisions, call)
                     .await;
             }
             Report::Receivables(ids) if should_locate_by_home_shard(&directory) => {
-                return self.fetch_documents_by_id(IdKind::Receivable, ids, Report::Receivables, call).await;
+                return self.fetch_documents_by_id(IdKind::Receivable, ids, &Report::Receivables, call).await;
             }
             Report::AccountLoans(account)
             | Report::AccountTakingsLoans(account)
@@ -155,7 +156,7 @@ impl Gateway {
     async fn fetch_documents_by_account(
         &self,
         accounts: &[AccountId],
-        report_of: ReportConstructor,
+        report_of: &ReportForIds<'_>,
         call: &CallContext,
     ) -> Result<Vec<ReportDocuments>, ServeError> {
         let ids: Vec<u128> = accounts.iter().map(|account| account.get()).collect();
@@ -167,7 +168,7 @@ impl Gateway {
         &self,
         kind: IdKind,
         ids: &[u128],
-        report_of: impl Fn(Vec<u128>) -> Report,
+        report_of: &ReportForIds<'_>,
         call: &CallContext,
     ) -> Result<Vec<ReportDocuments>, ServeError> {
         let directory = self.node_context.shard_router.directory();
@@ -188,7 +189,7 @@ impl Gateway {
         let mut has_moved = !indexes.is_empty();
         if has_moved && kind == IdKind::Loan {
             // Ordinary and takings loans share one id space, and only this report covers both kinds.
-            let loans = self.fetch_documents(ids, indexes.clone(), Report::LoanSecurity, call).await?;
+            let loans = self.fetch_documents(ids, indexes.clone(), &Report::LoanSecurity, call).await?;
             has_moved = indexes.values().flatten().any(|index| loans[*index].is_none());
         }
         if has_moved && !call.allows_replica_reads { Err(ServeError::Busy) } else { Ok(vec![documents]) }
@@ -199,7 +200,7 @@ impl Gateway {
         &self,
         ids: &[u128],
         indexes: BTreeMap<GroupId, Vec<usize>>,
-        report_of: impl Fn(Vec<u128>) -> Report,
+        report_of: &ReportForIds<'_>,
         call: &CallContext,
     ) -> Result<ReportDocuments, ServeError> {
         let mut reads = Vec::with_capacity(indexes.len());

@@ -14,6 +14,7 @@ use crate::directory::command_content::CommandContent;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::gateway::cross_shard_transfers;
+use crate::join::join_all;
 use crate::node::access::record_rejection;
 use crate::peer_request;
 use crate::shard::caller::Caller;
@@ -24,7 +25,8 @@ use fen_api::wire;
 use fen_book::{CreateTransferStatus, EVENTS_MAX, TransferId};
 use fen_net::NodeId;
 use fen_raft::GroupId;
-use futures_util::future::join_all;
+use fen_raft::task;
+use futures_util::future::BoxFuture;
 use prost::Message;
 
 /// A request with at least this many operations is taken to be part of a batch job, which prefers a low cost to a low
@@ -36,30 +38,32 @@ type SubmitReply = Result<(Bytes, Option<NodeId>), ServeError>;
 
 impl Gateway {
     /// Submits accounts or transfers as packed records and returns packed results.
-    pub(super) async fn submit_records(
-        &self,
+    pub(super) fn submit_records<'a>(
+        &'a self,
         kind_number: u16,
         records: Bytes,
-        call: &CallContext,
-    ) -> SubmitReply {
-        let events = records.len() / RECORD_BYTES;
-        if records.len() != events * RECORD_BYTES {
-            return Err(ServeError::InvalidRequest(format!(
-                "{} bytes is not a multiple of the record size",
-                records.len()
-            )));
-        }
-        if events > EVENTS_MAX {
-            return Err(ServeError::InvalidRequest(format!(
-                "{events} events exceed the maximum of {EVENTS_MAX} per call"
-            )));
-        }
-        batch_split::reject_clearing_accounts(kind_number, &records).map_err(ServeError::rejected)?;
-        let content = CommandContent::PackedRecords(kind_number, &records);
-        self.authorize_and_run(content, call, || {
-            self.submit_authorized_records(kind_number, records.clone(), call)
+        call: &'a CallContext,
+    ) -> BoxFuture<'a, SubmitReply> {
+        Box::pin(async move {
+            let events = records.len() / RECORD_BYTES;
+            if records.len() != events * RECORD_BYTES {
+                return Err(ServeError::InvalidRequest(format!(
+                    "{} bytes is not a multiple of the record size",
+                    records.len()
+                )));
+            }
+            if events > EVENTS_MAX {
+                return Err(ServeError::InvalidRequest(format!(
+                    "{events} events exceed the maximum of {EVENTS_MAX} per call"
+                )));
+            }
+            batch_split::reject_clearing_accounts(kind_number, &records).map_err(ServeError::rejected)?;
+            let content = CommandContent::PackedRecords(kind_number, &records);
+            self.authorize_and_run(content, call, || {
+                self.submit_authorized_records(kind_number, records.clone(), call)
+            })
+            .await
         })
-        .await
     }
 
     async fn submit_authorized_records(
@@ -155,7 +159,7 @@ impl Gateway {
                 let command = PackedCommand { kind: kind_number, body: records };
                 Ok(merger.submit(&router, group, command, deadline).await?.bytes)
             };
-            let task = tokio::spawn(async move {
+            let task = task::spawn(async move {
                 match caller {
                     Some(caller) => caller.run_in_scope(work).await,
                     None => work.await,
@@ -277,7 +281,17 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         let count = orders.len();
-        let parts = encode_by_shard(orders, encode);
+        self.submit_shard_parts(encode_by_shard(orders, encode), count, kind_number, call).await
+    }
+
+    /// Submits the encoded parts of a batch of `count` commands.
+    async fn submit_shard_parts(
+        &self,
+        parts: Vec<ShardPart>,
+        count: usize,
+        kind_number: u16,
+        call: &CallContext,
+    ) -> Result<Vec<wire::Result>, ServeError> {
         let previews = parts.iter().map(|part| (part.group, &part.body[..])).collect();
         self.authorise_sub_batches(kind_number, previews, call).await?;
         let _round = if parts.len() > 1 && count >= BATCH_JOB_OPERATIONS_MIN {

@@ -5,6 +5,7 @@
 use super::{CallContext, Gateway, not_bootstrapped_error};
 use crate::directory::SkippedCommand;
 use crate::error::ServeError;
+use crate::join::join_all;
 use crate::peer_request::{self, PeerRequest, ShardQuery};
 use crate::shard::skipped::FailedCommand;
 use bytes::Bytes;
@@ -13,7 +14,6 @@ use fen_api::findings::{Finding, FindingCode};
 use fen_api::{records, wire};
 use fen_net::NodeId;
 use fen_raft::GroupId;
-use futures_util::future::join_all;
 use std::time::Duration;
 use tokio::time::Instant;
 

@@ -7,12 +7,13 @@
 use super::NodeContext;
 use super::router::ShardRouter;
 use crate::error::ServeError;
+use crate::join::join_all;
 use crate::peer_request::PeerRequest;
 use bytes::Bytes;
 use fen_access::audit::{AuditEntry, AuditQuery};
 use fen_console::Login;
 use fen_net::{CertificateId, NodeId};
-use futures_util::future::join_all;
+use fen_raft::task;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -60,7 +61,7 @@ impl NodeContext {
         query: AuditQuery,
     ) -> Result<Vec<AuditEntry>, ServeError> {
         let context = self.clone();
-        let reading = tokio::task::spawn_blocking(move || {
+        let reading = task::spawn_blocking(move || {
             context.access_control.audit().map_or(Ok(Vec::new()), |audit| audit.read(&query))
         });
         let read_error =
@@ -154,7 +155,7 @@ impl ShardRouter {
     }
 
     /// Sends a request to the consoles of all other nodes concurrently, and returns each node's response.
-    async fn query_consoles<T: DeserializeOwned>(
+    async fn query_consoles<T: DeserializeOwned + Send>(
         &self,
         request: &ConsoleRequest,
     ) -> Vec<(u64, Result<T, ServeError>)> {

@@ -31,6 +31,7 @@ use crate::peer_request::Priority;
 use crate::shard::cross_shard_transfer::steps::TRANSFERS_PER_STEP_MAX;
 use crate::shard::cross_shard_transfer::tracker::CrossShardTracker;
 use crate::shard::proposer::Proposer;
+use fen_raft::task;
 use sender::{CrossShardStepSender, TargetShardResponses};
 use std::sync::Arc;
 use std::time::Duration;
@@ -88,7 +89,7 @@ impl CrossShardDriver {
         config: CrossShardConfig,
     ) {
         let step_sender = Arc::new(CrossShardStepSender::new(router.clone(), proposer.clone()));
-        tokio::spawn(
+        task::spawn(
             Self {
                 router,
                 proposer,

@@ -43,6 +43,7 @@ use crate::shard::books::CustomerRecordsView;
 use bytes::Bytes;
 use fen_book::Behaviour;
 use fen_raft::GroupId;
+use fen_raft::task;
 use fen_store::disk::Disk;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
@@ -127,7 +128,7 @@ fn replicates_customer_records(directory: &Directory) -> bool {
 async fn run_blocking<T: Send + 'static>(
     operation: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> Result<T, ServeError> {
-    let result = tokio::task::spawn_blocking(operation).await;
+    let result = task::spawn_blocking(operation).await;
     result.map_err(io::Error::other).flatten().map_err(|error| {
         let kind = error.kind();
         if kind == io::ErrorKind::InvalidInput {

@@ -5,10 +5,10 @@
 
 use crate::directory::{BalancerChange, DirectoryChange, NodeEntry};
 use crate::error::ServeError;
+use crate::join::join_all;
 use crate::node::NodeContext;
 use fen_book::Behaviour;
 use fen_net::NodeId;
-use futures_util::future::join_all;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;

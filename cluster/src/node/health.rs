@@ -11,6 +11,7 @@ use crate::certificates::write_owner_only_file;
 use crate::compat_0_2_0_3::is_data_dir_mismatch;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
+use crate::join::join_all;
 use crate::node::NodeContext;
 use crate::node::log_archive::{ArchiveStatus, LogArchiver};
 use crate::peer_request::PeerRequest;
@@ -22,7 +23,7 @@ use fen_api::findings::{Finding, FindingCode};
 use fen_api::wire;
 use fen_net::Credentials;
 use fen_raft::GroupId;
-use futures_util::future::join_all;
+use fen_raft::task;
 use std::path::PathBuf;
 use std::time::Duration;
 use tokio::sync::Mutex;
@@ -83,7 +84,7 @@ impl HealthProbeState {
             if backup.is_checked { "right" } else { "unchecked" },
         );
         let text = format!("{} {state}\n", backup.at_ms);
-        let written = tokio::task::spawn_blocking(move || write_owner_only_file(&path, &text)).await;
+        let written = task::spawn_blocking(move || write_owner_only_file(&path, &text)).await;
         match written {
             Ok(Ok(())) => Ok(()),
             Ok(Err(error)) => Err(ServeError::Unavailable(format!("{LAST_BACKUP_TIME_FILE}: {error}"))),

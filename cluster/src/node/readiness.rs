@@ -5,9 +5,9 @@
 
 use super::NodeContext;
 use super::router::ShardRouter;
+use crate::join::join_all;
 use fen_api::cluster_status::name;
 use fen_raft::GroupId;
-use futures_util::future::join_all;
 use std::time::Duration;
 
 /// How long a replica may take to apply what its leader has committed.

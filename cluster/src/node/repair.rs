@@ -23,6 +23,7 @@ use bytes::{Buf, Bytes, BytesMut};
 use fen_api::wire;
 use fen_ledger::shard::Repairer;
 use fen_net::NodeId;
+use fen_raft::task;
 use fen_raft::{Executor, GroupId, SnapshotInbox, SnapshotPart, StateSnapshotContent};
 use fen_store::journal::{Journal, JournalError};
 use fen_store::segment::SegmentHash;
@@ -122,7 +123,7 @@ pub(crate) fn build_segment_repairer(
     executor.may_block_on_workers().then(|| -> Repairer {
         // Each caller blocks until its reply arrives, so one slot is enough.
         let (requests, mut request_receiver) = mpsc::channel::<(u32, JournalError, oneshot::Sender<bool>)>(1);
-        tokio::spawn(async move {
+        task::spawn(async move {
             while let Some((number, error, reply)) = request_receiver.recv().await {
                 // There is no receiver if the state machine has been stopped.
                 let _ignored = reply

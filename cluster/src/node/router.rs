@@ -442,36 +442,38 @@ impl ShardRouter {
         self.request_node_with_timeout(target, group, request, peer_timeout(request)).await
     }
 
-    async fn request_node_with_timeout(
-        &self,
+    fn request_node_with_timeout<'a>(
+        &'a self,
         target: NodeId,
         group: GroupId,
-        request: &PeerRequest,
+        request: &'a PeerRequest,
         timeout: Duration,
-    ) -> Result<Bytes, ServeError> {
-        let read = self.authorised_read(request);
-        if target == self.node {
-            // Boxed because of recursion: a replica's read in turn queries the leader.
-            let response = Box::pin(self.serve_locally(group, request.clone())).await?;
-            if let Some(read) = read {
-                Box::pin(self.check_read_against_grants(group, read)).await?;
+    ) -> BoxFuture<'a, Result<Bytes, ServeError>> {
+        Box::pin(async move {
+            let read = self.authorised_read(request);
+            if target == self.node {
+                // Boxed because of recursion: a replica's read in turn queries the leader.
+                let response = Box::pin(self.serve_locally(group, request.clone())).await?;
+                if let Some(read) = read {
+                    Box::pin(self.check_read_against_grants(group, read)).await?;
+                }
+                return Ok(response);
             }
-            return Ok(response);
-        }
-        let directory = self.directory();
-        let entry = directory.node_entry(target).ok_or(ServeError::NotLeader(None))?;
-        let link = self.peer_connections.link_to(target, &entry.peer_address, StreamKind::ForwardedRequests);
-        let request = match read {
-            Some(read) => {
-                self.encode_request_for_protocol(&read.attach_to_request(request), link.protocol_version())
+            let directory = self.directory();
+            let entry = directory.node_entry(target).ok_or(ServeError::NotLeader(None))?;
+            let link =
+                self.peer_connections.link_to(target, &entry.peer_address, StreamKind::ForwardedRequests);
+            let request = match read {
+                Some(read) => self
+                    .encode_request_for_protocol(&read.attach_to_request(request), link.protocol_version()),
+                None => self.encode_request_for_protocol(&attach_caller(request), link.protocol_version()),
+            };
+            match fen_raft::forward_to_leader(&link, group, request, timeout).await {
+                Ok(response) => self.decode_response(response),
+                Err(error) if error.is_overloaded() => Err(ServeError::Busy),
+                Err(error) => Err(ServeError::Unavailable(error.to_string())),
             }
-            None => self.encode_request_for_protocol(&attach_caller(request), link.protocol_version()),
-        };
-        match fen_raft::forward_to_leader(&link, group, request, timeout).await {
-            Ok(response) => self.decode_response(response),
-            Err(error) if error.is_overloaded() => Err(ServeError::Busy),
-            Err(error) => Err(ServeError::Unavailable(error.to_string())),
-        }
+        })
     }
 }
 

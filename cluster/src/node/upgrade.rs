@@ -10,10 +10,10 @@
 
 use crate::directory::{Directory, DirectoryChange};
 use crate::error::ServeError;
+use crate::join::join_all;
 use crate::node::NodeContext;
 use fen_api::wire;
 use fen_net::{NodeId, ReleaseVersions};
-use futures_util::future::join_all;
 use tokio::time::Instant;
 
 /// Returns an error message if this binary does not support the cluster directory's behaviour version.

@@ -14,6 +14,7 @@ use crate::shard::shard_dir::{CorruptionError, ShardDir};
 use crate::shard::{ShardMachine, read_snapshot_mark, shard_dir};
 use fen_lookup::Lookup;
 use fen_net::{LinkPool, NodeId};
+use fen_raft::task;
 use fen_raft::{
     GroupContext, GroupId, GroupRegistry, LogWriter, Members, Peer, ReplicationGroup, SnapshotInbox,
     SnapshotMetadata,
@@ -266,7 +267,7 @@ impl ShardStarter {
                 entry.map(|entry| (NodeId(*node), Peer { address: entry.peer_address.clone() }))
             };
             let members: Members = shard.bootstrap_nodes.iter().filter_map(address).collect();
-            tokio::spawn(bootstrap_staggered(group.clone(), members, rank));
+            task::spawn(bootstrap_staggered(group.clone(), members, rank));
         }
         let shard_path = |data: &PathBuf| data.join(shard_dir(shard.group)).join("lookup");
         let lookup = self
@@ -278,8 +279,8 @@ impl ShardStarter {
         let files = (self.log_writer.disk_space().clone(), lookup);
         let proposer = Proposer::start(group, hints, tracker.clone(), node_environment, files, failures);
         self.router.start_serving_shard(id, proposer.clone());
-        tokio::spawn(maintain_indexes(self.router.clone(), proposer.clone()));
-        tokio::spawn(repair::run_shard_scrubber(self.router.clone(), proposer.clone()));
+        task::spawn(maintain_indexes(self.router.clone(), proposer.clone()));
+        task::spawn(repair::run_shard_scrubber(self.router.clone(), proposer.clone()));
         CrossShardDriver::start(self.router.clone(), proposer, tracker, self.config.cross_shard);
         Ok(ShardStartOutcome::Started)
     }

@@ -32,6 +32,7 @@ use bytes::Bytes;
 use check::check_command_decodes;
 use fen_lookup::Lookup;
 use fen_net::NodeId;
+use fen_raft::task;
 use fen_raft::{Executor, ReplicationGroup, StateSnapshot};
 use fen_store::disk_space::DiskSpace;
 use queue::CommandQueues;
@@ -142,7 +143,7 @@ impl Proposer {
         let (client_command_queue, commands) = mpsc::channel(QUEUE_COMMANDS_MAX);
         let (cross_shard_step_queue, steps) = mpsc::channel(QUEUE_COMMANDS_MAX);
         let queued = CommandQueues::new(commands, steps, |queued: &QueuedCommand| queued.command.body.len());
-        tokio::spawn(run_batcher(
+        task::spawn(run_batcher(
             raft_group.clone(),
             clock.clone(),
             queued,
@@ -175,7 +176,7 @@ impl Proposer {
             repair_signal: Arc::default(),
             failed_commands,
         }));
-        tokio::spawn(advance_clock_when_idle(
+        task::spawn(advance_clock_when_idle(
             proposer.client_command_queue.downgrade(),
             proposer.raft_group.clone(),
             proposer.state_machine_hints.clone(),

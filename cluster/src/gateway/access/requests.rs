@@ -13,6 +13,7 @@ use fen_access::{AccessChange, AccessDenial, EnforcementMode, Operation, Princip
 use fen_api::wire;
 use fen_book::Behaviour;
 use fen_net::{CertificateId, newest_crls, revoked_certificates};
+use futures_util::future::BoxFuture;
 use tonic::{Response, Status};
 
 /// The maximum number of certificates from one revocation list that the audit stream names.
@@ -53,7 +54,7 @@ impl Gateway {
         json: &str,
         call: &CallContext,
     ) -> Result<Response<wire::AccessReply>, Status> {
-        let request: AccessRequest = serde_json::from_str(json)
+        let request: AccessRequest = serde_json::from_slice(json.as_bytes())
             .map_err(|error| Status::invalid_argument(format!("invalid access command: {error}")))?;
         let reply = self.execute_access_request(request, call).await.map_err(to_grpc_status)?;
         let json = serde_json::to_string(&reply).map_err(|error| Status::internal(error.to_string()))?;
@@ -61,14 +62,16 @@ impl Gateway {
     }
 
     /// Executes an access control request, and records the reason for a failure in the audit stream.
-    pub(in crate::gateway) async fn execute_access_request(
-        &self,
+    pub(in crate::gateway) fn execute_access_request<'a>(
+        &'a self,
         request: AccessRequest,
-        call: &CallContext,
-    ) -> Result<AccessReply, ServeError> {
-        let is_personal = matches!(request, AccessRequest::CustomerFileRequest(_));
-        let result = Box::pin(self.dispatch_access_request(request, call)).await;
-        result.inspect_err(|error| record_failure_for_audit(error, is_personal))
+        call: &'a CallContext,
+    ) -> BoxFuture<'a, Result<AccessReply, ServeError>> {
+        Box::pin(async move {
+            let is_personal = matches!(request, AccessRequest::CustomerFileRequest(_));
+            let result = Box::pin(self.dispatch_access_request(request, call)).await;
+            result.inspect_err(|error| record_failure_for_audit(error, is_personal))
+        })
     }
 
     /// Runs a typed request to the customer file, and records the reason for a failure like

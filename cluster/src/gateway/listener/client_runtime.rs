@@ -4,6 +4,8 @@
 //! them would wait behind every client request that has arrived, even if all are rejected, and followers would hold an
 //! election. With separate threads, the kernel's scheduler gives Raft its share of the CPUs.
 
+use fen_raft::task;
+use futures_util::future::BoxFuture;
 use std::io;
 use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
@@ -31,7 +33,10 @@ impl ClientRuntime {
     }
 
     pub(super) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) -> JoinHandle<()> {
-        self.runtime.as_ref().expect("the runtime exists until shutdown").spawn(task)
+        self.runtime
+            .as_ref()
+            .expect("the runtime exists until shutdown")
+            .spawn(Box::pin(task) as BoxFuture<'static, ()>)
     }
 
     /// Cancels all tasks, and waits until they have released the node's resources.
@@ -39,7 +44,7 @@ impl ClientRuntime {
         let runtime = self.runtime.take();
         let shut_down = move || runtime.map(|runtime| runtime.shutdown_timeout(BLOCKING_WORK_TIMEOUT));
         // This fails only if the node's own runtime is shutting down.
-        let _result = tokio::task::spawn_blocking(shut_down).await;
+        let _result = task::spawn_blocking(shut_down).await;
     }
 }
 

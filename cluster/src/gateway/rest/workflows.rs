@@ -23,6 +23,7 @@ use fen_console::services::{
 };
 use fen_console::{AuthenticationError, Credential, Host};
 use fen_json::responses::Date;
+use fen_raft::task;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use thiserror::Error;
@@ -85,7 +86,7 @@ fn workflow_route(
             Ok(services) => services,
             Err(error) => return error_response_for_status(StatusCode::FORBIDDEN, "", &error.to_string()),
         };
-        let task = tokio::task::spawn_blocking(move || {
+        let task = task::spawn_blocking(move || {
             match ParsedQueryString::from_query_string(query.as_deref(), parameters) {
                 Ok(query) => workflow(&WorkflowRequest {
                     user_workflows: &services,

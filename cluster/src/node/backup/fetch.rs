@@ -4,13 +4,13 @@ use super::{
     BackupDirectory, BackupError, BackupProgress, MANIFEST_FORMAT_VERSION, Manifest, ManifestShardEntry,
     ProgressCallback, VerificationScope,
 };
+use crate::join::try_join_all;
 use crate::shard::snapshot::{SnapshotContents, SnapshotPageEntry, SnapshotSegmentEntry, pack_page_id};
 use bytes::Bytes;
 use fen_api::wire::{self, backup_piece_request::What};
 use fen_api::{Client, ClientError};
 use fen_store::checkpoint::PAGE_BYTES;
 use fen_store::segment::{SegmentHash, file_name};
-use futures_util::future::try_join_all;
 use sha2::{Digest, Sha256};
 use std::collections::HashSet;
 use std::path::Path;

@@ -9,11 +9,11 @@ use super::key_archive::{ArchiveSource, ArchivedKeys, KEY_FILES_PER_SHARD, key_f
 use super::key_ring::{KeyRef, StoredKey};
 use super::{replicates_customer_records, run_blocking};
 use crate::error::ServeError;
+use crate::join::join_all;
 use crate::node::NodeContext;
 use crate::shard::customer_records::CustomerRecords;
 use fen_book::home::Slot;
 use fen_raft::GroupId;
-use futures_util::future::join_all;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;

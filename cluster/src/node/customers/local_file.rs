@@ -7,13 +7,13 @@
 
 use super::{replicates_customer_records, run_blocking};
 use crate::error::ServeError;
+use crate::join::join_all;
 use crate::node::NodeContext;
 use crate::node::router::ShardRouter;
 use crate::peer_request::PeerRequest;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use fen_customers::{CustomerStore, EntryKind, SealedEntry, TOTAL_BUCKET_COUNT};
 use fen_net::NodeId;
-use futures_util::future::join_all;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};

@@ -15,13 +15,14 @@ use super::protocol::{self, CustomerLeaderRequest, RECORD_BYTES_PER_MESSAGE};
 use super::replicates_customer_records;
 use crate::directory::Directory;
 use crate::error::ServeError;
+use crate::join::join_all;
 use crate::node::NodeContext;
 use crate::shard::customer_records::{CustomerRecordId, CustomerRecords, slot_of_customer};
 use fen_customers::{
     CustomerReply, CustomerRequest, CustomerStore, DetailField, EntryKind, SealedEntry, TOTAL_BUCKET_COUNT,
 };
 use fen_raft::GroupId;
-use futures_util::future::join_all;
+use fen_raft::task;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -121,7 +122,7 @@ impl NodeContext {
         }
         // A large migration outlasts the request that starts it.
         let context = self.clone();
-        let migration = tokio::spawn(async move { context.migrate_shard(group).await });
+        let migration = task::spawn(async move { context.migrate_shard(group).await });
         migration.await.map_err(|error| ServeError::Unavailable(error.to_string()))?
     }
 

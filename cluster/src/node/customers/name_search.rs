@@ -11,6 +11,7 @@ use crate::shard::customer_records::{CustomerRecordId, CustomerRecords};
 use fen_book::home::Slot;
 use fen_customers::{CustomerSearchHit, SearchIndex};
 use fen_raft::GroupId;
+use fen_raft::task;
 use std::collections::BTreeSet;
 use std::sync::PoisonError;
 use std::time::Duration;
@@ -116,7 +117,7 @@ impl NodeContext {
         }
         let dropped = std::mem::take(&mut *index);
         if !dropped.indexed_records.has_no_applied_commands() {
-            tokio::task::spawn_blocking(move || drop(dropped));
+            drop(task::spawn_blocking(move || drop(dropped)));
         }
         Ok(())
     }

@@ -10,6 +10,7 @@ use super::replicates_customer_records;
 use crate::clock::ProposalClock as _;
 use crate::directory::Directory;
 use crate::error::ServeError;
+use crate::join::{join_all, try_join_all};
 use crate::node::NodeContext;
 use crate::peer_request::PeerRequest;
 use crate::shard::customer_records::{all_slots, slot_of_customer};
@@ -20,7 +21,6 @@ use fen_customers::{
 };
 use fen_raft::GroupId;
 use futures_util::StreamExt as _;
-use futures_util::future::{join_all, try_join_all};
 use futures_util::stream::FuturesUnordered;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;

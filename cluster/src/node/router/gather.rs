@@ -5,11 +5,12 @@
 
 use super::ShardRouter;
 use crate::error::ServeError;
+use crate::join::join_all;
 use crate::peer_request::PeerRequest;
 use bytes::Bytes;
 use fen_net::NodeId;
 use fen_raft::GroupId;
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use std::collections::BTreeMap;

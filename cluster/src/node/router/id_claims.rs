@@ -23,6 +23,7 @@ use super::ShardRouter;
 use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
+use crate::join::try_join_all;
 use crate::peer_request::ShardQuery;
 use crate::shard::books::ShardLedger;
 use crate::shard::id_entries::{
@@ -33,7 +34,6 @@ use crate::shard::proposer::Proposer;
 use bytes::Bytes;
 use fen_book::Behaviour;
 use fen_raft::GroupId;
-use futures_util::future::try_join_all;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;

@@ -4,7 +4,8 @@
 use super::ShardRouter;
 use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
-use crate::error::ServeError;
+use crate::error::{ServeError, malformed_response};
+use crate::join::{join_all, try_join_all};
 use crate::peer_request::PeerRequest;
 use crate::shard::caller::Caller;
 use crate::shard::kind;
@@ -14,7 +15,6 @@ use crate::shard::lending_quotas::{
 use crate::shard::proposer::Proposer;
 use bytes::Bytes;
 use fen_raft::GroupId;
-use futures_util::future::{join_all, try_join_all};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -139,7 +139,6 @@ impl ShardRouter {
                 error
             }
         })?;
-        serde_json::from_slice(&response.bytes)
-            .map_err(|_| ServeError::Unavailable("malformed response from a shard".to_owned()))
+        serde_json::from_slice(&response.bytes).map_err(|_| malformed_response())
     }
 }

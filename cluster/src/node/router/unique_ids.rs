@@ -14,12 +14,12 @@
 //! does not know yet holds only its parent's ids during that short time.
 
 use super::ShardRouter;
-use crate::error::ServeError;
+use crate::error::{ServeError, malformed_response};
+use crate::join::try_join_all;
 use crate::peer_request::{PeerRequest, ShardQuery};
 use crate::shard::new_ids::{IdAvailability, IdKind, IdWithOwner};
 use fen_api::{records, wire};
 use fen_raft::GroupId;
-use futures_util::future::try_join_all;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -69,7 +69,7 @@ impl ShardRouter {
             Some(IdAvailability::Free) => Ok(true),
             Some(IdAvailability::PendingCreation) if local_group.0 < other.0 => Ok(false),
             Some(IdAvailability::PendingCreation | IdAvailability::Taken) => Err(ServeError::Busy),
-            None => Err(ServeError::Unavailable("malformed response from a shard".to_owned())),
+            None => Err(malformed_response()),
         }
     }
 }

@@ -24,6 +24,7 @@ use crate::directory::{
     Standby,
 };
 use crate::entry_batch::to_standby_entry;
+use crate::join::try_join_all;
 use crate::node::log_archive;
 use crate::node::router::ShardRouter;
 use crate::peer_request::PeerRequest;
@@ -33,7 +34,6 @@ use fen_api::cluster_status::name;
 use fen_raft::{CommittedEntry, EntryBatch, Executor, GroupId};
 use fen_store::disk::Disk;
 use fen_store::log_archive::{ArchiveError, LogOwner};
-use futures_util::future::try_join_all;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

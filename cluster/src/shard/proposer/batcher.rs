@@ -24,6 +24,7 @@ use crate::shard::proposer_hints::ProposerHints;
 use bytes::Bytes;
 use fen_api::BATCHING_DELAY_TIMEOUT;
 use fen_net::NodeId;
+use fen_raft::task;
 use fen_raft::{EntryBatch, ReplicationGroup};
 use fen_store::disk_space::DiskSpace;
 use std::sync::Arc;
@@ -117,7 +118,7 @@ pub(super) async fn run_batcher(
         let (body, waiters) = builder.finish(clock.next_log_time());
         let entry_batch = EntryBatch { timestamp: clock.now(), body };
         let group = group.clone();
-        tokio::spawn(async move {
+        task::spawn(async move {
             let proposed_at = Instant::now();
             let result = group.propose(entry_batch).await.map_err(ServeError::from);
             if let Some(last_commit) = &mut small_permit {

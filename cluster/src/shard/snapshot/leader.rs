@@ -13,6 +13,7 @@ use fen_api::wire::{self, PictureMove};
 use fen_raft::ReplicationGroup;
 #[cfg(feature = "mutations")]
 use fen_raft::mutations::{self, InjectableBug};
+use fen_raft::task;
 use prost::Message as _;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -164,7 +165,7 @@ impl ShardSnapshotCoordinator {
         let applied_index_at_pause = group.read_index().await?;
         self.lock_state().cross_shard_pause =
             Some(CrossShardPause { snapshot_id, raft_term, applied_index_at_pause, _guard: guard });
-        tokio::spawn(resume_after_timeout(Arc::downgrade(&self.state), snapshot_id));
+        task::spawn(resume_after_timeout(Arc::downgrade(&self.state), snapshot_id));
         Ok(())
     }
 
@@ -194,7 +195,7 @@ impl ShardSnapshotCoordinator {
         }
         state.retained_snapshot =
             Some(LatestSnapshot { snapshot_id, checkpoint_stage, accessed_at: Instant::now() });
-        tokio::spawn(expire_when_idle(Arc::downgrade(&self.state), snapshot_id));
+        task::spawn(expire_when_idle(Arc::downgrade(&self.state), snapshot_id));
         Ok(())
     }
 
