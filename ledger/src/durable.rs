@@ -298,7 +298,7 @@ impl DurableBackend {
                 Err(error) => return Err(error),
             }
         }
-        let (reply, receiver) = bounded(1);
+        let (reply, receiver) = oneshot::channel();
         let read: ReadRequest = Box::new(move |shard| {
             let _disconnected = reply.send(catch_panic(|| reader(shard)));
         });

@@ -6,6 +6,7 @@ use clap::Args;
 use fen_api::{Client, ClientError, ClientOptions, ClientSecurity, Token};
 use std::future::Future;
 use std::path::{Path, PathBuf};
+use std::pin::Pin;
 use std::sync::OnceLock;
 use std::time::Duration;
 
@@ -180,5 +181,9 @@ pub(crate) fn create_runtime() -> Result<tokio::runtime::Runtime, Failure> {
 
 /// Runs a future to completion on a new runtime.
 pub(crate) fn block_on<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
-    create_runtime()?.block_on(work)
+    let mut result = None;
+    // Tokio compiles `block_on` again for each type of future, so all callers pass it the same type.
+    let work: Pin<Box<dyn Future<Output = ()>>> = Box::pin(async { result = Some(work.await) });
+    create_runtime()?.block_on(work);
+    result.expect("the future has completed")
 }

@@ -26,6 +26,11 @@ impl Column {
 
 /// Renders a table indented by two spaces. The header is omitted if all column names are empty.
 pub(crate) fn render_table(columns: &[Column], rows: impl IntoIterator<Item = Vec<String>>) -> String {
+    render_rows(columns, &mut rows.into_iter())
+}
+
+/// Compiled once for all tables.
+fn render_rows(columns: &[Column], rows: &mut dyn Iterator<Item = Vec<String>>) -> String {
     let mut table = Table::new();
     table.load_preset(presets::NOTHING).set_content_arrangement(ContentArrangement::Disabled);
     if columns.iter().any(|column| !column.name().is_empty()) {

@@ -4,6 +4,7 @@
 //! **Invariant.** Serializing terms and parsing the result yields the same terms. The tests here check this.
 
 use crate::deposits::{DEPOSIT_FIELDS, parse_deposit_terms};
+use crate::fields::object_without_absent_fields;
 use crate::terms::ObjectFields;
 use crate::{FieldError, FieldPath, parse};
 use fen_deposits::{
@@ -23,12 +24,6 @@ const ROUNDING_UNIT_DECIMALS_MAX: u8 = 9;
 pub fn parse_terms(text: &str, currency: Currency) -> Result<DepositTerms, FieldError> {
     let json = parse(text).map_err(|error| FieldPath::Root.field_error(error.to_string()))?;
     parse_deposit_terms(&ObjectFields::from_json(&json, &FieldPath::Root, &DEPOSIT_FIELDS)?, currency)
-}
-
-/// Builds an object from the fields that are `Some`.
-fn object_without_absent_fields<const N: usize>(fields: [(&str, Option<Value>); N]) -> Value {
-    let fields = fields.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?)));
-    Value::Object(fields.collect())
 }
 
 /// Serializes parts of the terms, with money in major units.

@@ -122,11 +122,25 @@ pub(crate) fn parse_each<T>(
     path: &FieldPath,
     read: impl Fn(&Json, &FieldPath) -> Result<T, FieldError>,
 ) -> Result<Vec<T>, FieldError> {
-    expect_list(json, path)?
-        .iter()
-        .enumerate()
-        .map(|(index, json)| read(json, &path.element(index)))
-        .collect()
+    let elements = expect_list(json, path)?;
+    let mut values = Vec::with_capacity(elements.len());
+    for (index, json) in elements.iter().enumerate() {
+        values.push(read(json, &path.element(index))?);
+    }
+    Ok(values)
+}
+
+/// Builds an object from the fields that have a value.
+pub(crate) fn object_without_absent_fields<'a>(
+    fields: impl IntoIterator<Item = (&'a str, Option<serde_json::Value>)>,
+) -> serde_json::Value {
+    let mut object = serde_json::Map::new();
+    for (name, value) in fields {
+        if let Some(value) = value {
+            object.insert(name.to_owned(), value);
+        }
+    }
+    object.into()
 }
 
 /// Parses a string.

@@ -3,6 +3,7 @@
 //! **Invariant.** Passing a product's response back to `put_product` yields the same product. The test below
 //! checks this for all examples.
 
+use crate::fields::object_without_absent_fields;
 use crate::product_values::read_product;
 use crate::products::rate_period_name;
 use crate::reply::JsonResponse;
@@ -297,12 +298,6 @@ fn percent_json(percent: Percent) -> Value {
 
 fn minor_units_json(money: Money) -> Value {
     json!(money.get().to_string())
-}
-
-/// Builds an object from the fields that have a value.
-fn object_without_absent_fields<const N: usize>(fields: [(&str, Option<Value>); N]) -> Value {
-    let fields = fields.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?)));
-    Value::Object(fields.collect())
 }
 
 #[cfg(test)]

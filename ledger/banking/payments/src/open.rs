@@ -22,7 +22,15 @@ const UTF8_BOM: &[u8] = b"\xef\xbb\xbf";
 /// # Errors
 /// Returns an error if the start of the file matches no supported format.
 pub fn open<'a>(
-    mut file: impl Read + 'a,
+    file: impl Read + 'a,
+    rules: &'a PaymentFileRules,
+) -> Result<Box<dyn ItemSource + 'a>, FileError> {
+    open_boxed(Box::new(file), rules)
+}
+
+/// Takes a boxed reader, so that the parsers are compiled once. They read in large blocks.
+fn open_boxed<'a>(
+    mut file: Box<dyn Read + 'a>,
     rules: &'a PaymentFileRules,
 ) -> Result<Box<dyn ItemSource + 'a>, FileError> {
     let mut start = Vec::new();
@@ -107,16 +115,18 @@ fn declared_encoding(text: &str) -> Result<Option<TextEncoding>, FileError> {
 fn open_xml<'a>(
     start: Vec<u8>,
     declared: Option<TextEncoding>,
-    file: impl Read + 'a,
+    file: Box<dyn Read + 'a>,
     rules: &'a PaymentFileRules,
 ) -> Result<Box<dyn ItemSource + 'a>, FileError> {
-    if declared.is_some() || start.contains(&0) {
-        return ParallelParser::open(TextReader::new(Cursor::new(start).chain(file), declared), rules);
-    }
-    let bom_len = u64::from(start.starts_with(UTF8_BOM)) * UTF8_BOM.len() as u64;
-    let mut start = Cursor::new(start);
-    start.set_position(bom_len);
-    ParallelParser::open(start.chain(file), rules)
+    let utf8: Box<dyn Read + 'a> = if declared.is_some() || start.contains(&0) {
+        Box::new(TextReader::new(Cursor::new(start).chain(file), declared))
+    } else {
+        let bom_len = u64::from(start.starts_with(UTF8_BOM)) * UTF8_BOM.len() as u64;
+        let mut start = Cursor::new(start);
+        start.set_position(bom_len);
+        Box::new(start.chain(file))
+    };
+    ParallelParser::open(utf8, rules)
 }
 
 /// Reads a file's header and format name on a best-effort basis, for the response to a rejected file.

@@ -144,7 +144,13 @@ impl<'a> FieldReader<'a> {
         &mut self,
         mut read: impl FnMut(&mut Self) -> Option<(K, V)>,
     ) -> Option<BTreeMap<K, V>> {
-        (0..self.u32()?).map(|_| read(self)).collect()
+        // `collect` would compile a sort for each type of map.
+        let mut map = BTreeMap::new();
+        for _ in 0..self.u32()? {
+            let (key, value) = read(self)?;
+            map.insert(key, value);
+        }
+        Some(map)
     }
 
     pub(crate) fn date(&mut self) -> Option<BusinessDate> {
