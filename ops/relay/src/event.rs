@@ -155,11 +155,8 @@ impl RelayEventBuilder {
             Change::Transfer(record) => transfer_event_fields(transfer_event_type(record), record),
             Change::Expired(record) => transfer_event_fields("fen.transfer.expired", record),
             Change::Burned(record) => transfer_event_fields(TRANSFER_REJECTED_EVENT_TYPE, record),
-            Change::Applied(record) => {
-                let mut data = String::new();
-                report::feed::write_non_monetary_record(&mut data, record);
-                self.command_event_fields(record.stamp.get(), &data)?
-            }
+            Change::Applied(record) => self
+                .command_event_fields(record.stamp.get(), report::feed::non_monetary_record_fields(record))?,
         };
         let is_selected = |account: &u128| self.selected_accounts.contains(account);
         // The ledger stores only the id of a rejected transfer, so a target that names this type gets all of them.
@@ -175,8 +172,11 @@ impl RelayEventBuilder {
     }
 
     /// Extracts the event fields of a command, omitting personal text unless the target opted in.
-    fn command_event_fields(&self, timestamp_ns: u64, data: &str) -> Option<EventFields> {
-        let mut fields: serde_json::Map<String, serde_json::Value> = serde_json::from_str(data).ok()?;
+    fn command_event_fields(
+        &self,
+        timestamp_ns: u64,
+        mut fields: serde_json::Map<String, serde_json::Value>,
+    ) -> Option<EventFields> {
         let op = fields.get("op").and_then(|op| op.as_str()).unwrap_or("other").to_owned();
         if !self.event_filter.includes_personal_data {
             if PERSONAL_DATA_COMMANDS.contains(&op.as_str()) {
@@ -364,18 +364,22 @@ mod tests {
     #[test]
     fn personal_text_is_omitted_unless_enabled() {
         let command = "{\"op\":\"batch\",\"file\":\"00ff\",\"by\":\"li\",\"name\":\"Li\",\"encoded\":\"00\",\"items\":3}";
-        let redacted = test_event_builder("").command_event_fields(1, command).unwrap();
+        let redacted =
+            test_event_builder("").command_event_fields(1, serde_json::from_str(command).unwrap()).unwrap();
         assert_eq!(redacted.data, "{\"file\":\"00ff\",\"items\":3,\"op\":\"batch\"}");
         assert!(
             test_event_builder("personal_texts = true")
-                .command_event_fields(1, command)
+                .command_event_fields(1, serde_json::from_str(command).unwrap())
                 .unwrap()
                 .data
                 .contains("\"name\":\"Li\"")
         );
         assert!(
             test_event_builder("")
-                .command_event_fields(1, "{\"op\":\"caller\",\"who\":\"person/li\"}")
+                .command_event_fields(
+                    1,
+                    serde_json::from_str(r#"{"op":"caller","who":"person/li"}"#).unwrap()
+                )
                 .is_none()
         );
     }

@@ -3,6 +3,7 @@
 //! A product uses the field names of `fen interest`. Amounts are in minor units, as everywhere in `exec`. An
 //! amount with a decimal point can only mean major units and is parsed as such.
 
+use crate::command_fields::CommandFields;
 use crate::decisions;
 use crate::deposits::{DEPOSIT_FIELDS, parse_deposit_terms};
 use crate::fields::parse_each;
@@ -10,7 +11,6 @@ use crate::line::{JsonField, parse_events};
 use crate::microfinance::{parse_microfinance_action, write_microfinance_fields};
 use crate::receivables::{parse_receivable_command, write_receivable_command};
 use crate::terms::{ObjectFields, choices, parse_booking_date, parse_date};
-use crate::write::{append, write_date};
 use crate::{
     FieldError, FieldPath, Json, expect_list, id, parse_boolean, parse_integer, parse_minor_units,
     parse_string,
@@ -27,7 +27,6 @@ use fen_book::{AccountId, Amount, BusinessDate, Code, LedgerCode, TransferId};
 use fen_terms::{Currency, Money};
 use serde_json::Value;
 use std::borrow::Cow;
-use std::fmt::Write as _;
 
 /// Fields that apply to an individual deposit but not to a product.
 const DEPOSIT_ONLY_FIELDS: [&str; 5] = ["currency", "opened_on", "through", "closed_on", "movements"];
@@ -369,54 +368,48 @@ fn parse_signed_amount(json: &Json, path: &FieldPath) -> Result<i128, FieldError
 }
 
 /// Appends the fields of an applied operation for the change feed.
-pub(crate) fn write_agreement_fields(out: &mut String, order: &AgreementOrder, day: BusinessDate) {
+pub(crate) fn write_agreement_fields(out: &mut CommandFields, order: &AgreementOrder, day: BusinessDate) {
     if let AgreementAction::Receivable(receivable) = &order.act {
-        out.push(',');
         write_receivable_command(out, order.act.operation(), order.account_id, receivable);
-        write_date(out, "effective_on", day);
+        out.date("effective_on", day);
         return;
     }
     let op = order.act.operation().name();
-    append!(out, ",\"op\":\"{op}\",\"account_id\":\"{}\"", order.account_id);
+    out.text("op", op).text("account_id", order.account_id);
     match &order.act {
-        AgreementAction::OpenDeposit { product_id, .. } => append!(out, ",\"product_id\":\"{product_id}\""),
-        AgreementAction::Hold { reference, .. } => append!(out, ",\"reference\":\"{reference}\""),
+        AgreementAction::OpenDeposit { product_id, .. } => _ = out.text("product_id", product_id),
+        AgreementAction::Hold { reference, .. } => _ = out.text("reference", reference),
         AgreementAction::Release { reference, left: remaining, by } => {
-            append!(out, ",\"reference\":\"{reference}\",\"left\":\"{remaining}\"");
+            out.text("reference", reference).text("left", remaining);
             if let Some(by) = by {
-                append!(out, ",\"by\":\"{by}\"");
+                out.text("by", by);
             }
         }
         AgreementAction::Decide(decision) => {
-            append!(out, ",\"id\":\"{}\",\"decision\":\"{}\"", decision.id, decision.outcome.name());
-            append!(
-                out,
-                ",\"score\":\"{}\",\"hash\":\"{}\"",
-                decision.score,
-                HEXLOWER.encode(&decision.hash)
-            );
+            out.text("id", decision.id).text("decision", decision.outcome.name());
+            out.text("score", decision.score).text("hash", HEXLOWER.encode(&decision.hash));
         }
-        AgreementAction::WithdrawConsent { consent } => append!(out, ",\"consent\":\"{consent}\""),
+        AgreementAction::WithdrawConsent { consent } => _ = out.text("consent", consent),
         AgreementAction::ValueTransfer { transfer_id, value_on, correction } => {
-            append!(out, ",\"transfer_id\":\"{transfer_id}\",\"value_on\":\"{value_on}\"");
+            out.text("transfer_id", transfer_id).text("value_on", value_on);
             if let Some(correction) = correction {
-                append!(out, ",\"interest\":\"{}\",\"tax\":\"{}\"", correction.interest, correction.tax);
+                out.text("interest", correction.interest).text("tax", correction.tax);
             }
         }
         AgreementAction::SetCustomer(record) => {
-            append!(out, ",\"state\":\"{}\",\"reference\":\"{}\"", record.state, record.reference);
+            out.text("state", record.state).text("reference", record.reference);
         }
         AgreementAction::SetSweep(sweep) => {
-            append!(out, ",\"to\":\"{}\"", sweep.to);
+            out.text("to", sweep.to);
             for (name, amount) in [("ceiling", sweep.ceiling), ("floor", sweep.floor)] {
                 if let Some(amount) = amount {
-                    append!(out, ",\"{name}\":\"{amount}\"");
+                    out.text(name, amount);
                 }
             }
         }
         AgreementAction::Microfinance(action) => write_microfinance_fields(out, action),
-        AgreementAction::ClosePeriod { through } => append!(out, ",\"through\":\"{through}\""),
-        AgreementAction::ReopenPeriod { from } => append!(out, ",\"from\":\"{from}\""),
+        AgreementAction::ClosePeriod { through } => _ = out.text("through", through),
+        AgreementAction::ReopenPeriod { from } => _ = out.text("from", from),
         AgreementAction::Collections(order) => {
             crate::collections::operations::write_collection_command(out, order);
         }
@@ -427,7 +420,7 @@ pub(crate) fn write_agreement_fields(out: &mut String, order: &AgreementOrder, d
         | AgreementAction::Reactivate
         | AgreementAction::Receivable(_) => {}
     }
-    write_date(out, "effective_on", day);
+    out.date("effective_on", day);
 }
 
 #[cfg(test)]

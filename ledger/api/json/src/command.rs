@@ -287,7 +287,7 @@ mod tests {
             assert_eq!(WriteOperation::from_name(name), Some(operation), "{name} is declared twice");
             let command = parse_test_line(example).unwrap_or_else(|error| panic!("{example}: {error:?}"));
             assert_eq!(command.op(), name);
-            let mut feed = String::new();
+            let mut feed = crate::command_fields::CommandFields::default();
             if let ExecCommand::LoanEvents(_, events) = command {
                 let order = events[0].clone().into_command();
                 assert_eq!(order.act.operation(), operation);
@@ -306,7 +306,10 @@ mod tests {
                 let logged = AgreementCommand::Orders(orders);
                 assert_eq!(AgreementCommand::decode(&logged.encode()), Ok(logged));
             }
-            let change: serde_json::Value = serde_json::from_str(&format!("{{\"code\":0{feed}}}")).unwrap();
+            let mut text = String::new();
+            feed.write_object(&mut text);
+            let change: serde_json::Value = serde_json::from_str(&text).unwrap();
+            assert_eq!(change, serde_json::Value::Object(feed.into_map()));
             assert_eq!(change["op"], name);
             assert_eq!(
                 field_of_parse_error(&example.replacen('{', "{\"unknown\":1,", 1)),

@@ -5,8 +5,9 @@
 
 use crate::deposits::{DEPOSIT_FIELDS, parse_deposit_terms};
 use crate::fields::object_without_absent_fields;
+use crate::product_values::read_value;
 use crate::terms::ObjectFields;
-use crate::{FieldError, FieldPath, parse};
+use crate::{FieldError, FieldPath};
 use fen_deposits::{
     ChargedOverdraft, DepositTerms, IntroductoryRates, MinimumBy, Overdraft, RoundingUnit, Term, Tier,
     TierRule, Withholding,
@@ -17,13 +18,14 @@ use serde_json::{Map, Value, json};
 /// The maximum precision of a rounding unit, in decimal places of the major unit.
 const ROUNDING_UNIT_DECIMALS_MAX: u8 = 9;
 
-/// Parses terms from JSON text.
+/// Reads the terms in a response.
 ///
 /// # Errors
 /// Returns an error that names the invalid field.
-pub fn parse_terms(text: &str, currency: Currency) -> Result<DepositTerms, FieldError> {
-    let json = parse(text).map_err(|error| FieldPath::Root.field_error(error.to_string()))?;
-    parse_deposit_terms(&ObjectFields::from_json(&json, &FieldPath::Root, &DEPOSIT_FIELDS)?, currency)
+pub fn parse_terms(terms: &Value, currency: Currency) -> Result<DepositTerms, FieldError> {
+    read_value(terms, |json| {
+        parse_deposit_terms(&ObjectFields::from_json(json, &FieldPath::Root, &DEPOSIT_FIELDS)?, currency)
+    })
 }
 
 /// Serializes parts of the terms, with money in major units.
@@ -185,9 +187,9 @@ mod tests {
             r#"{"annual_rate":"3","term":{"months":12},"early":{"way":"rate_of_time_held",
                 "held_rates":[{"months":6,"annual_rate":"2"},{"months":3,"annual_rate":"1"}]}}"#,
         ] {
-            let parsed = parse_terms(text, currency).unwrap();
+            let parsed = parse_terms(&text.parse().unwrap(), currency).unwrap();
             let output = terms_to_json(&parsed, currency).to_string();
-            assert_eq!(parse_terms(&output, currency).unwrap(), parsed, "{output}");
+            assert_eq!(parse_terms(&output.parse().unwrap(), currency).unwrap(), parsed, "{output}");
         }
     }
 }

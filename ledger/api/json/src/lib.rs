@@ -17,6 +17,7 @@ pub mod agreement_reply;
 pub mod agreements;
 pub mod collections;
 pub mod command;
+mod command_fields;
 pub mod decisions;
 pub mod deposit_terms;
 pub mod deposits;

@@ -1,5 +1,6 @@
 //! The payoff quote and the preview of a rescheduling: requests and responses.
 
+use crate::command_fields::CommandFields;
 use crate::line::JsonField;
 use crate::loan_reply::{ComponentAmounts, LoanResponse};
 use crate::loans::{parse_reschedule, write_reschedule};
@@ -158,7 +159,9 @@ impl ReportRequest for ReschedulePreviewRequest {
             self.loan_id,
             format_optional_date_field("effective_on", self.effective_on)
         );
-        write_reschedule(&mut fields, &self.change);
+        let mut change = CommandFields::default();
+        write_reschedule(&mut change, &self.change);
+        change.write_fields(&mut fields, ",");
         fields
     }
 

@@ -1,12 +1,12 @@
 //! Parses loan events from JSON and writes them to the change feed.
 //! A line is either a single event or has several in `events`.
 
+use crate::command_fields::CommandFields;
 use crate::line::{JsonField, parse_events};
 use crate::terms::{
     ObjectFields, PRODUCT_TERM_FIELDS, parse_booking_date, parse_date, parse_percent, parse_period,
     parse_specified_terms,
 };
-use crate::write::{append, write_date};
 use crate::{FieldError, FieldPath, Json, id, parse_boolean, parse_integer, parse_minor_units, parse_string};
 use fen_book::loan::allocation::InAdvance;
 use fen_book::loan::event::{ChargeKind, WaivedDebtKind};
@@ -14,7 +14,6 @@ use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOrder, Opening, Ori
 use fen_book::operations::WriteOperation;
 use fen_book::{AccountId, Amount, BusinessDate, EVENTS_MAX};
 use fen_terms::Day;
-use std::fmt::Write as _;
 
 /// The ops of loan events, in the order of [`LoanAction::number`].
 pub const LOAN_OPS: [&str; LoanAction::NAMES.len()] = LoanAction::NAMES;
@@ -212,29 +211,29 @@ impl LoanEventRequest {
 }
 
 /// Appends the fields of an applied loan event for the change feed.
-pub(crate) fn write_loan_command(out: &mut String, order: &LoanOrder) {
+pub(crate) fn write_loan_command(out: &mut CommandFields, order: &LoanOrder) {
     let op = order.act.operation().name();
-    append!(out, ",\"op\":\"{op}\",\"id\":\"{}\",\"loan_id\":\"{}\"", order.id, order.loan_id);
-    write_date(out, "effective_on", order.effective_on);
+    out.text("op", op).text("id", order.id).text("loan_id", order.loan_id);
+    out.date("effective_on", order.effective_on);
     if let Some(account_id) = order.act.account() {
-        append!(out, ",\"account_id\":\"{account_id}\"");
+        out.text("account_id", account_id);
     }
     if let Some(amount) = order.act.amount() {
-        append!(out, ",\"amount\":\"{amount}\"");
+        out.text("amount", amount);
     }
     if let Some(event_id) = order.act.event() {
-        append!(out, ",\"event_id\":\"{event_id}\"");
+        out.text("event_id", event_id);
     }
     match &order.act {
         LoanAction::Charge { kind, due_on, .. } => {
-            append!(out, ",\"kind\":\"{}\"", kind.name());
-            write_date(out, "due_on", *due_on);
+            out.text("kind", kind.name());
+            out.date("due_on", *due_on);
         }
-        LoanAction::Waive { forgive: Some((kind, _)), .. } => append!(out, ",\"kind\":\"{}\"", kind.name()),
+        LoanAction::Waive { forgive: Some((kind, _)), .. } => _ = out.text("kind", kind.name()),
         LoanAction::Reschedule(change) => write_reschedule(out, change),
-        LoanAction::Sell { owner } => append!(out, ",\"owner\":\"{owner}\""),
-        LoanAction::SellAt { owner, price } => append!(out, ",\"owner\":\"{owner}\",\"price\":\"{price}\""),
-        LoanAction::WaiveDebt { kind, .. } => append!(out, ",\"kind\":\"{}\"", kind.name()),
+        LoanAction::Sell { owner } => _ = out.text("owner", owner),
+        LoanAction::SellAt { owner, price } => _ = out.text("owner", owner).text("price", price),
+        LoanAction::WaiveDebt { kind, .. } => _ = out.text("kind", kind.name()),
         LoanAction::OpenLine(_)
         | LoanAction::Settle { .. }
         | LoanAction::Disburse(_)
@@ -250,25 +249,27 @@ pub(crate) fn write_loan_command(out: &mut String, order: &LoanOrder) {
     }
 }
 
-pub(crate) fn write_reschedule(out: &mut String, change: &Reschedule) {
+pub(crate) fn write_reschedule(out: &mut CommandFields, change: &Reschedule) {
     if let Some(rate) = change.rate {
-        append!(out, ",\"rate\":\"{rate}\"");
+        out.text("rate", rate);
     }
     if let Some((from, to)) = change.shift {
-        write_date(out, "from", from);
-        write_date(out, "to", to);
+        out.date("from", from);
+        out.date("to", to);
     }
     if let Some(periods) = change.periods {
-        append!(out, ",\"periods\":{periods}");
+        out.value("periods", periods);
     }
     if let Some(first_due_on) = change.first_due_on {
-        write_date(out, "first_due_on", first_due_on);
+        out.date("first_due_on", first_due_on);
     }
     if let Some(period) = change.period {
-        append!(out, ",\"period\":{{\"unit\":\"{}\",\"every\":{}}}", period.unit.name(), period.every);
+        let mut fields = CommandFields::default();
+        fields.text("unit", period.unit.name()).value("every", period.every);
+        out.object("period", fields);
     }
     if change.is_reamortisation {
-        out.push_str(",\"reamortise\":true");
+        out.value("reamortise", true);
     }
 }
 

@@ -1,4 +1,4 @@
-//! Reads products from values that another parser has produced, such as the contents of a TOML file.
+//! Reads products and terms from values that another parser has produced, such as the contents of a TOML file.
 
 use crate::agreements::parse_deposit_products;
 use crate::products::parse_products;
@@ -21,11 +21,15 @@ fn read_single_product<T>(
     value: &Value,
     read: impl FnOnce(&Json) -> Result<Vec<T>, FieldError>,
 ) -> Result<T, FieldError> {
+    read_value(value, read)?.pop().ok_or_else(|| FieldPath::Root.field_error("must be an object"))
+}
+
+/// Passes a value to one of the field readers.
+pub(crate) fn read_value<T>(value: &Value, read: impl FnOnce(&Json) -> T) -> T {
     // `Json` borrows the digits of its numbers, which `Value` does not store.
     let mut numbers = Vec::new();
     collect_numbers(value, &mut numbers);
-    let product = read(&to_borrowed_json(value, &mut numbers.iter()))?.pop();
-    product.ok_or_else(|| FieldPath::Root.field_error("must be an object"))
+    read(&to_borrowed_json(value, &mut numbers.iter()))
 }
 
 /// Appends the digits of every number, in the order in which [`to_borrowed_json`] visits them.

@@ -1,5 +1,6 @@
 //! JSON encoding of receivables: their commands and their current state.
 
+use crate::command_fields::CommandFields;
 use crate::responses::{MinorUnits, responses};
 use crate::terms::{ObjectFields, parse_date, parse_percent};
 use crate::{FieldError, FieldPath, Json, id, parse_boolean, parse_minor_units};
@@ -11,7 +12,6 @@ use fen_book::receivables::order::{
 use fen_book::receivables::view::{AssignmentView, Holding, ReceivableView};
 use fen_book::{AccountId, Amount, BusinessDate};
 use fen_terms::Percent;
-use std::fmt::Write as _;
 
 /// Parses one command.
 pub(crate) fn parse_receivable_command(
@@ -77,58 +77,55 @@ fn annual_penalty_rate(late: LatePaymentTerms) -> Option<Percent> {
 
 /// Formats the late-payment terms as JSON fields to append after other fields. Empty if no such terms were
 /// agreed.
-fn format_late_payment_fields(late: LatePaymentTerms) -> String {
-    let mut fields = String::new();
+fn write_late_payment_fields(out: &mut CommandFields, late: LatePaymentTerms) {
     if let Some(rate) = annual_penalty_rate(late) {
-        write!(fields, ",\"penalty_rate\":\"{rate}\"").expect("writing to a string cannot fail");
+        out.text("penalty_rate", rate);
     }
     if late.product_id != 0 {
-        write!(fields, ",\"overdue_product_id\":\"{}\"", late.product_id)
-            .expect("writing to a string cannot fail");
+        out.text("overdue_product_id", late.product_id);
     }
-    fields
 }
 
 /// Writes a command's `op` name, followed by its fields.
 pub(crate) fn write_receivable_command(
-    out: &mut String,
+    out: &mut CommandFields,
     op: WriteOperation,
     debtor: AccountId,
     order: &ReceivableOrder,
 ) {
     let (op, id) = (op.name(), order.receivable_id);
-    let fields = match &order.act {
-        ReceivableAction::Confirm { supplier, amount, due_on, late, .. } => format!(
-            "\"op\":\"{op}\",\"id\":\"{id}\",\"debtor_account_id\":\"{debtor}\",\
-             \"supplier_account_id\":\"{supplier}\",\"amount\":\"{amount}\",\"due_on\":\"{due_on}\"{}",
-            format_late_payment_fields(*late)
-        ),
+    match &order.act {
+        ReceivableAction::Confirm { supplier, amount, due_on, late, .. } => {
+            out.text("op", op).text("id", id).text("debtor_account_id", debtor);
+            out.text("supplier_account_id", supplier).text("amount", amount).text("due_on", due_on);
+            write_late_payment_fields(out, *late);
+        }
         ReceivableAction::Pass(assignment) => {
-            format!("\"op\":\"{op}\",{}", format_assignment_fields(id, debtor, assignment))
+            write_assignment_fields(out.text("op", op), id, debtor, assignment);
         }
         ReceivableAction::Sell { passing: assignment, price } => {
-            format!(
-                "\"op\":\"{op}\",{},\"price\":\"{price}\"",
-                format_assignment_fields(id, debtor, assignment)
-            )
+            write_assignment_fields(out.text("op", op), id, debtor, assignment);
+            out.text("price", price);
         }
-        ReceivableAction::Settle { id: payment, is_paid } => format!(
-            "\"op\":\"settle_receivable\",\"id\":\"{payment}\",\"receivable_id\":\"{id}\",\"paid\":{is_paid}"
-        ),
-    };
-    out.push_str(&fields);
+        ReceivableAction::Settle { id: payment, is_paid } => {
+            out.text("op", "settle_receivable")
+                .text("id", payment)
+                .text("receivable_id", id)
+                .value("paid", *is_paid);
+        }
+    }
 }
 
-fn format_assignment_fields(
+fn write_assignment_fields(
+    out: &mut CommandFields,
     receivable: u128,
     debtor: AccountId,
     assignment: &ReceivableAssignment,
-) -> String {
+) {
     let ReceivableAssignment { id, from, to, amount, with_recourse, .. } = assignment;
-    format!(
-        "\"id\":\"{id}\",\"receivable_id\":\"{receivable}\",\"debtor_account_id\":\"{debtor}\",\
-         \"from_account_id\":\"{from}\",\"to_account_id\":\"{to}\",\"amount\":\"{amount}\",\"recourse\":{with_recourse}"
-    )
+    out.text("id", id).text("receivable_id", receivable).text("debtor_account_id", debtor);
+    out.text("from_account_id", from).text("to_account_id", to);
+    out.text("amount", amount).value("recourse", *with_recourse);
 }
 
 responses! {

@@ -1,8 +1,4 @@
-//! Helpers for writing the fields of a JSON object by hand.
-
-use fen_book::BusinessDate;
-use fen_terms::Day;
-use std::fmt::Write as _;
+//! Writes JSON text by hand.
 
 /// Appends formatted text. Writing to a string cannot fail.
 macro_rules! append {
@@ -10,10 +6,3 @@ macro_rules! append {
 }
 
 pub(crate) use append;
-
-/// Appends a comma and a date field.
-pub(crate) fn write_date(out: &mut String, name: &str, date: BusinessDate) {
-    if let Some(day) = Day::from_number(date.get()) {
-        append!(out, ",\"{name}\":\"{day}\"");
-    }
-}

@@ -119,8 +119,8 @@ impl DocumentSource<'_> {
             return Err(no_rate());
         }
         let currency = Currency::from_number(ledger).ok_or_else(no_rate)?;
-        let terms = parse_terms(&deposit.terms.to_string(), currency)
-            .map_err(|error| DocumentError::Render(error.reason))?;
+        let terms =
+            parse_terms(&deposit.terms, currency).map_err(|error| DocumentError::Render(error.reason))?;
         let periods = rate_periods(&terms, opened_on, from);
         let describe = |period: &RateChange| describe_tiers(texts, ledger, terms.tier_rule, &period.tiers);
         let (current, later) = periods.split_first().ok_or_else(no_rate)?;

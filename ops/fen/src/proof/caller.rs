@@ -11,7 +11,7 @@ use fen_book::callers::latest_recorded_caller;
 use fen_book::loan::codes::EVENT_CODE;
 use fen_book::non_money::trailing_non_money_record;
 use fen_json::loans::LOAN_OPS;
-use fen_json::report::feed::write_non_monetary_record;
+use fen_json::report::feed::non_monetary_record_fields;
 use fen_ledger::{Transfer, TransferFlags, TransferId, loan_posting};
 use fen_proof::{Digest, Excerpt, RECORD_BYTES, TreeHash};
 use serde_json::{Value, json};
@@ -91,13 +91,9 @@ impl HistoryExcerptReport {
         let records: Vec<Transfer> = excerpt.records.iter().map(decode_transfer).collect();
         let requested_by = latest_recorded_caller(records.iter().rev().copied());
         let last = records.last().copied().unwrap_or_default();
-        let non_monetary_operation = trailing_non_money_record(&records).filter(|_| !last.is_transfer()).map(
-            |non_monetary_operation| {
-                let mut text = String::new();
-                write_non_monetary_record(&mut text, &non_monetary_operation);
-                serde_json::from_str(&text).unwrap_or(Value::Null)
-            },
-        );
+        let non_monetary_operation = trailing_non_money_record(&records)
+            .filter(|_| !last.is_transfer())
+            .map(|record| Value::Object(non_monetary_record_fields(&record)));
         // The postings of one event are linked, up to the last one.
         let is_linked =
             |record: &&Transfer| record.is_transfer() && record.flags.contains(TransferFlags::LINKED);

@@ -1,12 +1,11 @@
 //! Parses the operations of collections, and writes them to the change feed.
 
+use crate::command_fields::CommandFields;
 use crate::terms::{ObjectFields, parse_date};
-use crate::write::append;
-use crate::{FieldError, FieldPath, Json, id, parse_integer, parse_string, write_json_string};
+use crate::{FieldError, FieldPath, Json, id, parse_integer, parse_string};
 use fen_book::Amount;
 use fen_book::collections::{CollectionAction, CollectionCaseOperation, LABEL_BYTES_MAX, is_valid_label};
 use fen_book::operations::WriteOperation;
-use std::fmt::Write as _;
 
 /// Parses the name of an officer or a branch.
 pub(super) fn parse_officer_or_branch(json: &Json, path: &FieldPath) -> Result<String, FieldError> {
@@ -41,19 +40,18 @@ pub(crate) fn parse_collection_command(
 }
 
 /// Appends the fields of an applied operation for the change feed.
-pub(crate) fn write_collection_command(out: &mut String, order: &CollectionCaseOperation) {
-    append!(out, ",\"loan_id\":\"{}\"", order.loan_id);
+pub(crate) fn write_collection_command(out: &mut CommandFields, order: &CollectionCaseOperation) {
+    out.text("loan_id", order.loan_id);
     match &order.act {
         CollectionAction::Assign { officer, branch } => {
             for (name, label) in [("officer", officer), ("branch", branch)] {
                 if let Some(label) = label {
-                    append!(out, ",\"{name}\":");
-                    write_json_string(out, label);
+                    out.text(name, label);
                 }
             }
         }
         CollectionAction::Promise { id, amount, due_on } => {
-            append!(out, ",\"id\":\"{id}\",\"amount\":\"{amount}\",\"due_on\":\"{due_on}\"");
+            out.text("id", id).text("amount", amount).text("due_on", due_on);
         }
         CollectionAction::Remind => {}
     }

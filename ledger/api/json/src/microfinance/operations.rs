@@ -1,8 +1,8 @@
 //! Parses the operations on takings loans and security, and writes their fields to the change feed.
 
+use crate::command_fields::CommandFields;
 use crate::fields::parse_each;
 use crate::terms::{ObjectFields, parse_date, parse_percent};
-use crate::write::append;
 use crate::{FieldError, FieldPath, Json, expect_list, id, parse_integer, parse_minor_units, parse_string};
 use fen_book::loan::money::MONEY_MAX;
 use fen_book::microfinance::{
@@ -12,7 +12,6 @@ use fen_book::microfinance::{
 use fen_book::operations::WriteOperation as Op;
 use fen_book::{AccountId, Amount};
 use fen_terms::Percent;
-use std::fmt::Write as _;
 
 /// Parses the fields of an operation other than `account_id` and `effective_on`.
 #[allow(clippy::wildcard_enum_match_arm, reason = "a test parses the example of every operation")]
@@ -130,46 +129,42 @@ fn parse_group_members(json: &Json, path: &FieldPath) -> Result<Vec<AccountId>, 
 }
 
 /// Appends the fields of an applied operation for the change feed.
-pub(crate) fn write_microfinance_fields(out: &mut String, action: &Action) {
+pub(crate) fn write_microfinance_fields(out: &mut CommandFields, action: &Action) {
     let ids =
         [("id", action.payment_id()), ("loan_id", action.loan_id()), ("product_id", action.product_id())];
     for (name, value) in ids {
         if let Some(value) = value {
-            append!(out, ",\"{name}\":\"{value}\"");
+            out.text(name, value);
         }
     }
     match action {
         Action::Disburse { terms, .. } => write_takings_loan_terms(out, terms),
-        Action::Repay { amount, .. } => append!(out, ",\"amount\":\"{amount}\""),
+        Action::Repay { amount, .. } => _ = out.text("amount", amount),
         Action::AddGuarantee { guarantor, amount, .. } => {
-            append!(out, ",\"guarantor_account_id\":\"{guarantor}\",\"amount\":\"{amount}\"");
+            out.text("guarantor_account_id", guarantor).text("amount", amount);
         }
         Action::ReleaseGuarantee { guarantor, .. } | Action::CallGuarantee { guarantor, .. } => {
-            append!(out, ",\"guarantor_account_id\":\"{guarantor}\"");
+            out.text("guarantor_account_id", guarantor);
         }
         Action::PutCollateral { collateral_id, kind, value } => {
-            append!(out, ",\"collateral_id\":\"{collateral_id}\",\"kind\":\"{kind}\",\"value\":\"{value}\"");
+            out.text("collateral_id", collateral_id).text("kind", kind).text("value", value);
         }
         Action::PledgeCollateral { owner, collateral_id, amount, .. } => {
-            append!(out, ",\"owner_account_id\":\"{owner}\",\"collateral_id\":\"{collateral_id}\"");
-            append!(out, ",\"amount\":\"{amount}\"");
+            out.text("owner_account_id", owner).text("collateral_id", collateral_id);
+            out.text("amount", amount);
         }
         Action::ReleaseCollateral { owner, collateral_id, .. } => {
-            append!(out, ",\"owner_account_id\":\"{owner}\",\"collateral_id\":\"{collateral_id}\"");
+            out.text("owner_account_id", owner).text("collateral_id", collateral_id);
         }
         Action::SetGroup { members } => {
-            let members: Vec<String> = members.iter().map(|member| format!("\"{member}\"")).collect();
-            append!(out, ",\"members\":[{}]", members.join(","));
+            out.value("members", members.iter().map(ToString::to_string).collect::<Vec<_>>());
         }
         Action::SetCoverPolicy {
             policy: ProvisionCoverPolicy { guarantee_weight, collateral, group },
             ..
         } => {
-            append!(
-                out,
-                ",\"guarantee_weight\":\"{guarantee_weight}\",\"collateral_weight\":\"{collateral}\""
-            );
-            append!(out, ",\"group_weight\":\"{group}\"");
+            out.text("guarantee_weight", guarantee_weight).text("collateral_weight", collateral);
+            out.text("group_weight", group);
         }
         Action::WriteOff { .. }
         | Action::SecureByGroup { .. }
@@ -178,7 +173,7 @@ pub(crate) fn write_microfinance_fields(out: &mut String, action: &Action) {
     }
 }
 
-fn write_takings_loan_terms(out: &mut String, terms: &TakingsTerms) {
+fn write_takings_loan_terms(out: &mut CommandFields, terms: &TakingsTerms) {
     let TakingsTerms {
         amount,
         fee,
@@ -190,15 +185,11 @@ fn write_takings_loan_terms(out: &mut String, terms: &TakingsTerms) {
         year_days,
         sale_transfer_code,
     } = terms;
-    append!(
-        out,
-        ",\"amount\":\"{amount}\",\"fee\":\"{fee}\",\"share\":\"{share}\",\"final_on\":\"{final_due_date}\""
-    );
-    append!(out, ",\"minimum\":\"{minimum}\",\"period_days\":{period_days}");
-    append!(
-        out,
-        ",\"yearly_takings\":\"{yearly_takings}\",\"year_days\":{year_days},\"sale_code\":{sale_transfer_code}"
-    );
+    out.text("amount", amount).text("fee", fee).text("share", share).text("final_on", final_due_date);
+    out.text("minimum", minimum).value("period_days", *period_days);
+    out.text("yearly_takings", yearly_takings)
+        .value("year_days", *year_days)
+        .value("sale_code", *sale_transfer_code);
 }
 
 #[cfg(test)]

@@ -5,9 +5,10 @@
 //! that gRPC accepts for loan commands.
 
 use crate::agreements::write_agreement_fields;
+use crate::command_fields::CommandFields;
 use crate::loans::write_loan_command;
 use crate::reply::JsonResponse as _;
-use crate::write::{append, write_date};
+use crate::write::append;
 use crate::write_json_string;
 use data_encoding::HEXLOWER;
 use fen_book::agreement::command::AgreementCommand;
@@ -15,6 +16,7 @@ use fen_book::loan::command::LoanCommand;
 use fen_book::non_money::{Applied, NonMoneyRecord};
 use fen_book::payment_files::{BatchOrder, Decision};
 use fen_ledger::Change;
+use serde_json::{Map, Value};
 use std::fmt::Write as _;
 
 /// Appends one line with a change and the feed position after it.
@@ -42,39 +44,45 @@ pub fn write_change_feed_line(out: &mut String, position: &str, change: &Change)
 /// Writes an applied command as an object: its timestamp, its fields under the names that `fen exec` accepts,
 /// and the complete command in `encoded`.
 pub fn write_non_monetary_record(out: &mut String, non_money: &NonMoneyRecord) {
-    append!(
-        out,
-        "{{\"timestamp\":{},\"ledger\":{},\"code\":{}",
-        non_money.stamp,
-        non_money.ledger,
-        non_money.code
-    );
+    command_fields(non_money).write_object(out);
+}
+
+/// Returns the fields that [`write_non_monetary_record`] writes.
+pub fn non_monetary_record_fields(non_money: &NonMoneyRecord) -> Map<String, Value> {
+    command_fields(non_money).into_map()
+}
+
+fn command_fields(non_money: &NonMoneyRecord) -> CommandFields {
+    let mut fields = CommandFields::default();
+    fields.value("timestamp", non_money.stamp.get());
+    fields.value("ledger", non_money.ledger.get()).value("code", non_money.code.get());
+    write_applied_command(&mut fields, non_money);
+    fields.text("encoded", HEXLOWER.encode(&non_money.body));
+    fields
+}
+
+fn write_applied_command(out: &mut CommandFields, non_money: &NonMoneyRecord) {
     match non_money.applied() {
         Ok(Applied::Limit(change)) => {
-            append!(out, ",\"op\":\"set_limits\",\"account_id\":\"{}\"", change.account_id);
-            append!(out, ",\"limit\":\"{}\"", change.limit);
+            out.text("op", "set_limits").text("account_id", change.account_id);
+            out.text("limit", change.limit);
         }
         Ok(Applied::Loans(LoanCommand::PutProduct(product))) => {
-            append!(
-                out,
-                ",\"op\":\"put_product\",\"id\":\"{}\",\"stopped\":{}",
-                product.id,
-                product.is_stopped
-            );
+            out.text("op", "put_product").text("id", product.id).value("stopped", product.is_stopped);
         }
         Ok(Applied::Loans(LoanCommand::DayEnd { through, .. })) => {
-            out.push_str(",\"op\":\"day_end\"");
-            write_date(out, "through", through);
-            write_date(out, "business_date", non_money.day);
+            out.text("op", "day_end");
+            out.date("through", through);
+            out.date("business_date", non_money.day);
         }
         Ok(Applied::Loans(LoanCommand::Orders(orders))) => {
             for order in &orders {
-                append!(out, ",\"product_id\":\"{}\"", non_money.product_id);
+                out.text("product_id", non_money.product_id);
                 write_loan_command(out, order);
             }
         }
         Ok(Applied::Agreements(AgreementCommand::PutProduct(product))) => {
-            append!(out, ",\"op\":\"put_deposit_product\",\"id\":\"{}\"", product.id);
+            out.text("op", "put_deposit_product").text("id", product.id);
         }
         Ok(Applied::Agreements(AgreementCommand::Orders(orders))) => {
             for order in &orders {
@@ -82,64 +90,43 @@ pub fn write_non_monetary_record(out: &mut String, non_money: &NonMoneyRecord) {
             }
         }
         Ok(Applied::File(order)) => write_payment_file_command(out, &order),
-        Ok(Applied::Caller(name)) => {
-            out.push_str(",\"op\":\"caller\",\"who\":");
-            write_json_string(out, &name);
-        }
-        // The permission grants are stored as JSON, so they are copied without escaping.
-        Ok(Applied::Grants(grants)) => append!(out, ",\"op\":\"grants\",\"grants\":{grants}"),
+        Ok(Applied::Caller(name)) => _ = out.text("op", "caller").text("who", name),
+        Ok(Applied::Grants(grants)) => _ = out.text("op", "grants").stored_json("grants", grants),
         // A loan with its decision is reported as two separate changes. A command from a newer release
         // appears only as encoded bytes.
         Ok(Applied::Agreements(AgreementCommand::Lend(_))) | Err(_) => {}
     }
-    out.push_str(",\"encoded\":\"");
-    HEXLOWER.encode_append(&non_money.body, out);
-    out.push_str("\"}");
 }
 
-fn write_payment_file_command(out: &mut String, order: &BatchOrder) {
-    append!(out, ",\"op\":\"batch\",\"file\":\"{:032x}\",\"order\":", order.key());
+fn write_payment_file_command(out: &mut CommandFields, order: &BatchOrder) {
+    out.text("op", "batch").text("file", format_args!("{:032x}", order.key()));
     match order {
         BatchOrder::Enter(file) => {
-            out.push_str("\"enter\",\"message_id\":");
-            write_json_string(out, &file.message_id);
-            out.push_str(",\"initiator\":");
-            write_json_string(out, &file.initiator);
-            append!(out, ",\"items\":{},\"sum\":\"{}\"", file.items, file.sum);
+            out.text("order", "enter")
+                .text("message_id", &file.message_id)
+                .text("initiator", &file.initiator);
+            out.value("items", file.items).text("sum", file.sum)
         }
-        BatchOrder::Release { by, .. } | BatchOrder::Cancel { by, .. } => {
-            let is_release = matches!(order, BatchOrder::Release { .. });
-            out.push_str(if is_release { "\"release\",\"by\":" } else { "\"cancel\",\"by\":" });
-            write_json_string(out, by);
-        }
+        BatchOrder::Release { by, .. } => out.text("order", "release").text("by", by),
+        BatchOrder::Cancel { by, .. } => out.text("order", "cancel").text("by", by),
         BatchOrder::Report { progress, .. } => {
-            append!(out, "\"report\",\"taken\":{},\"refused\":{}", progress.taken, progress.refused);
+            out.text("order", "report").value("taken", progress.taken).value("refused", progress.refused)
         }
         BatchOrder::Decide { decision, .. } => {
             let decision_name = match decision {
                 Decision::Post => "post",
                 Decision::Void => "void",
             };
-            append!(out, "\"decide\",\"decision\":\"{decision_name}\"");
+            out.text("order", "decide").text("decision", decision_name)
         }
         BatchOrder::Instruct(instruction) => {
-            out.push_str("\"instruct\",\"name\":");
-            write_json_string(out, &instruction.name);
             let amount = instruction.amount.map_or_else(|| "due".to_owned(), |amount| amount.to_string());
-            append!(out, ",\"amount\":\"{amount}\"");
-            write_date(out, "first_on", instruction.first_on);
+            out.text("order", "instruct").text("name", &instruction.name);
+            out.text("amount", amount).date("first_on", instruction.first_on)
         }
-        BatchOrder::Withdraw { name, by } => {
-            out.push_str("\"withdraw\",\"name\":");
-            write_json_string(out, name);
-            out.push_str(",\"by\":");
-            write_json_string(out, by);
-        }
-        BatchOrder::Begin { day } => {
-            out.push_str("\"begin\"");
-            write_date(out, "day", *day);
-        }
-    }
+        BatchOrder::Withdraw { name, by } => out.text("order", "withdraw").text("name", name).text("by", by),
+        BatchOrder::Begin { day } => out.text("order", "begin").date("day", *day),
+    };
 }
 
 /// Appends one line with an inclusive range of unreadable records and the feed position after it.
