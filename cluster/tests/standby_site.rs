@@ -78,7 +78,7 @@ async fn send_payments(
     sent: SentPayments,
     is_lost: Arc<AtomicBool>,
 ) {
-    let options = ClientOptions { patience: Duration::from_secs(1), ..ClientOptions::default() };
+    let options = ClientOptions::default().with_timeout(Duration::from_secs(1));
     let client = Client::new(&addresses, options).unwrap();
     loop {
         let number = next.fetch_add(1, Ordering::Relaxed);
@@ -142,7 +142,7 @@ async fn check_payments(site: &TestCluster, payments: &[Transfer]) -> (BTreeSet<
 async fn transfers_lost_in_failover(primary: &Client, north: &Client, from: String) -> BTreeSet<TransferId> {
     let (mut from, mut lost) = (from, BTreeSet::new());
     loop {
-        let page = primary.lost(&from).await.unwrap();
+        let page = primary.list_lost_records(&from).await.unwrap();
         let created: Vec<_> =
             page.transfers.iter().map(|created| records::transfer(created).unwrap().id).collect();
         let known = north.lookup_transfers(&created).await.unwrap();

@@ -83,7 +83,7 @@ fn snake_case(name: &str) -> String {
     snake
 }
 
-fn snake_case_literal(literal: &str) -> String {
+fn literal_to_snake_case(literal: &str) -> String {
     format!("\"{}\"", snake_case(literal.trim_matches('"')))
 }
 
@@ -119,7 +119,8 @@ fn collect(tokens: TokenStream, in_response_macro: bool, words: &mut BTreeSet<St
             TokenTree::Literal(literal) => {
                 let literal = literal.to_string();
                 // A variant's name is collected in snake case, so the same applies to a name that replaces it.
-                let literal = if previous_ident == "rename" { snake_case_literal(&literal) } else { literal };
+                let literal =
+                    if previous_ident == "rename" { literal_to_snake_case(&literal) } else { literal };
                 collect_from_literal(&literal, words);
             }
             TokenTree::Ident(name) if name == "struct" || name == "enum" => is_type = true,

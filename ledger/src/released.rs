@@ -1,6 +1,6 @@
 //! Aliases that keep the method names of earlier releases for the programs that use them.
 
-#![allow(missing_docs, reason = "each is an alias of the item that it names")]
+#![allow(missing_docs, reason = "compatibility aliases are documented under their current names")]
 
 use crate::proof::RecordTree;
 use crate::search::Bounds;

@@ -46,7 +46,7 @@ pub struct AssignmentStream {
 }
 
 /// An assignment of part of a receivable. The receivable and both accounts are identified by number.
-struct GeneratedAssignment {
+struct GeneratedReceivableAssignment {
     receivable: u64,
     from_account: u64,
     to_account: u64,
@@ -107,7 +107,7 @@ impl AssignmentStream {
 
     /// Returns the assignment with this number. Even numbers are from the original supplier; odd numbers
     /// reassign half of the previous assignment.
-    fn generate_assignment(&self, number: u64) -> GeneratedAssignment {
+    fn generate_assignment(&self, number: u64) -> GeneratedReceivableAssignment {
         let pair = number / 2;
         let receivable = pair % self.receivable_count();
         let mut random = WorkloadRng::for_batch(self.seed, pair);
@@ -120,9 +120,14 @@ impl AssignmentStream {
         let third = next(second, random.next_below(other_suppliers));
         let amount = 1 + random.next_below(ASSIGNMENT_HALF_AMOUNT_MAX);
         if number.is_multiple_of(2) {
-            GeneratedAssignment { receivable, from_account: first, to_account: second, amount: 2 * amount }
+            GeneratedReceivableAssignment {
+                receivable,
+                from_account: first,
+                to_account: second,
+                amount: 2 * amount,
+            }
         } else {
-            GeneratedAssignment { receivable, from_account: second, to_account: third, amount }
+            GeneratedReceivableAssignment { receivable, from_account: second, to_account: third, amount }
         }
     }
 
@@ -135,7 +140,7 @@ impl AssignmentStream {
 impl CommandStream for AssignmentStream {
     fn body(&self, batch: u64) -> Body {
         let order = |number| {
-            let GeneratedAssignment { receivable, from_account: from, to_account, amount } =
+            let GeneratedReceivableAssignment { receivable, from_account: from, to_account, amount } =
                 self.generate_assignment(number);
             let assignment = ReceivableAssignment {
                 id: 1 << 126 | u128::from(self.number_offset) << 64 | u128::from(number),
@@ -191,7 +196,7 @@ impl ExpectedHoldings {
             if rejected.binary_search(&index).is_ok() {
                 continue;
             }
-            let GeneratedAssignment { receivable, from_account, to_account, amount } =
+            let GeneratedReceivableAssignment { receivable, from_account, to_account, amount } =
                 self.assignments.generate_assignment(number);
             let (from_account, to_account) = (
                 self.assignments.account_id_for(from_account).get(),

@@ -31,7 +31,7 @@ mod report;
 mod sealing;
 mod turns;
 
-pub use plan::{CpuQuotaMechanism, ScaleMethod, ScalePlan, ScaleWorkload};
+pub use plan::{CpuQuotaMechanism, ScaleMeasurementMethod, ScalePlan, ScaleWorkload};
 pub use report::{CappedTrial, CpuCappedRate, FixedRateWindow, NodeCost, ScaleGoal, ScaleReport, ScaleRun};
 
 use crate::ProgressObserver;
@@ -132,12 +132,12 @@ fn measure_cluster_size(
     )?;
     counters::wait_until_sealed(cluster)?;
     drop(setup_turn);
-    if plan.method != ScaleMethod::RateUnderCpuQuota {
+    if plan.method != ScaleMeasurementMethod::RateUnderCpuQuota {
         progress.step("accounting", 1);
         let (cost, local_cost) = accounting::measure_node_costs(plan, &mut load, turns, &send)?;
         (run.cost_per_operation, run.cost_per_local_transfer) = (Some(cost), local_cost);
     }
-    if plan.method != ScaleMethod::UsagePerOperation {
+    if plan.method != ScaleMeasurementMethod::UsagePerOperation {
         progress.step("capped", 1);
         run.rate_under_cpu_quota =
             Some(capped::measure_cpu_capped_rate(plan, cluster, turns, &mut |schedule| {

@@ -101,6 +101,11 @@ const TEST_WITH_FEATURES: &[&str] = &["test", "--locked", "--workspace", CI_FEAT
 
 const LINT_STEPS: &[CargoStep] = &[
     cargo_step(&["fmt", "--all", "--check"]),
+    // The README's build has no optional features, and code that only they use would be dead in it.
+    cargo_step(&["clippy", "--locked", "--", "--deny", "warnings"]),
+    // The workspace always enables the default features, which an embedding program can turn off.
+    cargo_step(&["check", "--locked", "--package", "fen-ledger", "--no-default-features"]),
+    // Last, because only this step keeps every core busy. CI runs the earlier ones beside other checks.
     cargo_step(&[
         "clippy",
         "--locked",
@@ -111,10 +116,6 @@ const LINT_STEPS: &[CargoStep] = &[
         "--deny",
         "warnings",
     ]),
-    // The README's build has no optional features, and code that only they use would be dead in it.
-    cargo_step(&["clippy", "--locked", "--", "--deny", "warnings"]),
-    // The workspace always enables the default features, which an embedding program can turn off.
-    cargo_step(&["check", "--locked", "--package", "fen-ledger", "--no-default-features"]),
 ];
 
 /// The programs that have their own API docs: those whose package has no library of the same name.
@@ -420,7 +421,7 @@ fn test_browser(arguments: &[String]) -> Result<(), ExitCode> {
 }
 
 /// Tests the relay's delivery while its dependencies are killed.
-fn test_relay(arguments: &[String]) -> Result<(), ExitCode> {
+fn run_relay_delivery_tests(arguments: &[String]) -> Result<(), ExitCode> {
     install_python_tools("ops/relay/check/requirements.txt")?;
     if !arguments.iter().any(|argument| argument == "--program") {
         install_kafka_client()?;
@@ -532,7 +533,7 @@ fn main() -> ExitCode {
         "chaos" => run_chaos_test(rest),
         "fuzz" => run_fuzzer(rest),
         "clients" => clients::check_clients(rest),
-        "relay" => test_relay(rest),
+        "relay" => run_relay_delivery_tests(rest),
         "browser" => test_browser(rest),
         "exports" => check_exports(),
         "messages" => validate_bank_messages(),

@@ -71,8 +71,8 @@ struct Arguments {
     fen: Option<PathBuf>,
     /// With --tigerbeetle: the rows to measure. 1: three replicas; 2: one replica; 3: 1 M accounts; 4: random ids; 5: single
     /// transfers [default: all]
-    #[arg(long, value_delimiter = ',', requires = "tigerbeetle", value_parser = clap::value_parser!(u8).range(1..=5))]
-    rows: Vec<u8>,
+    #[arg(long = "rows", value_name = "ROWS", value_delimiter = ',', requires = "tigerbeetle", value_parser = clap::value_parser!(u8).range(1..=5))]
+    workload_numbers: Vec<u8>,
     /// With --tigerbeetle: the minimum duration of each run.
     #[arg(long, default_value_t = 30, requires = "tigerbeetle", value_parser = clap::value_parser!(u64).range(1..=3_600))]
     seconds: u64,
@@ -175,7 +175,7 @@ fn compare_with_tigerbeetle(arguments: &Arguments, program: &Path) -> CompareRes
     tigerbeetle::compare_workloads(&tigerbeetle::CompareOptions {
         tigerbeetle_binary: &program,
         fen_binary: &fen,
-        workload_numbers: &arguments.rows,
+        workload_numbers: &arguments.workload_numbers,
         rounds: arguments.rounds,
         first_attempt_transfers: arguments.transfers,
         run_seconds_min: arguments.seconds,

@@ -59,6 +59,11 @@ pub struct ClientOptions {
 }
 
 impl ClientOptions {
+    /// Creates options from the timeout of a call, the timeout of each of its attempts, and the TLS settings.
+    pub const fn new(timeout: Duration, attempt_timeout: Duration, security: Option<ClientSecurity>) -> Self {
+        Self { patience: timeout, attempt: attempt_timeout, security }
+    }
+
     /// Sets the overall timeout of a call, [`patience`](Self::patience).
     #[must_use]
     pub fn with_timeout(self, timeout: Duration) -> Self {

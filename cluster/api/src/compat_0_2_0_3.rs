@@ -69,7 +69,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rejected_node_does_not_depend_on_the_reason() {
+    fn id_of_a_rejected_peer_is_decoded_whatever_the_message() {
         for reason in ["", "any wording", "node 4 has seen a later start", "node 3 was replaced"] {
             assert_eq!(rejected_node(&encode_rejected_node(3, reason.to_owned())), Some(3));
         }

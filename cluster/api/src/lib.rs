@@ -74,7 +74,7 @@ const fn fnv1a_hash(bytes: &[u8]) -> u64 {
 }
 
 const _: () = assert!(
-    fnv1a_hash(include_bytes!("../proto/fen.proto")) == wire::MADE_FROM,
+    fnv1a_hash(include_bytes!("../proto/fen.proto")) == wire::PROTO_FILE_HASH,
     "proto/fen.proto has changed: run `cargo xtask proto`"
 );
 

@@ -174,13 +174,12 @@ fn site_problem(status: &ClusterStatus) -> Option<Diagnosis> {
     ))
 }
 
-/// Returns the reasons why nodes are rejected. If several peers report the same problem, only the longest
+/// Returns the reasons why nodes are rejected. If several peers reject the same node, only the longest
 /// message is kept.
 fn rejected_nodes(status: &ClusterStatus) -> Vec<&String> {
-    let mut reasons: BTreeMap<&str, &String> = BTreeMap::new();
+    let mut reasons: BTreeMap<Result<u64, &String>, &String> = BTreeMap::new();
     for reason in status.healths.iter().flat_map(|health| &health.refused) {
-        let subject = reason.split(':').next().unwrap_or(reason);
-        let existing = reasons.entry(subject).or_insert(reason);
+        let existing = reasons.entry(rejected_node(reason).ok_or(reason)).or_insert(reason);
         if reason.len() > existing.len() {
             *existing = reason;
         }

@@ -1,6 +1,6 @@
 //! Aliases that keep the method names of earlier releases for the programs that use them.
 
-#![allow(missing_docs, reason = "each is an alias of the item that it names")]
+#![allow(missing_docs, reason = "compatibility aliases are documented under their current names")]
 
 use crate::problems::Problem;
 use crate::{
@@ -16,6 +16,10 @@ use std::time::Duration;
 impl Client {
     pub async fn asked_by(&self, ids: &[TransferId]) -> Result<Vec<Option<String>>, ClientError> {
         self.requested_by(ids).await
+    }
+
+    pub async fn lost(&self, from: &str) -> Result<wire::LostReply, ClientError> {
+        self.list_lost_records(from).await
     }
 
     pub async fn standing(&self, which: InstructionFilter) -> Result<Instructions, ClientError> {

@@ -63,7 +63,7 @@ impl Client {
     }
 
     /// Returns a page of what a fenced cluster committed after this feed position.
-    pub async fn lost(&self, from: &str) -> Result<wire::LostReply, ClientError> {
+    pub async fn list_lost_records(&self, from: &str) -> Result<wire::LostReply, ClientError> {
         let request = |channel| {
             let message = wire::LostRequest { from: from.to_owned() };
             async move {

@@ -89,7 +89,7 @@ impl RemittanceNodes for BlockingTextStoreClient {
         Ok(self.runtime.block_on(crate::with_code(self.client.read_texts(key, offset, length)))?)
     }
 
-    fn keys(&self, loans_only: bool) -> Result<Vec<u128>, ConnectionError> {
+    fn list_file_keys(&self, loans_only: bool) -> Result<Vec<u128>, ConnectionError> {
         Ok(self.runtime.block_on(crate::with_code(self.client.list_texts(loans_only)))?)
     }
 

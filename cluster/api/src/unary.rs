@@ -179,3 +179,68 @@ where
         .apply_max_message_size_config(settings.request_bytes_max, settings.response_bytes_max);
     Box::pin(async move { Ok(grpc.unary(method, request).await) })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::wire::LostRequest;
+    use std::task::{Context, Poll};
+    use tonic::Code;
+    use tonic::client::Grpc;
+
+    const PATH: &str = "/test.Service/Echo";
+
+    /// Returns the request and its metadata.
+    struct EchoServer;
+
+    impl tonic::codegen::Service<http::Request<tonic::body::Body>> for EchoServer {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = Infallible;
+        type Future = HttpResponseFuture;
+
+        fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+            Poll::Ready(Ok(()))
+        }
+
+        fn call(&mut self, request: http::Request<tonic::body::Body>) -> HttpResponseFuture {
+            let settings = ServerSettings {
+                accepted_compression: EnabledCompressionEncodings::default(),
+                sent_compression: EnabledCompressionEncodings::default(),
+                request_bytes_max: Some(100),
+                response_bytes_max: None,
+            };
+            serve(settings, request, &Arc::new(()), |(), request: Request<LostRequest>| {
+                let (metadata, extensions, message) = request.into_parts();
+                Box::pin(async { Ok(Response::from_parts(metadata, message, extensions)) })
+            })
+        }
+    }
+
+    async fn echo<Out: Message + Default>(message: impl Message + 'static) -> Result<Out, Code> {
+        let response = call(&mut Grpc::new(EchoServer), PATH, Request::new(message)).await;
+        response.map(Response::into_inner).map_err(|status| status.code())
+    }
+
+    #[tokio::test]
+    async fn tonics_own_client_gets_its_message_and_metadata_back() {
+        for from in ["", "position"] {
+            let message = LostRequest { from: from.to_owned() };
+            let mut request = Request::new(message.clone());
+            request.metadata_mut().insert("key", "value".parse().unwrap());
+            let (path, codec) = (PathAndQuery::from_static(PATH), tonic_prost::ProstCodec::default());
+            let response: Response<LostRequest> =
+                Grpc::new(EchoServer).unary(request, path, codec).await.unwrap();
+            assert_eq!(response.metadata().get("key").unwrap(), "value");
+            assert_eq!(response.into_inner(), message);
+            assert_eq!(echo(message.clone()).await, Ok(message));
+        }
+    }
+
+    #[tokio::test]
+    async fn malformed_and_oversized_messages_are_rejected() {
+        // A `u64` is a message whose first field is a number, and a `String` one whose first field is text.
+        assert_eq!(echo::<String>(7_u64).await, Err(Code::Internal));
+        assert_eq!(echo::<u64>("text".to_owned()).await, Err(Code::Internal));
+        assert_eq!(echo::<String>("x".repeat(100)).await, Err(Code::OutOfRange));
+    }
+}

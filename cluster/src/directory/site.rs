@@ -52,7 +52,7 @@ pub struct Standby {
     /// Whether the promotion may complete although data is known to be missing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[serde(rename = "accepts_data_loss")]
-    pub(crate) promotion_may_lose_data: bool,
+    pub(crate) is_data_loss_approved: bool,
 }
 
 impl Standby {
@@ -72,13 +72,13 @@ impl Standby {
             promotion_request: None,
             promotion_started_at: None,
             request_accepts_data_loss: false,
-            promotion_may_lose_data: false,
+            is_data_loss_approved: false,
         }
     }
 
     /// Whether a promotion is approved; with `accept_data_loss`, one that may lose data.
     pub(crate) fn is_promotion_approved(&self, accept_data_loss: bool) -> bool {
-        self.promotion_started_at.is_some() && (self.promotion_may_lose_data || !accept_data_loss)
+        self.promotion_started_at.is_some() && (self.is_data_loss_approved || !accept_data_loss)
     }
 }
 
@@ -307,7 +307,7 @@ impl Directory {
             }
         }
         standby.promotion_started_at.get_or_insert(at);
-        standby.promotion_may_lose_data = is_loss_approved;
+        standby.is_data_loss_approved = is_loss_approved;
         Ok(())
     }
 }
@@ -404,7 +404,7 @@ mod tests {
         for (name, is_approved) in [("li", false), ("li", false), ("wang", true)] {
             let (by, at) = (Some(principal(name)), 10 + PROMOTION_REQUEST_TTL_MS);
             closed.apply_site_change(SiteChange::Promote { by, at, accept_data_loss: true }).unwrap();
-            assert_eq!(closed.standby.as_ref().unwrap().promotion_may_lose_data, is_approved, "after {name}");
+            assert_eq!(closed.standby.as_ref().unwrap().is_data_loss_approved, is_approved, "after {name}");
         }
     }
 

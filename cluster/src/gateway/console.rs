@@ -119,10 +119,7 @@ impl NodeConsoleHost {
             .initial_stream_window_size(HTTP2_WINDOW_BYTES)
             .initial_connection_window_size(HTTP2_WINDOW_BYTES);
         let channel: Channel = endpoint.connect_with_connector_lazy(connect);
-        Client::over(
-            channel,
-            ClientOptions { patience: REQUEST_TIMEOUT, attempt: REQUEST_TIMEOUT, security: None },
-        )
+        Client::over(channel, ClientOptions::new(REQUEST_TIMEOUT, REQUEST_TIMEOUT, None))
     }
 
     async fn build_cluster_report(&self) -> ClusterReport {

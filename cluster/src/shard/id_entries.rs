@@ -181,14 +181,14 @@ pub(crate) struct IdQueryResponse {
     /// Whether a listing of all objects has another page.
     pub(crate) has_more: bool,
     /// The number of slots that the shard serves, or zero if it was never split.
-    pub(crate) served_slot_count: u32,
+    pub(crate) routing_slot_count: u32,
     pub(crate) entries: Vec<IdEntry<IdPresence>>,
 }
 
 impl IdQueryResponse {
     pub(crate) fn encode(&self) -> Bytes {
         let mut bytes = vec![self.backfill_stage.number(), u8::from(self.has_more)];
-        bytes.put_u32_le(self.served_slot_count);
+        bytes.put_u32_le(self.routing_slot_count);
         bytes.put_slice(&encode(&self.entries));
         Bytes::from(bytes)
     }
@@ -199,7 +199,7 @@ impl IdQueryResponse {
         Some(Self {
             backfill_stage: BackfillStage::from_number(*stage)?,
             has_more: *has_more != 0,
-            served_slot_count: u32::from_le_bytes(*slots),
+            routing_slot_count: u32::from_le_bytes(*slots),
             entries: decode(entries)?,
         })
     }

@@ -71,7 +71,7 @@ pub(crate) struct QuotaResponse {
     pub(crate) usage: ProductUsage,
     /// The number of slots that the shard serves, or zero if it was never split.
     #[serde(rename = "slots")]
-    pub(crate) served_slot_count: u32,
+    pub(crate) routing_slot_count: u32,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -33,7 +33,7 @@ const TIMING: TimingConfig =
 
 /// A client that gave up on a slow attempt would report the status of its retry, such as `exists`.
 pub const CLIENT_OPTIONS: ClientOptions =
-    ClientOptions { patience: Duration::from_mins(3), attempt: Duration::from_secs(65), security: None };
+    ClientOptions::new(Duration::from_mins(3), Duration::from_secs(65), None);
 
 /// Returns two addresses per node, on a loopback host unique to this cluster. No outgoing connection or other
 /// listener uses that host, so a restarted node always finds its ports free.

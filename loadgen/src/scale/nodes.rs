@@ -18,7 +18,7 @@ const START_TIMEOUT: Duration = Duration::from_mins(3);
 
 /// The client timeouts. An overloaded node must not receive retries, which would be uncounted work.
 const CLIENT_OPTIONS: ClientOptions =
-    ClientOptions { patience: Duration::from_mins(3), attempt: Duration::from_mins(1), security: None };
+    ClientOptions::new(Duration::from_mins(3), Duration::from_mins(1), None);
 
 /// A local cluster for the scale-out benchmark, in which each node leads one shard. Dropping it removes its
 /// temporary data, and kills the nodes and removes the cgroups of all such clusters, so drop them together.

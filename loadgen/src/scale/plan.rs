@@ -39,7 +39,7 @@ impl ScaleWorkload {
 
 /// Whether to measure resource usage per operation, the highest rate under a CPU quota, or both.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum ScaleMethod {
+pub enum ScaleMeasurementMethod {
     /// The accounting method: measures the busiest node's resource usage per operation.
     UsagePerOperation,
     /// The capped method: searches for the highest rate within the p99 limit, with a CPU quota on every node.
@@ -65,7 +65,7 @@ pub struct ScalePlan {
     /// The kind of operations sent to each shard.
     pub workload: ScaleWorkload,
     /// Whether to measure resource usage per operation, the highest rate under a CPU quota, or both.
-    pub method: ScaleMethod,
+    pub method: ScaleMeasurementMethod,
     /// The number of accounts per shard.
     pub accounts_per_shard: u64,
     /// The number of operations per command.
@@ -98,7 +98,7 @@ impl ScalePlan {
         Self {
             cluster_sizes,
             workload,
-            method: ScaleMethod::Both,
+            method: ScaleMeasurementMethod::Both,
             accounts_per_shard: 10_000,
             batch_size: 1_000,
             shard_commands_per_second: match workload {
@@ -135,7 +135,7 @@ impl ScalePlan {
     pub(super) fn validate(&self) -> LoadResult<()> {
         let batch_max = if self.workload == ScaleWorkload::Loans { LOAN_OPERATIONS_MAX } else { EVENTS_MAX };
         let largest = self.cluster_sizes.last().map_or(0, |nodes| u32::from(*nodes));
-        let is_capped = self.method != ScaleMethod::UsagePerOperation;
+        let is_capped = self.method != ScaleMeasurementMethod::UsagePerOperation;
         let message = if largest == 0 || self.cluster_sizes.iter().any(|nodes| !(3..=24).contains(nodes)) {
             "--nodes: each cluster has 3 to 24 nodes".to_owned()
         } else if !(3..=1_000_000).contains(&self.accounts_per_shard) {

@@ -1,6 +1,6 @@
 //! The results of the scale-out benchmark, as they appear in its JSON.
 
-use super::plan::{ScaleMethod, ScalePlan, ScaleWorkload};
+use super::plan::{ScaleMeasurementMethod, ScalePlan, ScaleWorkload};
 use crate::machine::Machine;
 use fen_cluster::local::SHARED_CPU_TIMING;
 use serde::{Deserialize, Serialize};
@@ -184,7 +184,7 @@ pub struct ScaleGoal {
 impl ScaleReport {
     /// Returns a report with the parameters, but no results.
     pub(super) fn from_plan(plan: &ScalePlan) -> Self {
-        let is_capped = plan.method != ScaleMethod::UsagePerOperation;
+        let is_capped = plan.method != ScaleMeasurementMethod::UsagePerOperation;
         let timing = SHARED_CPU_TIMING;
         let mut single_machine_caveats = vec![
             "All nodes and the load generator share the CPUs, their caches and the memory bus.".to_owned(),

@@ -34,7 +34,7 @@ const WARM_UP_APPLICATIONS_MAX: u64 = 2_000;
 
 /// The outcomes and latencies of the loan applications that one or more clients submitted.
 #[derive(Default)]
-struct DecisionResults {
+struct CreditDecisionResults {
     timing: ResponseTimings,
     /// The numbers of the applications whose loan was disbursed.
     disbursed_cases: Vec<u64>,
@@ -43,7 +43,7 @@ struct DecisionResults {
     client_cpu: Duration,
 }
 
-impl DecisionResults {
+impl CreditDecisionResults {
     fn merge(&mut self, other: Self) {
         self.timing.merge(&other.timing);
         self.disbursed_cases.extend(other.disbursed_cases);
@@ -66,8 +66,8 @@ struct DecisionDriver<'a> {
 }
 
 impl DecisionDriver<'_> {
-    fn run(&self) -> LoadResult<DecisionResults> {
-        let mut all = DecisionResults::default();
+    fn run(&self) -> LoadResult<CreditDecisionResults> {
+        let mut all = CreditDecisionResults::default();
         std::thread::scope(|scope| {
             let clients: Vec<_> = (0..self.plan.clients).map(|_| scope.spawn(|| self.run_client())).collect();
             for client in clients {
@@ -83,8 +83,8 @@ impl DecisionDriver<'_> {
     }
 
     /// Runs one closed-loop client: each application is sent after the previous response.
-    fn run_client(&self) -> LoadResult<DecisionResults> {
-        let (mut results, mut scratch) = (DecisionResults::default(), ScorerScratch::default());
+    fn run_client(&self) -> LoadResult<CreditDecisionResults> {
+        let (mut results, mut scratch) = (CreditDecisionResults::default(), ScorerScratch::default());
         let decider = self.service.decider();
         let mut reader = FeatureReader::new(decider.schema());
         let parse_context = ParseContext { policy: decider.policy(), decided_at: &|_| 0 };

@@ -250,7 +250,7 @@ impl ExportSelection {
             .map(|directory| ClientSecurity::load(directory, fen_net::SHARED_NODE_DNS_NAME, token.is_some()));
         let security =
             security.transpose().map_err(|error| ExportError::FileOrLedgerAccess(error.to_string()))?;
-        let options = ClientOptions { patience: PAGE_TIMEOUT, attempt: ATTEMPT_TIMEOUT, security };
+        let options = ClientOptions::new(PAGE_TIMEOUT, ATTEMPT_TIMEOUT, security);
         let connect = || Client::with_token(token.clone(), &self.books.endpoint, options.clone());
         let network =
             Network::reach(1, connect).map_err(|error: ClientError| ConnectionError::from(error))?;

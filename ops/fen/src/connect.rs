@@ -102,7 +102,7 @@ impl ClusterArgs {
     /// Returns options for work that must survive leader changes and node restarts.
     pub(crate) fn options_for_long_job(&self) -> Result<ClientOptions, Failure> {
         let security = self.certificates.as_deref().map(load_security).transpose()?;
-        Ok(ClientOptions { patience: LONG_JOB_TIMEOUT, attempt: LONG_JOB_ATTEMPT_TIMEOUT, security })
+        Ok(ClientOptions::new(LONG_JOB_TIMEOUT, LONG_JOB_ATTEMPT_TIMEOUT, security))
     }
 
     /// Creates a client with these options.
@@ -130,7 +130,7 @@ impl ClusterArgs {
             .as_deref()
             .map(|dir| ClientSecurity::load(dir, fen_net::SHARED_NODE_DNS_NAME, token.is_some()));
         let security = security.transpose().map_err(|error| ClientError::Setup(error.to_string()))?;
-        let options = ClientOptions { patience: PROBE_TIMEOUT, attempt: PROBE_TIMEOUT, security };
+        let options = ClientOptions::new(PROBE_TIMEOUT, PROBE_TIMEOUT, security);
         Client::with_token(token, &[address.to_owned()], options)
     }
 
@@ -144,7 +144,7 @@ impl ClusterArgs {
         let security = self.certificates.as_deref().map(load_security).transpose()?;
         let attempt_timeout =
             if timeout > DEFAULT_TIMEOUT { timeout / 2 } else { ClientOptions::default().attempt };
-        Ok(ClientOptions { patience: timeout, attempt: attempt_timeout, security })
+        Ok(ClientOptions::new(timeout, attempt_timeout, security))
     }
 }
 

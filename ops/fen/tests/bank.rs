@@ -300,11 +300,7 @@ pub(crate) fn connect_over_tls(address: &str, security: &ClientSecurity) -> impl
 
 fn client(address: &str, security: ClientSecurity) -> Client {
     let timeout = Duration::from_secs(20);
-    Client::new(
-        &[address.to_owned()],
-        ClientOptions { patience: timeout, attempt: timeout, security: Some(security) },
-    )
-    .unwrap()
+    Client::new(&[address.to_owned()], ClientOptions::new(timeout, timeout, Some(security))).unwrap()
 }
 
 /// Makes one request on a new connection and returns the status, headers and body.

@@ -57,7 +57,7 @@ impl DevClusterProcess {
     }
 
     fn client(&self) -> Client {
-        Client::new(&self.endpoints, ClientOptions { patience: TIMEOUT, ..ClientOptions::default() }).unwrap()
+        Client::new(&self.endpoints, ClientOptions::default().with_timeout(TIMEOUT)).unwrap()
     }
 
     fn signal(&self, node: u64, name: &str) {

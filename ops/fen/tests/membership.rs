@@ -30,7 +30,7 @@ fn pay(id: u64) -> Transfer {
 
 fn client(endpoints: &[String]) -> Client {
     let timeout = Duration::from_mins(1);
-    Client::new(endpoints, ClientOptions { patience: timeout, ..ClientOptions::default() }).unwrap()
+    Client::new(endpoints, ClientOptions::default().with_timeout(timeout)).unwrap()
 }
 
 /// Sends payments until `stop` is set, and returns the acknowledged ids.

@@ -34,7 +34,7 @@ impl ZonedCluster {
         }
         nodes.run_ok(&["cluster", "init", "--shards", shards, "node-1.toml", "node-2.toml", "node-3.toml"]);
         let endpoints = nodes.endpoints(&[2, 3]);
-        let options = ClientOptions { patience: Duration::from_mins(1), ..ClientOptions::default() };
+        let options = ClientOptions::default().with_timeout(Duration::from_mins(1));
         let client = Client::new(&endpoints, options).unwrap();
         let account =
             |number| Account { id: customer(number), ledger: CNY, code: Code::new(1), ..Account::default() };

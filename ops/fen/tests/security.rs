@@ -33,7 +33,7 @@ fn client(nodes: &Nodes, address: &str, name: &str) -> Client {
     let security =
         ClientSecurity::from_directory(&nodes.directory().join(name), fen_net::SHARED_NODE_DNS_NAME).unwrap();
     let timeout = Duration::from_secs(2);
-    let options = ClientOptions { patience: timeout, attempt: timeout, security: Some(security) };
+    let options = ClientOptions::new(timeout, timeout, Some(security));
     Client::new(&[address.to_owned()], options).unwrap()
 }
 

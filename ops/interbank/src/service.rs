@@ -35,7 +35,7 @@ fn connect(config: &InterbankConfig) -> Result<Client, InterbankError> {
         .as_deref()
         .map(|directory| ClientSecurity::load(directory, fen_net::SHARED_NODE_DNS_NAME, token.is_some()));
     let security = security.transpose().map_err(|error| InterbankError::invalid("certificates", error))?;
-    let options = ClientOptions { patience: REQUEST_TIMEOUT, attempt: ATTEMPT_TIMEOUT, security };
+    let options = ClientOptions::new(REQUEST_TIMEOUT, ATTEMPT_TIMEOUT, security);
     Client::with_token(token, &config.cluster_addresses, options)
         .map_err(|error| InterbankError::invalid("cluster", error))
 }

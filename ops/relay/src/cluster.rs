@@ -24,7 +24,7 @@ pub(crate) async fn connect(config: &RelayConfig) -> Result<(Client, String), Re
         .map(|dir| ClientSecurity::load(dir, fen_net::SHARED_NODE_DNS_NAME, token.is_some()));
     let security =
         security.transpose().map_err(|error| RelayError::usage(format!("certificates: {error}")))?;
-    let options = ClientOptions { patience: REQUEST_TIMEOUT, attempt: REQUEST_TIMEOUT, security };
+    let options = ClientOptions::new(REQUEST_TIMEOUT, REQUEST_TIMEOUT, security);
     let client = Client::with_token(token, &config.cluster_addresses, options)?
         .with_unreachable_timeout(CONNECT_TIMEOUT);
     let cluster_id = client.status().await?.cluster_id;

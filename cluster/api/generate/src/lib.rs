@@ -60,7 +60,7 @@ pub fn generate_rust_code() -> Result<String, GenerateError> {
     Ok(format!(
         "// Generated from `proto/fen.proto` by `cargo xtask proto`. Do not edit.\n\
          /// The hash of the protocol file from which this code was generated.\n\
-         pub(super) const MADE_FROM: u64 = {hash:#018x};\n{}",
+         pub(super) const PROTO_FILE_HASH: u64 = {hash:#018x};\n{}",
         rewrite_services(&text?)?
     ))
 }

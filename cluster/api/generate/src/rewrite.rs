@@ -69,12 +69,12 @@ pub(crate) fn share_unary_request_path(
 /// Defines the `settings` that [`share_unary_request_path`] uses in each server.
 pub(crate) fn define_server_settings(code: &str) -> String {
     const DISPATCH: &str = "match req.uri().path() {";
-    const SETTINGS: &str = "let settings = crate::unary::ServerSettings {
+    const SERVER_SETTINGS_SNIPPET: &str = "let settings = crate::unary::ServerSettings {
                 accepted_compression: self.accept_compression_encodings,
                 sent_compression: self.send_compression_encodings,
                 request_bytes_max: self.max_decoding_message_size,
                 response_bytes_max: self.max_encoding_message_size,
             };
             ";
-    code.replace(DISPATCH, &format!("{SETTINGS}{DISPATCH}"))
+    code.replace(DISPATCH, &format!("{SERVER_SETTINGS_SNIPPET}{DISPATCH}"))
 }

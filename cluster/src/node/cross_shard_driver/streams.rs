@@ -114,7 +114,7 @@ struct CrossShardRequestRound {
     request_count: usize,
     /// Whether the requests missed an earlier round. Their targets are slow, and say nothing about the others.
     is_late: bool,
-    /// How long a response waits for the others.
+    /// The longest time for which a response is delayed, so that it is batched with the other responses of its round.
     response_batching_delay: Duration,
 }
 

@@ -217,7 +217,7 @@ mod tests {
     use super::*;
     use fen_store::disk::MemoryDisk;
 
-    const SAMPLE_LOG_OWNER: LogOwner = LogOwner { cluster: 7, group: 2 };
+    const TEST_CLUSTER_AND_GROUP: LogOwner = LogOwner { cluster: 7, group: 2 };
 
     fn write_range(disk: &MemoryDisk, first: u64, last: u64) {
         let entry = |index| files::ArchivedLogEntry {
@@ -229,14 +229,14 @@ mod tests {
             body: b"x",
         };
         let entries: Vec<files::ArchivedLogEntry<'_>> = (first..=last).map(entry).collect();
-        let (range, bytes) = files::encode(SAMPLE_LOG_OWNER, &entries);
-        let path = range_file_path(SAMPLE_LOG_OWNER, &range);
+        let (range, bytes) = files::encode(TEST_CLUSTER_AND_GROUP, &entries);
+        let path = range_file_path(TEST_CLUSTER_AND_GROUP, &range);
         disk.create_dir(path.parent().unwrap()).unwrap();
         files::write_file_atomically(disk, &path, &bytes, 1).unwrap();
     }
 
     fn chained_ranges_from(disk: &MemoryDisk, first: u64) -> Vec<(u64, u64)> {
-        let catalogue = LogArchiveCatalogue::open(disk, SAMPLE_LOG_OWNER).unwrap();
+        let catalogue = LogArchiveCatalogue::open(disk, TEST_CLUSTER_AND_GROUP).unwrap();
         catalogue
             .contiguous_ranges_from(first)
             .iter()
@@ -257,20 +257,20 @@ mod tests {
         assert!(chained_ranges_from(&disk, 0).is_empty() && chained_ranges_from(&disk, 70_005).is_empty());
         assert_eq!(chained_ranges_from(&disk, 70_010), [(70_010, 70_011)]);
 
-        LogArchiveCatalogue::open(&disk, SAMPLE_LOG_OWNER)
+        LogArchiveCatalogue::open(&disk, TEST_CLUSTER_AND_GROUP)
             .unwrap()
-            .write(&disk, SAMPLE_LOG_OWNER, 1)
+            .write(&disk, TEST_CLUSTER_AND_GROUP, 1)
             .unwrap();
         assert_eq!(chained_ranges_from(&disk, 1), expected);
-        let path = group_dir(SAMPLE_LOG_OWNER).join("catalogue");
+        let path = group_dir(TEST_CLUSTER_AND_GROUP).join("catalogue");
         for offset in 0..disk.open(&path).unwrap().size().unwrap() {
             assert!(disk.flip_bit(&path, offset, 3));
             assert_eq!(chained_ranges_from(&disk, 1), expected, "rebuilt after corrupting byte {offset}");
             assert!(disk.flip_bit(&path, offset, 3));
         }
 
-        let mut catalogue = LogArchiveCatalogue::open(&disk, SAMPLE_LOG_OWNER).unwrap();
-        catalogue.remove_files_before(&disk, SAMPLE_LOG_OWNER, 13, 1).unwrap();
+        let mut catalogue = LogArchiveCatalogue::open(&disk, TEST_CLUSTER_AND_GROUP).unwrap();
+        catalogue.remove_files_before(&disk, TEST_CLUSTER_AND_GROUP, 13, 1).unwrap();
         assert!(chained_ranges_from(&disk, 1).is_empty());
         assert_eq!(chained_ranges_from(&disk, 13), expected[1..]);
         disk.remove(&path).unwrap();
@@ -281,19 +281,19 @@ mod tests {
     fn position_is_recorded_and_corrupt_file_is_reported() {
         let disk = MemoryDisk::new();
         write_range(&disk, 1, 9);
-        assert_eq!(ArchivePosition::read(&disk, SAMPLE_LOG_OWNER).unwrap(), None);
+        assert_eq!(ArchivePosition::read(&disk, TEST_CLUSTER_AND_GROUP).unwrap(), None);
         let position = ArchivePosition { next_log_index: 10, latest_log_time: 99 };
-        position.write(&disk, SAMPLE_LOG_OWNER, 1).unwrap();
-        assert_eq!(ArchivePosition::read(&disk, SAMPLE_LOG_OWNER).unwrap(), Some(position));
-        assert!(disk.flip_bit(&group_dir(SAMPLE_LOG_OWNER).join("reached"), 6, 1));
-        assert_eq!(ArchivePosition::read(&disk, SAMPLE_LOG_OWNER).unwrap(), None);
+        position.write(&disk, TEST_CLUSTER_AND_GROUP, 1).unwrap();
+        assert_eq!(ArchivePosition::read(&disk, TEST_CLUSTER_AND_GROUP).unwrap(), Some(position));
+        assert!(disk.flip_bit(&group_dir(TEST_CLUSTER_AND_GROUP).join("reached"), 6, 1));
+        assert_eq!(ArchivePosition::read(&disk, TEST_CLUSTER_AND_GROUP).unwrap(), None);
 
         let path = range_file_path(
-            SAMPLE_LOG_OWNER,
+            TEST_CLUSTER_AND_GROUP,
             &LogRange { first_index: 1, last_index: 9, latest_log_time: 0, file_bytes: 0 },
         );
         assert!(disk.flip_bit(&path, 30, 1));
-        let catalogue = LogArchiveCatalogue::open(&disk, SAMPLE_LOG_OWNER).unwrap();
+        let catalogue = LogArchiveCatalogue::open(&disk, TEST_CLUSTER_AND_GROUP).unwrap();
         assert!(
             catalogue.ranges().is_empty()
                 && catalogue.corrupt_file_errors[0].contains("header checksum does not match")

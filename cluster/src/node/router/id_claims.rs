@@ -52,7 +52,7 @@ struct IdClaimPlan {
     writes_forwarding_records: bool,
     /// Whether all other shards must be queried, because existing objects may have no records yet.
     queries_all_shards: bool,
-    served_slot_count: u32,
+    routing_slot_count: u32,
 }
 
 impl IdClaimPlan {
@@ -76,7 +76,7 @@ impl IdClaimPlan {
             ids_needing_forwarding,
             writes_forwarding_records,
             queries_all_shards,
-            served_slot_count: books.served_slot_count(),
+            routing_slot_count: books.routing_slot_count(),
         }
     }
 }
@@ -122,8 +122,8 @@ impl ShardRouter {
         if plan.queries_all_shards || !plan.ids_needing_forwarding.is_empty() {
             claims = self.reserve_ids(group.id(), &plan).await.map_err(into_claim_error)?;
             // A split may have moved the home slot of an id that needed no record.
-            if group.read_local(|machine| machine.books().served_slot_count()).await?
-                != plan.served_slot_count
+            if group.read_local(|machine| machine.books().routing_slot_count()).await?
+                != plan.routing_slot_count
             {
                 return Err(ServeError::Busy);
             }

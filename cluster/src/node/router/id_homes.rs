@@ -37,7 +37,7 @@ impl Directory {
     /// Returns whether a shard served the slots that this directory assigns to it when it produced a listing.
     /// Otherwise a split is in progress, and an id that the listing lacks may be on the new shard.
     pub(crate) fn response_matches_shard_slots(&self, group: GroupId, listing: &IdQueryResponse) -> bool {
-        listing.served_slot_count == 0 || listing.served_slot_count == self.slot_count(group)
+        listing.routing_slot_count == 0 || listing.routing_slot_count == self.slot_count(group)
     }
 }
 

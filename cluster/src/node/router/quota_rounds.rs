@@ -116,8 +116,8 @@ impl ShardRouter {
         let requests = directory.shards.iter().map(|shard| async move {
             let group = GroupId(shard.group);
             let response = self.send_quota_command(group, command, deadline).await?;
-            let is_current =
-                response.served_slot_count == 0 || response.served_slot_count == directory.slot_count(group);
+            let is_current = response.routing_slot_count == 0
+                || response.routing_slot_count == directory.slot_count(group);
             if is_current { Ok(response) } else { Err(ServeError::Busy) }
         });
         try_join_all(requests).await

@@ -149,8 +149,7 @@ impl StandbyReplicator {
             }
             let delay = if error.is_empty() { REPLICATION_ROUND_INTERVAL } else { RETRY_DELAY };
             self.site_state().set_replication_error(error);
-            let is_accepted =
-                directory.standby.as_ref().is_some_and(|standby| standby.promotion_may_lose_data);
+            let is_accepted = directory.standby.as_ref().is_some_and(|standby| standby.is_data_loss_approved);
             let data_loss =
                 self.replication_blocked_reason.as_ref().or(self.promotion_blocked_reason.as_ref());
             self.site_state().set_data_loss(data_loss.filter(|_| !is_accepted).cloned().unwrap_or_default());
@@ -220,7 +219,7 @@ impl StandbyReplicator {
         }
         // Fencing the primary is irreversible, so it is postponed while the takeover is known to lose data, unless
         // the operators have accepted the loss.
-        if is_promoted && (self.replication_blocked_reason.is_none() || standby.promotion_may_lose_data) {
+        if is_promoted && (self.replication_blocked_reason.is_none() || standby.is_data_loss_approved) {
             self.fence_other_site(&disk, cluster, standby, term).await?;
         }
         let entered = if let Ok(Some(round)) = &read {
@@ -260,8 +259,8 @@ impl StandbyReplicator {
             time_since_primary_activity: self.newest_archived_log_time.1.elapsed(),
             time_since_standby_progress: self.last_progress_at.elapsed(),
         };
-        let decision = evidence.decide_promotion(standby.promotion_may_lose_data);
-        let is_primary_gone = evidence.should_stop_waiting_for_entries(standby.promotion_may_lose_data);
+        let decision = evidence.decide_promotion(standby.is_data_loss_approved);
+        let is_primary_gone = evidence.should_stop_waiting_for_entries(standby.is_data_loss_approved);
         self.promotion_blocked_reason = None;
         if let Some((group, complete_until)) = self.awaited_split
             && (is_primary_gone || stopped_at.is_some_and(|stopped_at| stopped_at < complete_until))

@@ -45,7 +45,7 @@ impl ShardLedger {
     }
 
     /// Returns the number of slots that this shard serves, or zero if it was never split.
-    pub(crate) fn served_slot_count(&self) -> u32 {
+    pub(crate) fn routing_slot_count(&self) -> u32 {
         let served = self.slot_ownership().map_or(&[][..], |ownership| ownership.served_slots.as_bytes());
         served.iter().map(|byte| byte.count_ones()).sum()
     }
@@ -75,7 +75,7 @@ impl ShardLedger {
         IdQueryResponse {
             backfill_stage: self.id_forwarding_records.stage(),
             has_more: false,
-            served_slot_count: self.served_slot_count(),
+            routing_slot_count: self.routing_slot_count(),
             entries,
         }
     }

@@ -52,7 +52,7 @@ impl ShardLedger {
             is_accepted,
             highest_round_number,
             usage,
-            served_slot_count: self.served_slot_count(),
+            routing_slot_count: self.routing_slot_count(),
         };
         Ok(serde_json::to_vec(&response).map_err(invalid_entry_error)?.into())
     }

@@ -113,7 +113,7 @@ impl ClientContext {
         let endpoints = lock_ignoring_poison(&self.endpoints);
         endpoints[rng.random_index(endpoints.len())]
             .clone()
-            .filter(|endpoint| !endpoint.disk_session.has_ended())
+            .filter(|endpoint| !endpoint.node_lifetime.has_ended())
     }
 
     /// Records balance reads. `caller` is the calling principal if grants are enforced; accounts outside its
@@ -364,10 +364,10 @@ impl SimClient {
             .map(|endpoint| {
                 let (context, ids, requested_ms) = (self.context.clone(), ids.clone(), self.context.trace.elapsed_ms());
                 tokio::spawn(async move {
-                    let disk_session = endpoint.disk_session.clone();
+                    let node_lifetime = endpoint.node_lifetime.clone();
                     let response = tokio::select! {
                         biased;
-                        () = disk_session.wait_until_ended() => return,
+                        () = node_lifetime.wait_until_ended() => return,
                         response = tokio::time::timeout(BROADCAST_READ_TIMEOUT, endpoint.gateway.look_up(ids_message(&ids))) => response,
                     };
                     if let Ok(Ok(reply)) = response {
@@ -455,11 +455,11 @@ impl SimClient {
         let node = self.rng.random_index(lock_ignoring_poison(&self.context.endpoints).len());
         tokio::time::sleep(self.rng.random_duration(0, 3)).await;
         let endpoint = lock_ignoring_poison(&self.context.endpoints)[node].clone();
-        let Some(endpoint) = endpoint.filter(|endpoint| !endpoint.disk_session.has_ended()) else {
+        let Some(endpoint) = endpoint.filter(|endpoint| !endpoint.node_lifetime.has_ended()) else {
             return Err(CallError::Retryable("the node is not running".to_owned()));
         };
         let timeout = self.rng.random_duration(300, 4_000);
-        let (disk_session, gateway) = (endpoint.disk_session.clone(), endpoint.gateway.clone());
+        let (node_lifetime, gateway) = (endpoint.node_lifetime.clone(), endpoint.gateway.clone());
         let request = call(endpoint);
         let request = async {
             match &self.principal {
@@ -469,7 +469,7 @@ impl SimClient {
         };
         let response = tokio::select! {
             biased;
-            () = disk_session.wait_until_ended() => return Err(CallError::Retryable("the node stopped".to_owned())),
+            () = node_lifetime.wait_until_ended() => return Err(CallError::Retryable("the node stopped".to_owned())),
             response = tokio::time::timeout(timeout, request) => response,
         };
         // Drop one response in fifty.

@@ -235,8 +235,8 @@ impl SimRun {
         tokio::time::sleep(SUPERVISION_INTERVAL).await;
         let now = Instant::now();
         for index in 0..self.sim_cluster.hosts.len() {
-            let Some((_, disk_session)) = &self.sim_cluster.hosts[index].running_node else { continue };
-            if disk_session.has_ended() {
+            let Some((_, node_lifetime)) = &self.sim_cluster.hosts[index].running_node else { continue };
+            if node_lifetime.has_ended() {
                 let downtime = self.rng.random_duration(0, 3_000);
                 self.stop(index, true, downtime).await;
             } else if let Some((node, _)) = &self.sim_cluster.hosts[index].running_node

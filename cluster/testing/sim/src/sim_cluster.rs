@@ -210,7 +210,7 @@ pub struct ClientEndpoint {
     /// The gateway that clients call.
     pub gateway: Gateway,
     /// Once this session ends, the node's responses are discarded.
-    pub disk_session: DiskSession,
+    pub node_lifetime: DiskSession,
 }
 
 /// Returns a node's peer address.
@@ -352,11 +352,11 @@ impl SimCluster {
         let id = host.node_id;
         network.reset_stale_connections(id);
         let network_handle = network.clone();
-        let disk_session = DiskSession::begin(host.disk.clone(), trace.clone(), move || {
+        let node_lifetime = DiskSession::begin(host.disk.clone(), trace.clone(), move || {
             network_handle.disconnect_node(id, false);
         });
         let environment = NodeEnvironment {
-            disk: Arc::new(disk_session.clone()),
+            disk: Arc::new(node_lifetime.clone()),
             peer_transport: network.transport_for_node(id),
             executor: Executor::AsyncRuntimeTasks(host.job_latency.clone()),
             clock: host.clock.clone(),
@@ -370,12 +370,12 @@ impl SimCluster {
         match Node::start_in_environment(environment, config).await {
             Ok(node) => {
                 trace.log(&format!("node {id} started"));
-                host.running_node = Some((node, disk_session));
+                host.running_node = Some((node, node_lifetime));
                 // Waiting for its peers may have taken seconds and timed out.
                 self.last_node_start_at = Instant::now();
             }
             Err(fault) => {
-                disk_session.end();
+                node_lifetime.end();
                 if host.is_disk_corrupted {
                     trace.record_coverage("node stopped on silent disk corruption");
                     trace.log(&format!("node {id} is abandoned: {fault}"));
@@ -391,8 +391,8 @@ impl SimCluster {
     pub async fn stop(&mut self, index: usize, power_loss: bool) {
         let seed = self.seed ^ self.hosts[index].start_count << 8 ^ self.hosts[index].node_id;
         let host = &mut self.hosts[index];
-        let Some((node, disk_session)) = host.running_node.take() else { return };
-        disk_session.end();
+        let Some((node, node_lifetime)) = host.running_node.take() else { return };
+        node_lifetime.end();
         if power_loss {
             host.disk.simulate_power_loss(seed);
         } else {
@@ -406,7 +406,7 @@ impl SimCluster {
 
     /// Returns a node's client endpoint, if the node is running.
     pub fn client_endpoint(&self, index: usize) -> Option<ClientEndpoint> {
-        let (node, disk_session) = self.hosts[index].running_node.as_ref()?;
-        Some(ClientEndpoint { gateway: node.gateway().clone(), disk_session: disk_session.clone() })
+        let (node, node_lifetime) = self.hosts[index].running_node.as_ref()?;
+        Some(ClientEndpoint { gateway: node.gateway().clone(), node_lifetime: node_lifetime.clone() })
     }
 }

@@ -284,12 +284,12 @@ impl TwoSiteRun {
         let now = Instant::now();
         for site in 0..self.sites.len() {
             for index in 0..NODES_PER_SITE {
-                let Some((node, disk_session)) = &self.sites[site].hosts[index].running_node else {
+                let Some((node, node_lifetime)) = &self.sites[site].hosts[index].running_node else {
                     continue;
                 };
                 let has_failed =
                     tokio::time::timeout(Duration::ZERO, node.wait_for_fatal_error()).await.is_ok();
-                if disk_session.has_ended() || has_failed {
+                if node_lifetime.has_ended() || has_failed {
                     self.stop(site, index, 500).await;
                 }
             }

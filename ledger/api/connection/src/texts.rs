@@ -40,7 +40,7 @@ pub trait RemittanceNodes: Debug + Send + Sync {
     ///
     /// # Errors
     /// Returns an error if no node is reachable.
-    fn keys(&self, loans_only: bool) -> Result<Vec<u128>, ConnectionError>;
+    fn list_file_keys(&self, loans_only: bool) -> Result<Vec<u128>, ConnectionError>;
 
     /// Erases a file's texts on all nodes, either completely or a byte range given as offset and length.
     /// Returns the nodes that failed.

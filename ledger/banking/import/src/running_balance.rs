@@ -174,7 +174,7 @@ mod tests {
 
     #[test]
     fn order_minimizes_mismatches_before_rounding_differences() {
-        // Row 1 first gives one rounding difference and then a match; row 0 first gives one break.
+        // The row order [1, 0] gives one rounding difference and one exact match. The order [0, 1] gives one mismatch.
         let day = sample_rows(&[(10, 109), (90, 99)]);
         assert_eq!(order_by_running_balance(10, &day, 1), [1, 0]);
         assert_eq!(classify_difference(1, 1), RunningBalanceMatch::WithinTolerance);

@@ -221,7 +221,7 @@ impl FileStore {
                 .map_err(io_error_at(&directory))?;
         }
         let Some(nodes) = nodes else { return Ok((missing, existed)) };
-        let keys = nodes.keys(false).map_err(LedgerError::from)?;
+        let keys = nodes.list_file_keys(false).map_err(LedgerError::from)?;
         for key in keys.into_iter().filter(|key| texts::is_instruction_key(*key)) {
             let names = FileIds::from_key(key);
             let (unreachable_nodes, existed_on_nodes) =

@@ -255,7 +255,7 @@ impl Decider {
         });
         let strongest = scorer.strongest_contributions(
             scratch,
-            score_direction_for_outcome(bands, band.outcome),
+            higher_score_supports_decision(bands, band.outcome),
             self.policy.reported_reason_count,
         );
         Decision {
@@ -331,9 +331,9 @@ fn band_for_score(bands: &[ScoreBand], score: Points) -> &ScoreBand {
     &bands[bands.partition_point(|band| band.upper_bound.is_some_and(|below| below <= score))]
 }
 
-/// Returns the direction in which a feature must have moved the score to support the outcome: up, down, or
-/// either.
-fn score_direction_for_outcome(bands: &[ScoreBand], outcome: PolicyOutcome) -> Option<bool> {
+/// Returns whether a feature must have raised the score, rather than lowered it, to support the outcome. Returns
+/// `None` if it may have done either.
+fn higher_score_supports_decision(bands: &[ScoreBand], outcome: PolicyOutcome) -> Option<bool> {
     let severity = |band: Option<&ScoreBand>| band.map(|band| band.outcome.severity());
     let is_higher_worse = match severity(bands.last()).cmp(&severity(bands.first())) {
         core::cmp::Ordering::Equal => return None,

@@ -196,7 +196,7 @@ impl RoundingPeriod<'_> {
 
     /// Returns zeroed totals, scaled so that an average over `days_in_average` is an integer.
     fn zeroed_totals(&self, days_in_average: i128) -> InterestTotals {
-        let unit_denominator = BigInt::from(self.terms.rounding.to.divisor());
+        let unit_denominator = BigInt::from(self.terms.rounding.to.denominator());
         let changed = self.terms.changes.iter().map(|change| change.tiers.len());
         let tiers = changed.chain([self.terms.tiers.len()]).max().unwrap_or(1);
         InterestTotals {
@@ -375,7 +375,7 @@ impl RoundingPeriod<'_> {
         let rounding = self.terms.rounding;
         let denominator = &sums.scaled_minor_unit * &self.interest_denominator.denominator;
         let parts = rounding.to.round(rounding.mode, interest, denominator.magnitude())?;
-        Some(denominator / rounding.to.divisor() * parts)
+        Some(denominator / rounding.to.denominator() * parts)
     }
 
     fn round_interest(&self, sums: &InterestTotals) -> Option<EarnedPeriodInterest> {

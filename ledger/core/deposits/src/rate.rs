@@ -90,7 +90,7 @@ pub struct RoundingUnit {
     /// The numerator, in minor units.
     minor_units: u128,
     /// The denominator.
-    divisor: u128,
+    denominator: u128,
 }
 
 /// Maximum decimals of the major unit in a rounding unit.
@@ -98,45 +98,45 @@ const ROUNDING_DECIMALS_MAX: u8 = 9;
 
 impl RoundingUnit {
     /// The currency's minor unit.
-    pub const MINOR: RoundingUnit = RoundingUnit { minor_units: 1, divisor: 1 };
+    pub const MINOR: RoundingUnit = RoundingUnit { minor_units: 1, denominator: 1 };
 
     /// Parses major units such as `"0.01"` or `"0.00001"` for a currency with `decimals` decimals. Returns
     /// `None` if the text is not an amount, is zero, is finer than a billionth, or exceeds the maximum
     /// principal.
     pub fn parse(text: &str, decimals: u8) -> Option<RoundingUnit> {
         let billionths = Money::parse(text, ROUNDING_DECIMALS_MAX)?.get();
-        let divisor = 10_u128.checked_pow(u32::from(ROUNDING_DECIMALS_MAX.checked_sub(decimals)?))?;
-        let is_in_range = billionths > 0 && billionths / divisor <= Money::PRINCIPAL_MAX.get();
+        let denominator = 10_u128.checked_pow(u32::from(ROUNDING_DECIMALS_MAX.checked_sub(decimals)?))?;
+        let is_in_range = billionths > 0 && billionths / denominator <= Money::PRINCIPAL_MAX.get();
         if !is_in_range {
             return None;
         }
-        let common = gcd(i128::try_from(billionths).ok()?, i128::try_from(divisor).ok()?).unsigned_abs();
-        Some(RoundingUnit { minor_units: billionths / common, divisor: divisor / common })
+        let common = gcd(i128::try_from(billionths).ok()?, i128::try_from(denominator).ok()?).unsigned_abs();
+        Some(RoundingUnit { minor_units: billionths / common, denominator: denominator / common })
     }
 
     /// Returns the stored representation: the numerator in minor units, and the denominator.
     pub const fn fraction(self) -> (u128, u128) {
-        (self.minor_units, self.divisor)
+        (self.minor_units, self.denominator)
     }
 
     /// Creates a unit from a fraction. Returns `None` if it is out of range.
-    pub fn from_fraction(minor_units: u128, divisor: u128) -> Option<RoundingUnit> {
+    pub fn from_fraction(minor_units: u128, denominator: u128) -> Option<RoundingUnit> {
         let is_in_range = minor_units > 0
-            && divisor > 0
-            && divisor <= 1_000_000_000
-            && minor_units / divisor <= Money::PRINCIPAL_MAX.get();
-        is_in_range.then_some(RoundingUnit { minor_units, divisor })
+            && denominator > 0
+            && denominator <= 1_000_000_000
+            && minor_units / denominator <= Money::PRINCIPAL_MAX.get();
+        is_in_range.then_some(RoundingUnit { minor_units, denominator })
     }
 
     /// Returns the number of subdivisions of a minor unit.
-    pub(crate) const fn divisor(self) -> u128 {
-        self.divisor
+    pub(crate) const fn denominator(self) -> u128 {
+        self.denominator
     }
 
     /// Rounds `numerator / denominator` minor units to a multiple of this unit. The result is in minor units
-    /// divided by [`Self::divisor`]. Returns `None` on 128-bit overflow.
+    /// divided by [`Self::denominator`]. Returns `None` on 128-bit overflow.
     pub(crate) fn round(self, mode: RoundingMode, numerator: &BigInt, denominator: &BigUint) -> Option<i128> {
-        let parts = numerator.magnitude() * self.divisor;
+        let parts = numerator.magnitude() * self.denominator;
         let rounded = i128::try_from(
             mode.divide_big_integers(&parts, denominator, Money::new(self.minor_units))?.get(),
         )
@@ -152,7 +152,7 @@ impl RoundingUnit {
         denominator: &BigUint,
     ) -> Option<i128> {
         let parts = self.round(mode, numerator, denominator)?;
-        let minor = mode.divide(parts.unsigned_abs(), self.divisor, Money::new(1))?.get();
+        let minor = mode.divide(parts.unsigned_abs(), self.denominator, Money::new(1))?.get();
         let minor = i128::try_from(minor).ok()?;
         Some(if parts < 0 { -minor } else { minor })
     }

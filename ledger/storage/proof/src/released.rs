@@ -16,7 +16,7 @@ pub type LedgerTotals = crate::digest::DigestTotals;
 
 #[cfg(feature = "ring")]
 #[doc(hidden)]
-#[allow(missing_docs, reason = "each is an alias of the item that it names")]
+#[allow(missing_docs, reason = "compatibility aliases are documented under their current names")]
 impl crate::excerpt::Excerpt {
     pub fn is_one(text: &str) -> bool {
         Self::is_excerpt(text)

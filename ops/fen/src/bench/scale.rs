@@ -3,7 +3,7 @@
 use super::{Arguments, StepProgress, load_error_to_failure, write_html_report};
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::{Args, ValueEnum};
-use fen_loadgen::scale::{self, CpuQuotaMechanism, ScaleMethod, ScalePlan, ScaleWorkload};
+use fen_loadgen::scale::{self, CpuQuotaMechanism, ScaleMeasurementMethod, ScalePlan, ScaleWorkload};
 use std::path::Path;
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ pub(super) struct ScaleArgs {
     workload: Option<WorkloadName>,
     /// With `scale`: the measurements to take [default: both].
     #[arg(long, value_enum)]
-    method: Option<ScaleMeasurementMethod>,
+    method: Option<MethodArgument>,
     /// With `scale`: each node's share of one CPU in a capped run [default: 10, or less if the machine is too small].
     #[arg(long, value_name = "PERCENT")]
     quota: Option<u32>,
@@ -54,7 +54,7 @@ enum WorkloadName {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum ScaleMeasurementMethod {
+enum MethodArgument {
     /// The busiest node's CPU, bytes, messages and flushes per operation.
     Accounting,
     /// The highest rate with an equal CPU quota per node.
@@ -114,9 +114,9 @@ fn build_scale_plan(arguments: &Arguments) -> ScalePlan {
     let defaults = ScalePlan::for_workload(workload, nodes);
     ScalePlan {
         method: match options.method {
-            Some(ScaleMeasurementMethod::Accounting) => ScaleMethod::UsagePerOperation,
-            Some(ScaleMeasurementMethod::Capped) => ScaleMethod::RateUnderCpuQuota,
-            None | Some(ScaleMeasurementMethod::Both) => ScaleMethod::Both,
+            Some(MethodArgument::Accounting) => ScaleMeasurementMethod::UsagePerOperation,
+            Some(MethodArgument::Capped) => ScaleMeasurementMethod::RateUnderCpuQuota,
+            None | Some(MethodArgument::Both) => ScaleMeasurementMethod::Both,
         },
         cpu_cap_mechanism: if options.cap == Some(CpuCapMethod::Pause) {
             CpuQuotaMechanism::PauseWithSigstop

@@ -422,7 +422,7 @@ impl PayrollClient {
             let call = endpoint.gateway.submit_packed(pack_batch(&transfers));
             tokio::select! {
                 biased;
-                () = endpoint.disk_session.wait_until_ended() => {}
+                () = endpoint.node_lifetime.wait_until_ended() => {}
                 _result = tokio::time::timeout(ABANDONED_COMMAND_TIMEOUT, call) => {}
             }
         }));

@@ -36,8 +36,8 @@ impl SimRun {
                 self.stop(node, true, Duration::from_millis(down_ms)).await;
             }
             PlannedFault::PowerLoss { node, after_calls: Some(calls), .. } => {
-                if let Some((_, disk_session)) = &self.sim_cluster.hosts[node].running_node {
-                    disk_session.lose_power_after(calls);
+                if let Some((_, node_lifetime)) = &self.sim_cluster.hosts[node].running_node {
+                    node_lifetime.lose_power_after(calls);
                 }
             }
             PlannedFault::ClusterPowerLoss { down_ms } => {
@@ -161,8 +161,8 @@ impl SimRun {
     /// Injects silent corruption into the one disk that is allowed to have it.
     async fn inject_silent_corruption(&mut self, node: usize, writes: u64, mode: SilentWriteFault) {
         self.sim_cluster.hosts[node].is_disk_corrupted = true;
-        if let Some((_, disk_session)) = &self.sim_cluster.hosts[node].running_node {
-            disk_session.inject_silent_write_fault(writes, mode);
+        if let Some((_, node_lifetime)) = &self.sim_cluster.hosts[node].running_node {
+            node_lifetime.inject_silent_write_fault(writes, mode);
         }
         self.trigger_snapshots(node).await;
     }

@@ -171,7 +171,7 @@ impl SimRun {
                 let trace = operator.context.trace.clone();
                 let result = tokio::select! {
                     biased;
-                    () = endpoint.disk_session.wait_until_ended() => Err("the node has stopped".to_owned()),
+                    () = endpoint.node_lifetime.wait_until_ended() => Err("the node has stopped".to_owned()),
                     result = tokio::time::timeout(BACKUP_TIMEOUT, backups::take_and_check_backup(&endpoint, &trace)) => {
                         result.unwrap_or_else(|_elapsed| Err("timed out".to_owned()))
                     }

@@ -113,7 +113,8 @@ impl RemittanceStore {
     }
 
     fn instruction_file_keys(&self) -> Vec<u128> {
-        let on_nodes = self.fallback_nodes.iter().flat_map(|nodes| nodes.keys(false).unwrap_or_default());
+        let on_nodes =
+            self.fallback_nodes.iter().flat_map(|nodes| nodes.list_file_keys(false).unwrap_or_default());
         let keys: BTreeSet<u128> = self.directories.keys().copied().chain(on_nodes).collect();
         keys.into_iter().filter(|key| is_instruction_key(*key)).collect()
     }
@@ -123,7 +124,9 @@ impl RemittanceStore {
             self.directories.iter().filter(|(_, directory)| directory.join(HAS_LOANS_MARKER_FILE).exists());
         let mut keys: HashSet<u128> = local.map(|(key, _)| *key).collect();
         // If the nodes are unreachable, the statement has fewer texts but is otherwise correct.
-        keys.extend(self.fallback_nodes.iter().flat_map(|nodes| nodes.keys(true).unwrap_or_default()));
+        keys.extend(
+            self.fallback_nodes.iter().flat_map(|nodes| nodes.list_file_keys(true).unwrap_or_default()),
+        );
         keys.into_iter().collect()
     }
 
@@ -134,7 +137,7 @@ impl RemittanceStore {
             return true;
         }
         let Some(nodes) = &self.fallback_nodes else { return false };
-        let load_keys = || nodes.keys(false).unwrap_or_default().into_iter().collect();
+        let load_keys = || nodes.list_file_keys(false).unwrap_or_default().into_iter().collect();
         self.remote_file_keys.get_or_insert_with(load_keys).contains(&key)
     }
 

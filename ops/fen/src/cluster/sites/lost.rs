@@ -95,7 +95,7 @@ impl LostRecords {
         let (mut missing, mut expired, mut seen_accounts) =
             (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
         loop {
-            let page = client.lost(&position).await.map_err(client_failure)?;
+            let page = client.list_lost_records(&position).await.map_err(client_failure)?;
             let transfers = page.transfers.iter().map(records::transfer).collect::<Result<Vec<_>, _>>();
             let transfers = transfers
                 .map_err(|error| Failure::unreachable(format!("cannot decode a payment: {error}")))?;
