@@ -9,11 +9,13 @@ use super::segment::{FIRST_BATCH_OFFSET, SegmentInfo, segment_file_name};
 use super::{FramePosition, RecoveredFrame, SegmentNumber, VisitError, WalError};
 use crate::disk::{BLOCK_BYTES, BlockAlignedBuffer, File};
 
-/// The number of bytes read at a time.
-const READ_CHUNK_BYTES: usize = 4 << 20;
+/// The size of the first read. The buffer grows with the frames, so that a short log opens without filling megabytes of memory.
+const READ_CHUNK_BYTES_MIN: usize = 256 << 10;
+/// The largest read.
+const READ_CHUNK_BYTES_MAX: usize = 4 << 20;
 
 const _: () = assert!(
-    READ_CHUNK_BYTES >= FRAME_BYTES_MAX + BLOCK_BYTES,
+    READ_CHUNK_BYTES_MAX >= FRAME_BYTES_MAX + BLOCK_BYTES,
     "a frame must fit in a chunk at any starting offset"
 );
 
@@ -54,7 +56,7 @@ struct ReadWindow<'a> {
 impl<'a> ReadWindow<'a> {
     fn open(file: &'a dyn File, file_name: &'a str) -> Result<Self, WalError> {
         let file_size = file.size().map_err(WalError::io_error_mapper(file_name, "reading"))?;
-        let chunk_bytes = usize::try_from(file_size).unwrap_or(usize::MAX).min(READ_CHUNK_BYTES);
+        let chunk_bytes = usize::try_from(file_size).unwrap_or(usize::MAX).min(READ_CHUNK_BYTES_MIN);
         Ok(Self {
             file,
             file_name,
@@ -80,6 +82,15 @@ impl<'a> ReadWindow<'a> {
 }
 
 impl ReadWindow<'_> {
+    /// Grows the buffer in proportion to the frames read so far, so that it can hold the one that ends at `frame_end`.
+    fn reserve_for_frame(&mut self, frame_end: u64) {
+        let needed = frame_end.next_power_of_two().min(self.file_size);
+        let needed = usize::try_from(needed).unwrap_or(usize::MAX).min(READ_CHUNK_BYTES_MAX);
+        if needed > self.buffer.len() {
+            (self.buffer, self.filled_bytes) = (BlockAlignedBuffer::zeroed(needed), 0);
+        }
+    }
+
     /// Moves the window to `start`, keeping any bytes that are already buffered.
     fn move_to(&mut self, start: u64) -> Result<(), WalError> {
         let chunk = self.buffer.as_mut_slice();
@@ -209,6 +220,7 @@ impl<'a> SegmentScanner<'a> {
                 "the frame belongs to a different batch or epoch than expected",
             ));
         }
+        self.window.reserve_for_frame(offset + header.frame_bytes() as u64);
         let Some(frame) = self.window.bytes_at(offset, header.frame_bytes())? else {
             return Ok(FrameReadResult::Invalid("a frame extends beyond the end of the file"));
         };
