@@ -9,7 +9,7 @@ use super::store::{FileRemittanceStore, OffsetReader};
 use super::{
     RemittanceInfo, RemittanceRecord, TAG_BLOCK, decode_record, decode_record_length, try_read_exact,
 };
-use regex::bytes::{Regex, RegexBuilder};
+use memchr::memmem::Finder;
 use std::io::{self, BufReader, Read as _};
 
 /// The maximum number of bytes that one scan reads. `RESULTS_MAX` limits its results.
@@ -20,25 +20,65 @@ const SEARCH_TERMS_MAX: usize = 8;
 
 /// Search terms that must all occur in a payment's texts, in any order, ignoring case.
 #[derive(Clone, Debug)]
-pub struct SearchTerms(Vec<Regex>);
+pub struct SearchTerms {
+    folded_terms: Vec<Finder<'static>>,
+    /// Whether a term has a letter outside ASCII that has upper and lower case. Otherwise a scan need not decode UTF-8.
+    needs_unicode_folding: bool,
+}
 
 impl SearchTerms {
     /// Parses search terms. Returns `None` if there are none.
     pub fn parse(text: &str) -> Option<Self> {
-        let term = |term: &str| RegexBuilder::new(&regex::escape(term)).case_insensitive(true).build().ok();
-        let terms: Vec<Regex> = text.split_whitespace().take(SEARCH_TERMS_MAX).filter_map(term).collect();
-        (!terms.is_empty()).then_some(Self(terms))
+        let needs_unicode_folding = text.chars().any(|letter| {
+            !letter.is_ascii() && (letter.is_lowercase() || !letter.to_lowercase().eq([letter]))
+        });
+        let (mut terms, mut folded) = (Self { folded_terms: Vec::new(), needs_unicode_folding }, Vec::new());
+        for term in text.split_whitespace().take(SEARCH_TERMS_MAX) {
+            terms.fold_case(term.as_bytes(), &mut folded);
+            terms.folded_terms.push(Finder::new(&folded).into_owned());
+        }
+        (!terms.folded_terms.is_empty()).then_some(terms)
     }
 
-    /// Returns a bitmask of the terms that occur in `bytes`.
-    fn matched_terms_mask(&self, bytes: &[u8]) -> u32 {
-        let bit = |(index, pattern): (usize, &Regex)| u32::from(pattern.is_match(bytes)) << index;
-        self.0.iter().enumerate().map(bit).sum()
+    /// Writes `bytes` to `folded` in lower case. Bytes that are not UTF-8, such as a record's numbers, are copied.
+    fn fold_case(&self, bytes: &[u8], folded: &mut Vec<u8>) {
+        folded.clear();
+        if !self.needs_unicode_folding {
+            folded.extend_from_slice(bytes);
+            folded.make_ascii_lowercase();
+            return;
+        }
+        for chunk in bytes.utf8_chunks() {
+            for letter in chunk.valid().chars().map(fold_letter) {
+                folded.extend_from_slice(letter.encode_utf8(&mut [0; 4]).as_bytes());
+            }
+            folded.extend_from_slice(chunk.invalid());
+        }
+    }
+
+    /// Returns a bitmask of the terms that occur in `bytes`. `folded` is a reusable buffer.
+    fn matched_terms_mask(&self, bytes: &[u8], folded: &mut Vec<u8>) -> u32 {
+        self.fold_case(bytes, folded);
+        let bit = |(index, term): (usize, &Finder<'_>)| u32::from(term.find(folded).is_some()) << index;
+        self.folded_terms.iter().enumerate().map(bit).sum()
     }
 
     fn all_terms_mask(&self) -> u32 {
-        (1 << self.0.len()) - 1
+        (1 << self.folded_terms.len()) - 1
     }
+}
+
+/// Returns a letter's lower case. Letters outside ASCII stay outside it, so ASCII terms match the same texts in both kinds of scan.
+fn fold_letter(letter: char) -> char {
+    fn single(mut letters: impl Iterator<Item = char>) -> Option<char> {
+        letters.next().filter(|first| !first.is_ascii() && letters.next().is_none())
+    }
+    if letter.is_ascii() {
+        return letter.to_ascii_lowercase();
+    }
+    // Upper case first, because some letters have two lower-case forms, such as the Greek sigma.
+    let upper = single(letter.to_uppercase()).unwrap_or(letter);
+    single(upper.to_lowercase()).unwrap_or(upper)
 }
 
 /// A search cursor: a file's key and an offset in its texts.
@@ -101,7 +141,7 @@ impl FileRemittanceStore {
         results: &mut Vec<(u128, RemittanceInfo)>,
     ) -> io::Result<Option<u64>> {
         let mut offset = from.max(self.first_offset);
-        let (mut items, mut bytes, mut block_matches) = (Vec::new(), Vec::new(), 0);
+        let (mut items, mut bytes, mut folded, mut block_matches) = (Vec::new(), Vec::new(), Vec::new(), 0);
         let mut records = BufReader::with_capacity(256 << 10, OffsetReader(&self.texts, offset));
         let stopped = loop {
             let mut header = [0; 8];
@@ -113,7 +153,7 @@ impl FileRemittanceStore {
             }
             bytes.resize(decode_record_length(header)?, 0);
             records.read_exact(&mut bytes)?;
-            let matched = terms.matched_terms_mask(&bytes);
+            let matched = terms.matched_terms_mask(&bytes, &mut folded);
             if bytes.first() == Some(&TAG_BLOCK) {
                 block_matches = matched;
             } else if matched | block_matches == terms.all_terms_mask()
@@ -131,5 +171,27 @@ impl FileRemittanceStore {
             results.push((id, self.merge_block_texts(item)?));
         }
         Ok(stopped)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn terms_match_in_any_case_between_binary_fields() {
+        let record =
+            [b"\xff\xc3", "Müller: MIETE Straße ΟΔΟΣ Оплата 房租 a.b".as_bytes(), b"\xe4\x00"].concat();
+        let matches = |text: &str| {
+            let terms = SearchTerms::parse(text).unwrap();
+            terms.matched_terms_mask(&record, &mut Vec::new()) == terms.all_terms_mask()
+        };
+        for text in ["miete", "MÜLLER", "müller Miete", "οδος", "ОПЛАТА", "房租 miete", "A.B", "STRAẞE"]
+        {
+            assert!(matches(text), "{text}");
+        }
+        for text in ["muller", "miete pacht", "m.ete", "ä", "房价", "strasse", "strasse müller"] {
+            assert!(!matches(text), "{text}");
+        }
     }
 }
