@@ -3,8 +3,6 @@
 //!
 //! The human-readable table is in `docs/storage.md`.
 
-#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
-
 use fen_book::Behaviour;
 use fen_book::image::IMAGE_VERSION;
 use fen_book::loan::command::LoanCommand;

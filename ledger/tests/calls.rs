@@ -1,5 +1,4 @@
 //! Tests of the library API: typed commands, async use, and the handling of the caller's own mistakes.
-#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_ledger::agreements::{
     AgreementAction, AgreementCommand, AgreementOrder, AgreementStatus, AnnualRate, Charges, DepositProduct,

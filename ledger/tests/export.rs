@@ -1,8 +1,6 @@
 //! An export contains each record in its range exactly once, whether sealed or in memory, and sums to the
 //! trial balance.
 
-#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
-
 use fen_ledger::export::{ExportLine, ExportRequest, RecordKind};
 use fen_ledger::{
     Account, AccountId, Amount, Code, Ledger, LedgerCode, Options, Period, SystemClock, Timestamp, Transfer,

@@ -1,5 +1,4 @@
 //! Tests a ledger on a disk that fills up or corrupts data.
-#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_ledger::{
     Account, AccountId, Amount, Code, CreateTransferStatus, Ledger, LedgerCode, LedgerError, Options,

@@ -1,6 +1,5 @@
 //! Logs as written by release 0.1.0: without a behaviour version, and occasionally with an entry that cannot
 //! be decoded.
-#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_book::command::kind;
 use fen_book::loan::command::LoanReply;

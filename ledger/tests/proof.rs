@@ -1,8 +1,6 @@
 //! Digests and proofs of a whole ledger. Sealed and in-memory records form one tree, which is the same after
 //! a restart and for an in-memory ledger. Proofs are verified by the crate that has no ledger dependency.
 
-#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
-
 use fen_ledger::proof::HistoryHeadContent;
 use fen_ledger::{
     Account, AccountId, Amount, Code, Ledger, LedgerCode, Options, SystemClock, Timestamp, Transfer,

@@ -1,8 +1,6 @@
 //! When a command fails an assertion, its sender gets an error, other clients continue, and every later
 //! replay skips it.
 
-#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
-
 use fen_book::fault_injection::inject_assertion_failure;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::order::{LoanAction, LoanOrder, Opening};

@@ -1,7 +1,5 @@
 //! Tests the on-disk audit log.
 
-#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
-
 use fen_access::audit::{AuditEntry, AuditFileLimits, AuditLog, AuditQuery, format_timestamp, read};
 use std::io::Write as _;
 

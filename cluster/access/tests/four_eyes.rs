@@ -1,7 +1,5 @@
 //! Tests grant changes, proposals, and maker-checker approval by two distinct people.
 
-#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
-
 use fen_access::access::AccessCommand;
 use fen_access::check::{ApprovalRole, EventAttributes, ScopeCheckResult};
 use fen_access::proposal::{PENDING_PROPOSALS_MAX, PROPOSAL_CONTENT_BYTES_MAX, PROPOSAL_LIFETIME_MS};

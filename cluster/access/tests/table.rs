@@ -1,7 +1,5 @@
 //! Checks every operation under every role against a table that a security officer can read.
 
-#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
-
 use fen_access::access::AccessCommand;
 use fen_access::role::Permission;
 use fen_access::{

@@ -1,7 +1,5 @@
 //! Tests tokens from a mock issuer: valid ones are accepted, and each kind of invalid one is rejected.
 
-#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
-
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use fen_access::token::{ClaimError, KeySetError, TokenConfig, TokenError, TokenValidator};

@@ -1,6 +1,6 @@
 //! Compares all accounts as of a past day with each account's statement, before and after sealing.
 
-use crate::world::{CASH_ACCOUNT, DORMANT_ACCOUNT, HistoryFixture, Posting, posting, world};
+use crate::history::world::{CASH_ACCOUNT, DORMANT_ACCOUNT, HistoryFixture, Posting, posting, world};
 use fen_ledger::{AccountId, Balances, BusinessDate, Direction, LoanCommand, Period, StatementQuery};
 use std::collections::BTreeMap;
 

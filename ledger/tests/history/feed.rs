@@ -1,6 +1,6 @@
 //! Compares the change feed with a reference list of all posted transfers.
 
-use crate::world::{DORMANT_ACCOUNT, HistoryFixture, open, segment, world};
+use crate::history::world::{DORMANT_ACCOUNT, HistoryFixture, open, segment, world};
 use fen_book::LimitChange;
 use fen_book::non_money::LIMIT_CODE;
 use fen_ledger::agreements::{AgreementAction, AgreementCommand, AgreementOrder, AgreementStatus};

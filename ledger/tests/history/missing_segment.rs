@@ -1,7 +1,7 @@
 //! Part of the history is unavailable, as with an unmounted archive. Every query reports it and returns the
 //! rest, and positions issued in the meantime stay valid when it returns.
 
-use crate::world::{CASH_ACCOUNT, HistoryFixture, open, segment, world};
+use crate::history::world::{CASH_ACCOUNT, HistoryFixture, open, segment, world};
 use fen_ledger::search::Bounds;
 use fen_ledger::{
     AccountId, Amount, FeedRequest, Ledger, Period, Timestamp, Transfer, TransferSearch, TurnoverQuery,

@@ -1,6 +1,6 @@
 //! Compares searches with a full scan of the records.
 
-use crate::world::{CASH_ACCOUNT, DORMANT_ACCOUNT, HistoryFixture, world};
+use crate::history::world::{CASH_ACCOUNT, DORMANT_ACCOUNT, HistoryFixture, world};
 use fen_ledger::search::Bounds;
 use fen_ledger::{
     Account, AccountId, AccountSearch, Amount, Code, Direction, LedgerCode, Timestamp, Transfer,

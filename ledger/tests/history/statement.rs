@@ -2,7 +2,7 @@
 //! period, for accounts in every block and for rarely used ones, before and after sealing, and with corrupt
 //! or missing history.
 
-use crate::world::{
+use crate::history::world::{
     CASH_ACCOUNT, DORMANT_ACCOUNT, HistoryFixture, Posting, fixture_without_transfers, open, posting,
     segment, world,
 };

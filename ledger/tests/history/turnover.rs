@@ -1,6 +1,6 @@
 //! Compares turnover sums and counts with naive sums of all posted transfers.
 
-use crate::world::{CASH_ACCOUNT, DORMANT_ACCOUNT, HistoryFixture, segment, world};
+use crate::history::world::{CASH_ACCOUNT, DORMANT_ACCOUNT, HistoryFixture, segment, world};
 use fen_ledger::{
     Account, AccountId, Amount, BusinessDate, Code, Ledger, LedgerCode, LoanCommand, Period, Timestamp,
     Transfer, TransferFlags, TransferId, TurnoverGranularity, TurnoverQuery,

@@ -1,7 +1,5 @@
 //! Tests that a file is paid only if it matches what was declared to the registry when it was entered.
 
-#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
-
 use fen_book::payment_files::{BatchEntry, BatchFile, BatchOrder, BatchState};
 use fen_book::{AccountId, Amount, EVENTS_MAX, LedgerCode, Timestamp};
 use fen_connection::Connection;

@@ -1,11 +1,6 @@
 //! Tests of all file formats: what is accepted, what is rejected and why, and that no input makes a parser
 //! panic.
 
-#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
-
-mod dates;
-mod golden;
-
 use fen_book::payment_files::Acceptance;
 use fen_payments::check::{CheckedFile, validate_file};
 use fen_payments::item::{FileElement, ItemOperation, PaymentItem};

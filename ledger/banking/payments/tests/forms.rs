@@ -2,8 +2,6 @@
 //! payments as the original or a clear error. It must never yield a payment with a different amount or
 //! account.
 
-#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
-
 use fen_payments::item::{FileElement, PaymentItem};
 use fen_payments::open::open;
 use fen_payments::reason::FileError;

@@ -1,10 +1,7 @@
 //! Tests against models trained by `LightGBM` and rows that it scored. `check/models.py` generates both.
 
-#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
-
-mod common;
-
-use common::{cells, crate_dir, score_rows};
+use crate::common;
+use crate::common::{cells, crate_dir, score_rows};
 use fen_credit::{FeatureKind, Model};
 
 /// Checks every row of every file, covering all formats and all rules for missing values.

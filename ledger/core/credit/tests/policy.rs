@@ -1,9 +1,5 @@
 //! Tests of policies built on scorecards: decisions, their reasons, and invalid input.
 
-#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
-
-mod common;
-
 use fen_credit::{
     Decider, Decision, DecisionRequest, FeatureInput, FeatureReader, FileError, Model, OutcomeCause, Policy,
     PolicyOutcome, ScorerScratch, open_policy,

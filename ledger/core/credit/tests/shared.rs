@@ -1,8 +1,6 @@
 //! Tests of signed third-party data. It is used while the consent is valid, and rejected with a specific
 //! reason if any check fails.
 
-#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
-
 use data_encoding::BASE64URL_NOPAD as BASE64;
 use fen_credit::shared::{SharedRecordError, verify_record};
 use fen_credit::{

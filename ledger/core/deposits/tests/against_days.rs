@@ -1,13 +1,10 @@
 //! Compares interval-based interest with a day-by-day model in exact fractions, on random terms and
 //! movements.
 
-#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 #![allow(clippy::wildcard_imports, reason = "the terms use most of the crate's types")]
 
-mod common;
-mod model;
-
-use common::{day, parse_rate};
+use crate::common::{day, parse_rate};
+use crate::model;
 use fen_deposits::*;
 use fen_terms::{Day, DayCount, Money, Percent, RoundingMode};
 use proptest::prelude::*;

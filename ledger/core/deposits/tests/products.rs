@@ -1,12 +1,9 @@
 //! Product features as banks publish them: withdrawals, taxes, overdrafts, posting years, early withdrawal
 //! and introductory rates. Each expected amount is derived in a comment in its test.
 
-#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 #![allow(clippy::wildcard_imports, clippy::enum_glob_use, reason = "the terms use most of the crate's types")]
 
-mod common;
-
-use common::*;
+use crate::common::*;
 use fen_deposits::*;
 use fen_terms::{DayCount, Money, Percent, RoundingMode};
 

@@ -1,12 +1,9 @@
 //! Worked examples published by regulators, banks, textbooks and online calculators. Only their numbers are
 //! reproduced here.
 
-#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 #![allow(clippy::wildcard_imports, clippy::enum_glob_use, reason = "the terms use most of the crate's types")]
 
-mod common;
-
-use common::*;
+use crate::common::*;
 use fen_deposits::*;
 use fen_terms::{DayCount, RoundingMode};
 

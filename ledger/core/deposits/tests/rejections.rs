@@ -1,11 +1,8 @@
 //! Invalid deposits are rejected with a status that names the field, never with a panic.
 
-#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 #![allow(clippy::wildcard_imports, clippy::enum_glob_use, reason = "the terms use most of the crate's types")]
 
-mod common;
-
-use common::*;
+use crate::common::*;
 use fen_deposits::*;
 use fen_terms::{Day, Money, Percent, RoundingMode};
 

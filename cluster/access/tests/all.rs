@@ -1,0 +1,9 @@
+//! All tests in this directory, built as one binary because each additional binary takes seconds to link. To
+//! run one file: `cargo test -p fen-access --test all FILE::`.
+
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
+
+mod audit;
+mod four_eyes;
+mod table;
+mod tokens;

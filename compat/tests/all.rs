@@ -1,0 +1,10 @@
+//! All tests in this directory, built as one binary because each additional binary takes seconds to link. To
+//! run one file: `cargo test -p fen-kept --test all FILE::`.
+
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
+
+mod formats;
+mod items;
+mod names;
+mod programs;
+mod words;

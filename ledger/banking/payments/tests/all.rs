@@ -1,0 +1,10 @@
+//! All tests in this directory, built as one binary because each additional binary takes seconds to link. To
+//! run one file: `cargo test -p fen-payments --test all FILE::`.
+
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
+
+mod dates;
+mod entered;
+mod files;
+mod forms;
+mod golden;
