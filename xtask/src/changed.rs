@@ -9,8 +9,16 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 /// Files whose change affects every package.
-const FILES_AFFECTING_ALL_PACKAGES: &[&str] =
-    &["Cargo.toml", "Cargo.lock", "rust-toolchain.toml", "clippy.toml", ".cargo/config.toml"];
+const FILES_AFFECTING_ALL_PACKAGES: &[&str] = &[
+    "Cargo.toml",
+    "Cargo.lock",
+    "rust-toolchain.toml",
+    "clippy.toml",
+    ".cargo/config.toml",
+    ".cargo/rustc-wrapper",
+    ".cargo/light-optimisation.args",
+    "xtask/rustc-wrapper",
+];
 
 /// A package of the workspace.
 #[derive(Default)]
