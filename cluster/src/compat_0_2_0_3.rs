@@ -3,7 +3,7 @@
 //! These formats have no field for the kind of denial. A fixed suffix marks one that approval can overcome.
 //! The encoder sets the suffix from the kind, so the wording of a message cannot change how it is decoded.
 
-use crate::error::ServeError;
+use crate::error::{ErrorDetail, ServeError};
 use fen_access::check::NEEDS_APPROVAL_SUFFIX;
 use fen_api::ErrorCode;
 use fen_api::compat_0_2_0_3::rejection_code;
@@ -21,23 +21,27 @@ pub(crate) fn encode_denial(message: &str, needs_approval: bool) -> String {
 }
 
 /// Decodes a denial from a shard or a peer.
-pub(crate) fn decode_denial(encoded: String) -> ServeError {
+pub(crate) fn decode_denial(encoded: &str) -> ServeError {
+    let detail = ErrorDetail::from_text(encoded);
     if encoded.ends_with(NEEDS_APPROVAL_SUFFIX) {
-        ServeError::NeedsApproval(encoded)
+        ServeError::NeedsApproval(detail)
     } else {
-        ServeError::Forbidden(encoded)
+        ServeError::Forbidden(detail)
     }
 }
 
 /// Decodes the reason for which the cluster directory rejected a change. Its leader may run any release.
-pub(crate) fn decode_directory_rejection(reason: String) -> ServeError {
-    if let Some((message, needs_approval)) = fen_access::denial::decode(&reason) {
-        let message = message.to_owned();
-        if needs_approval { ServeError::NeedsApproval(message) } else { ServeError::Forbidden(message) }
-    } else if rejection_code(&reason, ErrorCode::InvalidRequest) == ErrorCode::PermissionDenied {
-        ServeError::Forbidden(reason)
+pub(crate) fn decode_directory_rejection(reason: &str) -> ServeError {
+    let detail = ErrorDetail::from_text(reason);
+    if let Some((message, needs_approval)) = fen_access::denial::decode(&detail.message) {
+        let detail = detail.clone().with_message(message.to_owned());
+        if needs_approval { ServeError::NeedsApproval(detail) } else { ServeError::Forbidden(detail) }
+    } else if detail.cause().is_none()
+        && rejection_code(reason, ErrorCode::InvalidRequest) == ErrorCode::PermissionDenied
+    {
+        ServeError::Forbidden(detail)
     } else {
-        ServeError::InvalidRequest(reason)
+        ServeError::InvalidRequest(detail)
     }
 }
 
@@ -56,8 +60,8 @@ mod tests {
     #[test]
     fn kind_of_denial_does_not_depend_on_its_message() {
         for message in ["", "any wording", LEGACY_DENIAL_MESSAGE, &format!("{LEGACY_DENIAL_MESSAGE} ")] {
-            assert_eq!(decode_denial(encode_denial(message, true)).code().name(), "approval_required");
-            assert_eq!(decode_denial(encode_denial(message, false)).code().name(), "permission_denied");
+            assert_eq!(decode_denial(&encode_denial(message, true)).code().name(), "approval_required");
+            assert_eq!(decode_denial(&encode_denial(message, false)).code().name(), "permission_denied");
         }
     }
 
@@ -65,9 +69,9 @@ mod tests {
     fn kind_of_directory_denial_does_not_depend_on_its_message() {
         use fen_access::denial::encode;
         for message in ["", "any wording", LEGACY_DENIAL_MESSAGE] {
-            let decode = |needs_approval| decode_directory_rejection(encode(message, needs_approval));
-            assert_eq!(decode(false), ServeError::Forbidden(message.to_owned()));
-            assert_eq!(decode(true), ServeError::NeedsApproval(message.to_owned()));
+            let decode = |needs_approval| decode_directory_rejection(&encode(message, needs_approval));
+            assert_eq!(decode(false), ServeError::Forbidden(ErrorDetail::from_text(message)));
+            assert_eq!(decode(true), ServeError::NeedsApproval(ErrorDetail::from_text(message)));
         }
         // Released peers look for these phrases in the whole response.
         let released = |encoded: String| rejection_code(&encoded, ErrorCode::InvalidRequest);
@@ -83,7 +87,7 @@ mod tests {
         let missing = AccessDenial::MissingRole { principal: principal.clone(), operation };
         let out_of_scope = AccessDenial::OutOfScope { principal, operation, subject: String::new() };
         for denial in [missing, out_of_scope] {
-            assert_eq!(decode_directory_rejection(denial.to_string()).code(), ErrorCode::PermissionDenied);
+            assert_eq!(decode_directory_rejection(&denial.to_string()).code(), ErrorCode::PermissionDenied);
         }
         assert_eq!(decode(&encode_denial("", true)), ErrorCode::ApprovalRequired);
         let pending = fen_access::proposal::pending_message(LEGACY_DENIAL_MESSAGE, 7);
@@ -94,8 +98,8 @@ mod tests {
     fn released_encoding_is_unchanged() {
         assert_eq!(encode_denial(LEGACY_DENIAL_MESSAGE, true), LEGACY_DENIAL_MESSAGE);
         assert_eq!(
-            decode_denial(LEGACY_DENIAL_MESSAGE.to_owned()),
-            ServeError::NeedsApproval(LEGACY_DENIAL_MESSAGE.to_owned())
+            decode_denial(LEGACY_DENIAL_MESSAGE),
+            ServeError::NeedsApproval(ErrorDetail::from_text(LEGACY_DENIAL_MESSAGE))
         );
     }
 }

@@ -1,15 +1,16 @@
 //! Errors of a node.
 
 mod config;
+mod detail;
 
 pub use config::ConfigError;
+pub use detail::ErrorDetail;
 
 use axum::http::{HeaderMap, HeaderValue};
-use fen_api::ErrorCode;
+use fen_api::{ErrorCause, ErrorCode};
 use fen_net::{NetError, NodeId};
 use fen_raft::{GroupError, GroupId};
 use fen_store::wal::WalError;
-use std::fmt::Display;
 use std::io;
 use thiserror::Error;
 
@@ -27,24 +28,24 @@ pub enum ServeError {
     Busy,
     /// A disk is full. The request was not executed, and writes fail until space is freed. Reads continue.
     #[error("{0}")]
-    DiskFull(String),
+    DiskFull(ErrorDetail),
     /// No response is available now. The request may or may not have been executed.
     #[error("{0}")]
-    Unavailable(String),
+    Unavailable(ErrorDetail),
     /// A shard had no leader or no quorum within the timeout. The request may or may not have been executed.
     #[error("shard {shard} is unavailable: {reason}")]
     ShardUnavailable {
         /// The shard's number.
         shard: u32,
         /// The last error from the shard's replicas.
-        reason: String,
+        reason: ErrorDetail,
     },
     /// The caller lacks permission. The request was not executed.
     #[error("{0}")]
-    Forbidden(String),
+    Forbidden(ErrorDetail),
     /// The request was not executed, but maker-checker approval would allow it.
     #[error("{0}")]
-    NeedsApproval(String),
+    NeedsApproval(ErrorDetail),
     /// The request was not executed. It is stored as a proposal that awaits maker-checker approval.
     #[error("{message}")]
     AwaitingApproval {
@@ -55,15 +56,10 @@ pub enum ServeError {
     },
     /// The request is invalid and was not executed.
     #[error("{0}")]
-    InvalidRequest(String),
+    InvalidRequest(ErrorDetail),
 }
 
 impl ServeError {
-    /// Rejects a request with the message of an error.
-    pub(crate) fn rejected(reason: impl Display) -> Self {
-        Self::InvalidRequest(reason.to_string())
-    }
-
     /// Returns the stable code that clients receive. `docs/reference/error-codes.md` lists the codes.
     pub const fn code(&self) -> ErrorCode {
         match self {
@@ -80,6 +76,26 @@ impl ServeError {
         }
     }
 
+    /// Returns the cause that clients receive. There is none if the code says everything, or if a node of another release
+    /// raised the error.
+    pub fn cause(&self) -> Option<&ErrorCause> {
+        match self {
+            Self::NotLeader(_) => Some(&ErrorCause::NoQuorum),
+            Self::Busy | Self::AwaitingApproval { .. } => None,
+            Self::DiskFull(detail)
+            | Self::Unavailable(detail)
+            | Self::ShardUnavailable { reason: detail, .. }
+            | Self::Forbidden(detail)
+            | Self::NeedsApproval(detail)
+            | Self::InvalidRequest(detail) => detail.cause(),
+        }
+    }
+
+    /// Reports the failure of a step that a request depends on, which the client can retry.
+    pub(crate) fn to_unavailable(&self, step: &str) -> Self {
+        Self::unavailable(self.cause().cloned().unwrap_or(ErrorCause::NotReady), format!("{step}: {self}"))
+    }
+
     /// Returns whether there was no response, so that the request may or may not have been executed.
     pub(crate) const fn is_outcome_unknown(&self) -> bool {
         matches!(self, Self::NotLeader(_) | Self::Unavailable(_) | Self::ShardUnavailable { .. })
@@ -90,7 +106,7 @@ impl ServeError {
         let reason = if let Self::Unavailable(reason) = self {
             reason
         } else if matches!(self, Self::NotLeader(_)) {
-            "it has no leader".to_owned()
+            ErrorDetail::new(ErrorCause::NoQuorum, "it has no leader")
         } else {
             return self;
         };
@@ -98,8 +114,8 @@ impl ServeError {
     }
 }
 
-/// Returns a code and its fields, as HTTP headers or gRPC metadata.
-pub(crate) fn error_code_headers(code: ErrorCode) -> HeaderMap {
+/// Returns a code, its fields and the cause, as HTTP headers or gRPC metadata.
+pub(crate) fn error_code_headers(code: ErrorCode, cause: Option<&ErrorCause>) -> HeaderMap {
     let mut headers = HeaderMap::new();
     headers.insert(fen_api::ERROR_CODE_METADATA_KEY, HeaderValue::from_static(code.name()));
     if let Some(proposal) = code.proposal() {
@@ -108,12 +124,15 @@ pub(crate) fn error_code_headers(code: ErrorCode) -> HeaderMap {
     if let Some(shard) = code.shard() {
         headers.insert(fen_api::UNAVAILABLE_SHARD_METADATA_KEY, HeaderValue::from(shard));
     }
+    if let Some(cause) = cause.and_then(|cause| HeaderValue::try_from(cause.to_header_value()?).ok()) {
+        headers.insert(fen_api::ERROR_CAUSE_METADATA_KEY, cause);
+    }
     headers
 }
 
 /// Returns the error for a shard's response that cannot be decoded.
 pub(crate) fn malformed_response() -> ServeError {
-    ServeError::Unavailable("cannot decode a shard's response".to_owned())
+    ServeError::malformed("cannot decode a shard's response")
 }
 
 /// Returns the message that a client receives. In a debug build, `FEN_TEST_CODES_AS_MESSAGES` replaces it with
@@ -127,10 +146,9 @@ impl From<GroupError> for ServeError {
     fn from(error: GroupError) -> Self {
         match error {
             GroupError::NotLeader { leader } => Self::NotLeader(leader.map(|(node, _)| node)),
-            GroupError::Rejected(reason) => Self::InvalidRequest(reason),
-            GroupError::LeadershipLost | GroupError::NoQuorum(_) | GroupError::Stopped(_) => {
-                Self::Unavailable(error.to_string())
-            }
+            GroupError::Rejected(reason) => Self::conflict(reason),
+            GroupError::LeadershipLost | GroupError::NoQuorum(_) => Self::no_quorum(error),
+            GroupError::Stopped(_) => Self::not_ready(error),
         }
     }
 }
@@ -189,10 +207,13 @@ mod tests {
         for message in ["", "; it waits as proposal 9: fen approve 9"] {
             let headers = error_code_headers(
                 ServeError::AwaitingApproval { proposal_id: 7, message: message.to_owned() }.code(),
+                None,
             );
             assert_eq!(headers["fen-error-code"], "awaiting_approval");
             assert_eq!(headers["fen-proposal"], "7");
-            let headers = error_code_headers(ServeError::Forbidden(message.to_owned()).code());
+            let denied = ServeError::forbidden(ErrorCause::ReadOnlySite, message);
+            let headers = error_code_headers(denied.code(), denied.cause());
+            assert_eq!(headers["fen-error-cause"], r#"{"name":"read_only_site"}"#);
             assert_eq!(headers["fen-error-code"], "permission_denied");
             assert!(!headers.contains_key("fen-proposal"));
         }

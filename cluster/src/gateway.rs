@@ -67,8 +67,8 @@ use crate::error::{ServeError, client_message, error_code_headers, malformed_res
 use crate::node::NodeContext;
 use crate::peer_request::Priority;
 use fen_api::{
-    LEADER_ADDRESS_METADATA_KEY, PRIORITY_KEY, READ_CONSISTENCY_METADATA_KEY, RESPONSE_AGE_METADATA_KEY,
-    RETRY_DELAY_METADATA_KEY,
+    ErrorCause, LEADER_ADDRESS_METADATA_KEY, PRIORITY_KEY, READ_CONSISTENCY_METADATA_KEY,
+    RESPONSE_AGE_METADATA_KEY, RETRY_DELAY_METADATA_KEY,
 };
 use fen_net::NodeId;
 use std::sync::Arc;
@@ -244,7 +244,7 @@ impl Gateway {
 fn not_bootstrapped_error() -> ServeError {
     let message = "this node does not belong to a cluster: run fen cluster status to see whether to bootstrap \
          the cluster or replace the node";
-    ServeError::Unavailable(message.to_owned())
+    ServeError::unavailable(ErrorCause::NotBootstrapped, message)
 }
 
 #[allow(clippy::needless_pass_by_value, reason = "passed to `map_err`")]
@@ -261,7 +261,7 @@ fn to_grpc_status(error: ServeError) -> Status {
         ServeError::DiskFull(_) => tonic::Code::FailedPrecondition,
         ServeError::Busy => tonic::Code::ResourceExhausted,
     };
-    let metadata = tonic::metadata::MetadataMap::from_headers(error_code_headers(code));
+    let metadata = tonic::metadata::MetadataMap::from_headers(error_code_headers(code, error.cause()));
     let mut status = Status::with_metadata(grpc_code, client_message(code, &message), metadata);
     if status.code() == tonic::Code::ResourceExhausted {
         let retry = OVERLOAD_RETRY_DELAY_MS.to_string().parse().expect("digits are a valid metadata value");

@@ -64,7 +64,7 @@ use crate::peer_request::{self, PeerRequest};
 use crate::shard::membership::group_status_to_wire;
 use access::NodeAccess;
 use customers::NodeCustomerRecordState;
-use fen_api::wire;
+use fen_api::{ErrorCause, wire};
 use fen_console::LoginStore;
 use fen_net::NodeId;
 use fen_raft::{GroupId, Members, Peer};
@@ -174,22 +174,27 @@ impl NodeContext {
     /// Bootstraps the cluster: forms the directory group from all nodes, then writes the directory's initial
     /// state.
     pub async fn bootstrap(&self, request: wire::InitRequest, deadline: Instant) -> Result<(), ServeError> {
-        let reject = |reason: String| Err(ServeError::InvalidRequest(reason));
+        let reject =
+            |field: &str, reason: &str| Err(ServeError::invalid(ErrorCause::for_field_path(field), reason));
         if !request.nodes.iter().any(|node| node.id == self.node_id.0) {
-            return reject(format!(
-                "the node list does not include node {}, which received the bootstrap request: add it",
-                self.node_id
-            ));
+            return reject(
+                "nodes",
+                &format!(
+                    "the node list does not include node {}, which received the bootstrap request: add it",
+                    self.node_id
+                ),
+            );
         }
         if request.nodes.len() > crate::directory::NODES_MAX {
             return Err(member_check::too_many_nodes_error());
         }
         if request.shards == 0 || request.shards > SHARDS_MAX {
-            return reject(format!("shards must be 1 to {SHARDS_MAX}"));
+            return reject("shards", &format!("shards must be 1 to {SHARDS_MAX}"));
         }
         if request.replicas != 0 && !SUPPORTED_REPLICA_COUNTS.contains(&request.replicas) {
             return reject(
-                "replicas must be 3, or 5 for each shard to survive the loss of two nodes".to_owned(),
+                "replicas",
+                "replicas must be 3, or 5 for each shard to survive the loss of two nodes",
             );
         }
         // Earlier releases assume three replicas and cannot read any other count.
@@ -200,16 +205,16 @@ impl NodeContext {
             .map(|node| (NodeId(node.id), Peer { address: node.peer_address.clone() }))
             .collect();
         if members.len() != request.nodes.len() {
-            return reject("a node is listed twice".to_owned());
+            return reject("nodes", "a node is listed twice");
         }
         let current = self.shard_router.directory();
         if !current.is_initialised() && !self.shard_router.rejections_by_peers().is_empty() {
-            return reject(self.uninitialised_reason());
+            return Err(ServeError::conflict(self.uninitialised_reason()));
         }
         if current.standby.is_some() {
-            return reject(
-                "this site is a standby: fen cluster follow initialised it, so it needs no init".to_owned(),
-            );
+            return Err(ServeError::conflict(
+                "this site is a standby: fen cluster follow initialised it, so it needs no init",
+            ));
         }
         if current.is_initialised() {
             let shards = current.shards.len();
@@ -224,7 +229,7 @@ impl NodeContext {
             return if is_same_cluster {
                 self.wait_for_behaviour(current.behaviour_version, deadline).await
             } else {
-                reject(reason)
+                Err(ServeError::conflict(reason))
             };
         }
         let group = self.shard_router.directory_group().ok_or(ServeError::NotLeader(None))?;
@@ -258,7 +263,7 @@ impl NodeContext {
             return Ok(());
         }
         let reason = "the cluster is bootstrapped, but not all shards have started yet: retry";
-        Err(ServeError::Unavailable(reason.to_owned()))
+        Err(ServeError::incomplete(reason))
     }
 
     /// Transfers a group's leadership at an operator's request, and keeps the balancer from undoing it.
@@ -277,7 +282,10 @@ impl NodeContext {
         }
         let directory = self.shard_router.directory();
         if directory.shard_entry(group).is_none() {
-            return Err(ServeError::InvalidRequest(format!("there is no shard {}", group.0)));
+            return Err(ServeError::invalid(
+                ErrorCause::UnknownShard { shard: group.0 },
+                format!("there is no shard {}", group.0),
+            ));
         }
         self.shard_router.request_from_leader(group, &request, deadline).await?;
         // The transfer must also work while the directory has no quorum, so the hold is best effort.

@@ -14,7 +14,7 @@ pub use reads::{ShardQuery, ShardReportRequest};
 
 use crate::compat_0_2_0_3::{decode_denial, encode_denial};
 use crate::entry_batch::PackedCommand;
-use crate::error::ServeError;
+use crate::error::{ErrorDetail, ServeError};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use fen_api::wire;
 use fen_net::NodeId;
@@ -363,17 +363,19 @@ fn decode_request_message<M: Message + Default>(bytes: Bytes) -> Result<M, PeerR
 
 /// Decodes the protobuf message in a response. A malformed one counts as no response.
 pub fn decode_message<M: Message + Default>(bytes: Bytes) -> Result<M, ServeError> {
-    M::decode(bytes).map_err(|error| ServeError::Unavailable(error.to_string()))
+    M::decode(bytes).map_err(ServeError::malformed)
 }
 
-/// Encodes a response or error.
+/// Encodes a response or error in a form that any node can decode.
 pub fn encode_response(response: &Result<Bytes, ServeError>) -> Bytes {
-    encode_response_with_log_time(None, response)
+    encode_response_for_peer(None, false, response)
 }
 
-/// Encodes a response or error with the latest log time known to the responding node.
-pub(crate) fn encode_response_with_log_time(
+/// Encodes a response or error with the latest log time known to the responding node. `includes_cause` is whether
+/// every node can decode an error's cause.
+pub(crate) fn encode_response_for_peer(
     log_time: Option<u64>,
+    includes_cause: bool,
     response: &Result<Bytes, ServeError>,
 ) -> Bytes {
     let mut bytes = BytesMut::new();
@@ -391,25 +393,29 @@ pub(crate) fn encode_response_with_log_time(
         Err(ServeError::Busy) => bytes.put_u8(2),
         Err(ServeError::InvalidRequest(reason)) => {
             bytes.put_u8(3);
-            bytes.put_slice(reason.as_bytes());
+            bytes.put_slice(reason.to_text(includes_cause).as_bytes());
         }
         // Only nodes that send a caller's name receive this tag, and all of them can decode it.
-        Err(ServeError::Forbidden(reason) | ServeError::AwaitingApproval { message: reason, .. }) => {
+        Err(ServeError::Forbidden(reason)) => {
             bytes.put_u8(6);
-            bytes.put_slice(encode_denial(reason, false).as_bytes());
+            bytes.put_slice(encode_denial(&reason.to_text(includes_cause), false).as_bytes());
+        }
+        Err(ServeError::AwaitingApproval { message, .. }) => {
+            bytes.put_u8(6);
+            bytes.put_slice(encode_denial(message, false).as_bytes());
         }
         Err(ServeError::NeedsApproval(reason)) => {
             bytes.put_u8(6);
-            bytes.put_slice(encode_denial(reason, true).as_bytes());
+            bytes.put_slice(encode_denial(&reason.to_text(includes_cause), true).as_bytes());
         }
         // The receiving router adds the shard itself.
         Err(ServeError::Unavailable(reason) | ServeError::ShardUnavailable { reason, .. }) => {
             bytes.put_u8(4);
-            bytes.put_slice(reason.as_bytes());
+            bytes.put_slice(reason.to_text(includes_cause).as_bytes());
         }
         Err(ServeError::DiskFull(reason)) => {
             bytes.put_u8(5);
-            bytes.put_slice(reason.as_bytes());
+            bytes.put_slice(reason.to_text(includes_cause).as_bytes());
         }
     }
     bytes.freeze()
@@ -417,11 +423,11 @@ pub(crate) fn encode_response_with_log_time(
 
 /// Decodes the output of [`encode_response`].
 pub fn decode_response(mut bytes: Bytes) -> Result<Bytes, ServeError> {
-    let malformed = || ServeError::Unavailable("malformed response from a peer".to_owned());
+    let malformed = || ServeError::malformed("malformed response from a peer");
     if bytes.is_empty() {
         return Err(malformed());
     }
-    let to_text = |bytes: &Bytes| String::from_utf8_lossy(bytes).into_owned();
+    let detail = |bytes: &Bytes| ErrorDetail::from_text(&String::from_utf8_lossy(bytes));
     match bytes.get_u8() {
         0 => Ok(bytes),
         1 if bytes.len() == 8 => {
@@ -429,10 +435,10 @@ pub fn decode_response(mut bytes: Bytes) -> Result<Bytes, ServeError> {
             Err(ServeError::NotLeader((node != 0).then_some(NodeId(node))))
         }
         2 => Err(ServeError::Busy),
-        3 => Err(ServeError::InvalidRequest(to_text(&bytes))),
-        4 => Err(ServeError::Unavailable(to_text(&bytes))),
-        5 => Err(ServeError::DiskFull(to_text(&bytes))),
-        6 => Err(decode_denial(to_text(&bytes))),
+        3 => Err(ServeError::InvalidRequest(detail(&bytes))),
+        4 => Err(ServeError::Unavailable(detail(&bytes))),
+        5 => Err(ServeError::DiskFull(detail(&bytes))),
+        6 => Err(decode_denial(&String::from_utf8_lossy(&bytes))),
         _unknown => Err(malformed()),
     }
 }
@@ -560,7 +566,7 @@ mod tests {
             (timed.0, PeerRequest::decode(timed.1).unwrap()),
             (Some(77), PeerRequest::GetReconcilerPlan)
         );
-        let timed = split_log_time(encode_response_with_log_time(Some(78), &Err(ServeError::Busy)));
+        let timed = split_log_time(encode_response_for_peer(Some(78), true, &Err(ServeError::Busy)));
         assert_eq!((timed.0, decode_response(timed.1)), (Some(78), Err(ServeError::Busy)));
         assert_eq!(split_log_time(PeerRequest::GetReconcilerPlan.encode()).0, None);
     }

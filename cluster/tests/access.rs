@@ -48,7 +48,7 @@ pub(crate) async fn access_request(
     client: &Client,
     request: AccessControlRequest,
 ) -> Result<AccessReply, String> {
-    match client.access(&serde_json::to_string(&request).unwrap()).await {
+    match client.send_access_command(&serde_json::to_string(&request).unwrap()).await {
         Ok(reply) => Ok(serde_json::from_str(&reply).unwrap()),
         Err(ClientError::Refused(reason)) => Err(reason),
         Err(error) => panic!("{error}"),

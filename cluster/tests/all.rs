@@ -11,6 +11,7 @@ mod cluster;
 mod console;
 mod cross_shard;
 mod customers;
+mod error_causes;
 mod failure_isolation;
 mod id_homes;
 mod layers;

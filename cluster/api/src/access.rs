@@ -8,7 +8,7 @@ use fen_book::{AccountId, TransferId};
 
 impl Client {
     /// Sends an access command in the JSON format of `fen_access::request` and returns the JSON response.
-    pub fn access<'a>(&'a self, command: &'a str) -> ClientFuture<'a, String> {
+    pub fn send_access_command<'a>(&'a self, command: &'a str) -> ClientFuture<'a, String> {
         let message = wire::AccessRequest { json: command.to_owned() };
         let call = move |channel| {
             let message = message.clone();
@@ -35,7 +35,7 @@ impl Client {
         query: &str,
         ids: Vec<String>,
     ) -> Result<Vec<Option<String>>, ClientError> {
-        let reply = self.access(&serde_json::json!({ query: ids }).to_string()).await?;
+        let reply = self.send_access_command(&serde_json::json!({ query: ids }).to_string()).await?;
         let mut reply: serde_json::Value = serde_json::from_str(&reply).unwrap_or_default();
         let names: Option<Vec<Option<String>>> = serde_json::from_value(reply["asked_by"].take()).ok();
         names

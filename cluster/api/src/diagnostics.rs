@@ -9,7 +9,7 @@ impl Client {
     /// Returns the node's recent log, configuration and metrics, without secrets or customer data:
     /// `{"log": [...], "config": {...}, "metrics": "..."}`.
     pub async fn diagnostics(&self) -> Result<Value, ClientError> {
-        let reply = self.access(&json!({"diagnostics": {}}).to_string()).await?;
+        let reply = self.send_access_command(&json!({"diagnostics": {}}).to_string()).await?;
         serde_json::from_str(&reply).map_err(|_| ClientError::Garbled("expected JSON"))
     }
 
@@ -17,13 +17,14 @@ impl Client {
     /// three fields are null for an account of the bank that all shards share.
     pub async fn locate(&self, accounts: &[u128]) -> Result<Value, ClientError> {
         let accounts: Vec<String> = accounts.iter().map(u128::to_string).collect();
-        let reply = self.access(&json!({"locate": {"accounts": accounts}}).to_string()).await?;
+        let reply = self.send_access_command(&json!({"locate": {"accounts": accounts}}).to_string()).await?;
         serde_json::from_str(&reply).map_err(|_| ClientError::Garbled("expected JSON"))
     }
 
     /// Samples the node's CPU usage and returns folded stacks. The client's timeouts must exceed `seconds`.
     pub async fn cpu_profile(&self, seconds: u64) -> Result<String, ClientError> {
-        let reply = self.access(&json!({"cpu_profile": {"seconds": seconds}}).to_string()).await?;
+        let reply =
+            self.send_access_command(&json!({"cpu_profile": {"seconds": seconds}}).to_string()).await?;
         serde_json::from_str(&reply).map_err(|_| ClientError::Garbled("expected a JSON string"))
     }
 }

@@ -4,9 +4,10 @@
 //! records the code in a task-local scope instead, and [`with_code`] returns it together with the error.
 
 use crate::{
-    ERROR_CODE_METADATA_KEY, PROPOSAL_ID_METADATA_KEY, UNAVAILABLE_SHARD_METADATA_KEY, compat_0_2_0_3,
+    ERROR_CAUSE_METADATA_KEY, ERROR_CODE_METADATA_KEY, PROPOSAL_ID_METADATA_KEY,
+    UNAVAILABLE_SHARD_METADATA_KEY, compat_0_2_0_3,
 };
-pub use fen_connection::ErrorCode;
+pub use fen_connection::{ErrorCause, ErrorCode};
 use std::cell::RefCell;
 use thiserror::Error;
 use tonic::Status;
@@ -38,13 +39,15 @@ pub enum ClientError {
     Garbled(&'static str),
 }
 
-/// A failed call with its stable code.
+/// A failed call with its stable code and its cause.
 #[derive(Clone, Debug, Error)]
 #[error("{error}")]
 #[non_exhaustive]
 pub struct CodedError {
     /// The kind of error and its fields.
     pub code: ErrorCode,
+    /// The reason why the call failed, if the node reported one.
+    pub cause: Option<Box<ErrorCause>>,
     /// The error that the call returned.
     pub error: ClientError,
 }
@@ -90,17 +93,20 @@ impl From<ClientError> for CodedError {
     fn from(error: ClientError) -> Self {
         let recorded = LAST_ERROR.try_with(|last| {
             let last = last.borrow();
-            last.as_ref().filter(|last| last.error.is_same_as(&error)).map(|last| last.code)
+            last.as_ref().filter(|last| last.error.is_same_as(&error)).cloned()
         });
-        let code = recorded.ok().flatten().unwrap_or_else(|| match &error {
+        if let Ok(Some(recorded)) = recorded {
+            return recorded;
+        }
+        let code = match &error {
             ClientError::Refused(message) => {
                 compat_0_2_0_3::rejection_code(message, ErrorCode::InvalidRequest)
             }
             ClientError::NoRoom(_) => ErrorCode::DiskFull,
             ClientError::Setup(_) => ErrorCode::InvalidRequest,
             ClientError::Unreachable { .. } | ClientError::Garbled(_) => ErrorCode::Unavailable,
-        });
-        Self { code, error }
+        };
+        Self { code, cause: None, error }
     }
 }
 
@@ -120,16 +126,17 @@ impl ClientError {
         }
     }
 
-    /// Records the error's code in the current scope, if there is one.
-    pub(crate) fn record_error_code(self, code: ErrorCode) -> Self {
+    /// Records the error's code and cause in the current scope, if there is one.
+    pub(crate) fn record_error_code(self, code: ErrorCode, cause: Option<Box<ErrorCause>>) -> Self {
         let _outside_a_scope =
-            LAST_ERROR.try_with(|last| last.replace(Some(CodedError { code, error: self.clone() })));
+            LAST_ERROR.try_with(|last| last.replace(Some(CodedError { code, cause, error: self.clone() })));
         self
     }
 
     /// Converts a status that a retry cannot change.
     pub(crate) fn from_rejection(status: &Status) -> Self {
-        Self::Refused(status.message().to_owned()).record_error_code(error_code_of(status))
+        Self::Refused(status.message().to_owned())
+            .record_error_code(error_code_of(status), error_cause_of(status))
     }
 }
 
@@ -146,6 +153,11 @@ pub(crate) fn error_code_of(status: &Status) -> ErrorCode {
         }
         None => by_status,
     }
+}
+
+/// Returns the cause that a status carries.
+pub(crate) fn error_cause_of(status: &Status) -> Option<Box<ErrorCause>> {
+    ErrorCause::parse(status.metadata().get(ERROR_CAUSE_METADATA_KEY)?.to_str().ok()?).map(Box::new)
 }
 
 /// Returns the code of an error of which only the gRPC status is known.

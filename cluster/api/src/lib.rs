@@ -86,7 +86,7 @@ pub use client::{Client, ClientFuture, ClientOptions};
 pub use cluster_status::ClusterStatus;
 #[allow(deprecated, reason = "programs written for earlier releases use these names")]
 pub use deprecated::{Asked, COMPANY_PATIENCE, Company};
-pub use error::{ClientError, CodedError, ErrorCode, with_code};
+pub use error::{ClientError, CodedError, ErrorCause, ErrorCode, with_code};
 pub use feed::Feed;
 pub use network::Network;
 pub use security::{ClientSecurity, ReadFileError};
@@ -104,6 +104,9 @@ pub const RETRY_DELAY_METADATA_KEY: &str = "fen-retry-ms";
 
 /// The metadata key under which a node returns the stable code of an error.
 pub const ERROR_CODE_METADATA_KEY: &str = "fen-error-code";
+
+/// The metadata key and HTTP header with an error's [`ErrorCause`], as JSON text.
+pub const ERROR_CAUSE_METADATA_KEY: &str = "fen-error-cause";
 
 /// The metadata key under which a node returns the id of the proposal that a request was stored as.
 pub const PROPOSAL_ID_METADATA_KEY: &str = "fen-proposal";

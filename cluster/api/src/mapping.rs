@@ -143,10 +143,15 @@ pub(crate) fn decode_field<T: MessageField<M>, M>(
     T::from_wire(wire_value).map_err(|error| FieldError::InNestedField { name, source: Box::new(error) })
 }
 
-/// Declares values with their messages: first the fields that have the same name in both, then those that the
-/// message names differently. Defaults for fields that only the value has follow `..`, and those for fields
-/// that only the message has follow a comma. Names before the declaration become functions that decode and
-/// encode the message.
+/// Implements the conversions between a Rust type and its protobuf message.
+///
+/// ```text
+/// decode_name, encode_name:            optional: documented functions that decode and encode the message
+/// RustType as Message { same, names }  the fields that have the same name in both
+///     and { rust_field: proto_field }  the fields whose names differ
+///     .. rust_defaults                 values for fields that only the Rust type has
+///     , .. message_defaults;           values for fields that only the message has
+/// ```
 macro_rules! message_mappings {
     ($($(
         $(#[doc = $to:literal])+ $vis:vis $from_wire:ident, $(#[doc = $from:literal])+ $to_wire:ident:

@@ -50,21 +50,21 @@ impl From<ClientError> for ConnectionError {
 }
 
 impl From<CodedError> for ConnectionError {
-    fn from(CodedError { code, error }: CodedError) -> Self {
+    fn from(CodedError { code, cause, error }: CodedError) -> Self {
         match error {
-            ClientError::Refused(message) => Self::Rejected(RejectedRequest { code, message }),
+            ClientError::Refused(message) => Self::Rejected(RejectedRequest { code, cause, message }),
             ClientError::Setup(reason) => Self::InvalidConfig(reason),
-            ClientError::NoRoom(_) => Self::DiskFull(error.to_string()),
-            ClientError::Unreachable { ref endpoints, seconds, ref last } => {
-                let (nodes, cause) = (endpoints.clone(), last.clone());
-                Self::Unavailable {
-                    code,
-                    message: error.to_string(),
-                    tried_addresses: nodes,
-                    elapsed_seconds: seconds,
-                    last_error: cause,
-                }
+            ClientError::NoRoom(_) => {
+                Self::DiskFull(RejectedRequest { code, cause, message: error.to_string() })
             }
+            ClientError::Unreachable { ref endpoints, seconds, ref last } => Self::Unavailable {
+                code,
+                cause,
+                message: error.to_string(),
+                tried_addresses: endpoints.clone(),
+                elapsed_seconds: seconds,
+                last_error: last.clone(),
+            },
             ClientError::Garbled(_) => Self::Unreachable(error.to_string()),
         }
     }

@@ -14,6 +14,10 @@ use std::time::Duration;
 
 #[doc(hidden)]
 impl Client {
+    pub fn access<'a>(&'a self, command: &'a str) -> ClientFuture<'a, String> {
+        self.send_access_command(command)
+    }
+
     pub async fn asked_by(&self, ids: &[TransferId]) -> Result<Vec<Option<String>>, ClientError> {
         self.requested_by(ids).await
     }

@@ -60,7 +60,7 @@ enum TokenFileError {
     NotAToken(PathBuf),
 }
 
-fn read(file: &Path) -> Result<HeaderValue, TokenFileError> {
+fn read_bearer_header(file: &Path) -> Result<HeaderValue, TokenFileError> {
     build_bearer_header(&read_text_file(file)?).ok_or_else(|| TokenFileError::NotAToken(file.to_owned()))
 }
 
@@ -80,7 +80,7 @@ impl Token {
     /// # Errors
     /// Returns an error if the file cannot be read or does not contain a token.
     pub fn in_file(file: &Path) -> Result<Self, String> {
-        let authorization_header = read(file).map_err(|error| error.to_string())?;
+        let authorization_header = read_bearer_header(file).map_err(|error| error.to_string())?;
         let state = TokenState {
             authorization_header,
             token_file_and_read_time: Some((file.to_owned(), Instant::now())),
@@ -112,7 +112,7 @@ impl Token {
             } else {
                 // Keep the previous token if the file is being rewritten.
                 state.authorization_header =
-                    read(&file).unwrap_or_else(|_| state.authorization_header.clone());
+                    read_bearer_header(&file).unwrap_or_else(|_| state.authorization_header.clone());
                 state.token_file_and_read_time = Some((file, Instant::now()));
             }
         }

@@ -90,7 +90,7 @@ impl Error {
         }
     }
 
-    fn from_rejected_request(RejectedRequest { code, message }: RejectedRequest) -> Self {
+    fn from_rejected_request(RejectedRequest { code, message, .. }: RejectedRequest) -> Self {
         if code == ErrorCode::PermissionDenied {
             return Self::forbidden(message);
         }
@@ -151,7 +151,9 @@ impl From<ConnectionError> for Error {
             ConnectionError::InvalidConfig(message)
             | ConnectionError::Unreachable(message)
             | ConnectionError::Unavailable { last_error: message, .. }
-            | ConnectionError::DiskFull(message) => Self::unavailable_with_cause(&message),
+            | ConnectionError::DiskFull(RejectedRequest { message, .. }) => {
+                Self::unavailable_with_cause(&message)
+            }
             ConnectionError::Ledger(error) => Self::unavailable_with_cause(&error.to_string()),
         }
     }

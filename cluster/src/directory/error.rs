@@ -1,7 +1,10 @@
-//! Rejections of changes to the cluster directory. The directory's response to a rejected change is the message.
+//! Rejections of changes to the cluster directory. The directory's response to a rejected change is an encoded
+//! [`ErrorDetail`].
 
 use super::SHARDS_MAX;
-use fen_access::AccessDenial;
+use crate::error::ErrorDetail;
+use fen_access::{AccessChangeError, AccessDenial, ProposalDecisionError, ProposalError};
+use fen_api::ErrorCause;
 use thiserror::Error;
 
 /// The reason why a change is rejected.
@@ -20,7 +23,7 @@ pub(crate) enum ChangeError {
     Unauthorised(AccessDenial),
     /// Access control rejected a change to its own state.
     #[error(transparent)]
-    AccessChangeRejected(fen_access::AccessChangeError),
+    AccessChangeRejected(AccessChangeError),
     #[error("ledger_must_not_change")]
     ProductCurrencyChanged,
     #[error("a cluster can store at most {max} products, counting each version")]
@@ -83,6 +86,91 @@ pub(crate) enum ChangeError {
     AnonymousPromotion,
     #[error(transparent)]
     PromotionDenied(AccessDenial),
+}
+
+impl ChangeError {
+    /// Returns the cause and the message for the directory's response.
+    pub(super) fn detail(&self) -> ErrorDetail {
+        let cause = match self {
+            Self::Unauthorised(denial)
+            | Self::PromotionDenied(denial)
+            | Self::AccessChangeRejected(AccessChangeError::DecisionNotPermitted(
+                ProposalDecisionError::Denied(denial),
+            )) => {
+                return ErrorDetail::from(denial).with_message(self.to_string());
+            }
+            Self::AccessChangeRejected(error) => access_change_cause(error),
+            Self::AnonymousPromotion => ErrorCause::AccessRule,
+            Self::NotInitialised => ErrorCause::NotBootstrapped,
+            Self::InvalidClusterSize
+            | Self::ZeroNodeId
+            | Self::InvalidShardNumber { .. }
+            | Self::InvalidShardNodes => ErrorCause::InvalidInput,
+            Self::TooManyProducts { max } => ErrorCause::LimitExceeded { limit: *max as u64 },
+            Self::UnknownNode { node }
+            | Self::UnknownNodeToRemove { node }
+            | Self::UnknownTargetNode { node } => ErrorCause::UnknownNode { node: *node },
+            Self::UnknownShard { group } => ErrorCause::UnknownShard { shard: *group },
+            Self::SplitOnStandby => ErrorCause::ReadOnlySite,
+            Self::AlreadyInitialised
+            | Self::NothingToRestore
+            | Self::ProductCurrencyChanged
+            | Self::NodeIdTaken { .. }
+            | Self::JoinAddressTaken { .. }
+            | Self::NewAddressTaken { .. }
+            | Self::NodeNotReplaceable { .. }
+            | Self::CannotRemoveLastNode { .. }
+            | Self::NodeRemovalNotReady { .. }
+            | Self::NoOtherNodeForShard { .. }
+            | Self::NoReplica { .. }
+            | Self::ReplicaExists { .. }
+            | Self::StaleBalancerPlan
+            | Self::SplitInProgress { .. }
+            | Self::NotSplittable { .. }
+            | Self::UnknownSplit { .. }
+            | Self::SplitAborted
+            | Self::SplitTooLateToCancel { .. }
+            | Self::SplitUnknownToStandby { .. }
+            | Self::ReplicationOnPrimary
+            | Self::FenceOnStandby
+            | Self::PromotionOfPrimary => ErrorCause::Conflict,
+        };
+        ErrorDetail::new(cause, self)
+    }
+}
+
+fn access_change_cause(error: &AccessChangeError) -> ErrorCause {
+    match error {
+        AccessChangeError::InvalidProposalChange(error) => match error {
+            ProposalError::NotFound(id) => ErrorCause::UnknownProposal { proposal: *id },
+            ProposalError::ContentTooLarge { .. } => {
+                ErrorCause::LimitExceeded { limit: fen_access::proposal::PROPOSAL_CONTENT_BYTES_MAX as u64 }
+            }
+            ProposalError::ReasonTooLong => ErrorCause::for_field_path("reason"),
+            ProposalError::NotRequester { .. } => ErrorCause::AccessRule,
+            ProposalError::TooManyPending
+            | ProposalError::NoLongerPending { .. }
+            | ProposalError::ReasonCannotBeChanged(_)
+            | ProposalError::HashMismatch(_)
+            | ProposalError::AlreadyApproved(_) => ErrorCause::Conflict,
+        },
+        AccessChangeError::ScopeTooLarge { max }
+        | AccessChangeError::TooManyGrants { max }
+        | AccessChangeError::TooManyPrincipals { max }
+        | AccessChangeError::RevocationListsTooLarge { bytes_max: max } => {
+            ErrorCause::LimitExceeded { limit: *max as u64 }
+        }
+        AccessChangeError::InvalidProductId(_)
+        | AccessChangeError::SelfAlias(_)
+        | AccessChangeError::GrantToNode(_) => ErrorCause::InvalidInput,
+        AccessChangeError::HasAliases(_)
+        | AccessChangeError::OfficersMustRemain { .. }
+        | AccessChangeError::TooFewOfficersToStartEnforcing { .. } => ErrorCause::Conflict,
+        AccessChangeError::DecisionNotPermitted(_)
+        | AccessChangeError::SelfApproval { .. }
+        | AccessChangeError::ApprovalRequired
+        | AccessChangeError::NotAnOfficer(_) => ErrorCause::AccessRule,
+    }
 }
 
 fn encode_denial(denial: &AccessDenial) -> String {

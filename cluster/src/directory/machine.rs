@@ -10,12 +10,15 @@ mod followed;
 use super::change::DirectoryChange;
 use super::error::ChangeError;
 use super::{DIRECTORY_FORMAT_VERSION, Directory, NodeEntry, Standby};
+use crate::error::ErrorDetail;
 use crate::log_time::LogTime;
 use crate::shard::books::grants::encode_forbidden_response;
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use fen_access::day_sums::DailyTotals;
+use fen_api::ErrorCause;
 use fen_book::Timestamp;
+use fen_book::behaviour::Behaviour;
 use fen_book::payment_files::{BatchOrder, BatchReply, BatchStatus, Batches};
 use fen_raft::{
     CheckpointProgress, EntryBatch, LogPosition, MachineResponse, Members, ResponseRecipient,
@@ -299,7 +302,10 @@ impl DirectoryMachine {
                 }
                 Ok(MachineResponse(Bytes::from(reply.encode())))
             }
-            Err(rejection) => Ok(MachineResponse(encode_forbidden_response(&rejection))),
+            Err(rejection) => Ok(MachineResponse(encode_forbidden_response(
+                &rejection,
+                Behaviour::new(self.cluster_directory.behaviour_version),
+            ))),
         }
     }
 
@@ -417,9 +423,11 @@ impl StateMachine for DirectoryMachine {
         }
         let rejected =
             self.cluster_directory.read_only_reason().filter(|_| change.is_replicated_to_standby());
-        let rejected = rejected.or_else(|| Some(self.apply_change_atomically(change).err()?.to_string()));
-        if let Some(reason) = rejected {
-            return Ok(MachineResponse(Bytes::from(reason)));
+        let rejected = rejected.map(|reason| ErrorDetail::new(ErrorCause::ReadOnlySite, reason));
+        if let Some(reason) = rejected.or_else(|| Some(self.apply_change_atomically(change).err()?.detail()))
+        {
+            let behaviour = Behaviour::new(self.cluster_directory.behaviour_version);
+            return Ok(MachineResponse(Bytes::from(reason.to_text(behaviour.sends_error_causes()))));
         }
         self.directory_publisher.send_replace(Arc::new(self.cluster_directory.clone()));
         Ok(MachineResponse::default())

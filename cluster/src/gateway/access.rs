@@ -11,14 +11,15 @@ use crate::clock::ProposalClock as _;
 use crate::command_subjects::{is_standing_instruction_file, payment_file_operation};
 use crate::directory::command_content::{CommandContent, GatewayAuthorisationFacts};
 use crate::directory::{Directory, DirectoryChange, LEAVING_SINCE};
-use crate::error::ServeError;
-use crate::node::access::{forbidden_error, known_grants_version};
+use crate::error::{ErrorDetail, ServeError};
+use crate::node::access::known_grants_version;
 use crate::shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN as GRANTS_SINCE;
 use crate::shard::caller::Caller;
 use fen_access::check::{ApprovalRole, EffectivePermissions};
 use fen_access::principal::PrincipalKind;
 use fen_access::proposal::{Proposal, pending_message};
 use fen_access::{AccessChange, AccessDenial, EnforcementMode, Operation, Principal};
+use fen_api::ErrorCause;
 use fen_book::Behaviour;
 use fen_book::payment_files::BatchOrder;
 use fen_terms::shown::{currency, unsigned_money};
@@ -98,14 +99,14 @@ impl Gateway {
         decision: Result<(), AccessDenial>,
     ) -> Result<(), ServeError> {
         let Err(rejection) = decision else { return Ok(()) };
-        let message = rejection.to_string();
+        let detail = ErrorDetail::from(&rejection);
         if mode == EnforcementMode::LogOnly {
-            self.node_context.access_control.warn_unenforced_rejection(caller, &message);
+            self.node_context.access_control.warn_unenforced_rejection(caller, &detail.message);
             return Ok(());
         }
-        caller.record_rejection(message.clone());
+        caller.record_rejection(detail.message.clone());
         let needs_approval = matches!(rejection, AccessDenial::NeedsApproval { .. });
-        Err(if needs_approval { ServeError::NeedsApproval(message) } else { forbidden_error(message) })
+        Err(if needs_approval { ServeError::NeedsApproval(detail) } else { ServeError::Forbidden(detail) })
     }
 
     /// Authorises everything in a command. A command that needs maker-checker approval is stored as a
@@ -125,7 +126,7 @@ impl Gateway {
                 return Ok(());
             }
             if caller.is_merged_batch && !may_merge_calls(&directory, &caller) {
-                return Err(forbidden_error(MERGED_BATCH_REJECTION));
+                return Err(ServeError::forbidden(ErrorCause::AccessRule, MERGED_BATCH_REJECTION));
             }
             // Transfers by programs are only recorded in the ledger; those by people are also described in the
             // audit stream.
@@ -166,7 +167,7 @@ impl Gateway {
             if let (Err(rejection @ AccessDenial::NeedsApproval { .. }), EnforcementMode::Enforced, Some(_)) =
                 (&decision, mode, &caller.principal)
             {
-                let approver = self.require_approval(&content, &rejection.to_string(), call).await?;
+                let approver = self.require_approval(&content, &rejection.into(), call).await?;
                 caller.record_authorisation(grants, Some(&approver));
                 return Ok(());
             }
@@ -208,30 +209,31 @@ impl Gateway {
     async fn require_approval(
         &self,
         content: &CommandContent<'_>,
-        reason: &str,
+        reason: &ErrorDetail,
         call: &CallContext,
     ) -> Result<Principal, ServeError> {
         let caller = Caller::current();
         // A merged batch cannot become a proposal: none of its callers would receive the proposal's id, and
         // approving it would post the transfers of all of them.
         if caller.as_ref().is_some_and(|caller| caller.is_merged_batch) {
-            return Err(forbidden_error(MERGED_BATCH_REJECTION));
+            return Err(ServeError::forbidden(ErrorCause::AccessRule, MERGED_BATCH_REJECTION));
         }
         let principal = caller
             .as_ref()
             .and_then(|caller| caller.principal.clone())
-            .ok_or_else(|| forbidden_error(reason))?;
+            .ok_or_else(|| ServeError::Forbidden(reason.clone()))?;
         let directory = self.node_context.shard_router.directory();
         if let Some(permissions) = directory.access_control.permission_table().get(&principal)
             && let Some(scope) = self.find_out_of_scope_object(content, permissions, call).await?
         {
-            return Err(forbidden_error(AccessDenial::OutOfScope {
+            return Err(ServeError::denied(AccessDenial::OutOfScope {
                 principal,
                 operation: content.access_operation(),
                 subject: scope,
             }));
         }
-        let stored = serde_json::to_string(&content.proposed_command()).map_err(forbidden_error)?;
+        let stored = serde_json::to_string(&content.proposed_command())
+            .map_err(|error| ServeError::forbidden(ErrorCause::Internal, error))?;
         let text = Box::pin(self.describe_proposal(content, call)).await;
         let proposal = Proposal::new(content.access_operation(), text, stored, principal, self.now_ms());
         let directory = self.node_context.shard_router.directory();
@@ -243,8 +245,8 @@ impl Gateway {
         if let Some(approver) = approver {
             return Ok(approver.clone());
         }
-        self.propose_for_approval(caller.as_deref(), reason, proposal, call).await?;
-        Err(forbidden_error(reason))
+        self.propose_for_approval(caller.as_deref(), &reason.message, proposal, call).await?;
+        Err(ServeError::Forbidden(reason.clone()))
     }
 
     pub(super) fn now_ms(&self) -> u64 {
@@ -258,10 +260,13 @@ impl Gateway {
     ) -> Result<(), ServeError> {
         let active = self.node_context.shard_router.directory().behaviour_version;
         if active < LEAVING_SINCE {
-            return Err(ServeError::InvalidRequest(format!(
-                "grants require behaviour version {LEAVING_SINCE}, but {active} is active: install \
+            return Err(ServeError::upgrade_required(
+                LEAVING_SINCE,
+                format!(
+                    "grants require behaviour version {LEAVING_SINCE}, but {active} is active: install \
                  the newer release on all nodes, then run fen cluster upgrade"
-            )));
+                ),
+            ));
         }
         self.node_context
             .shard_router
@@ -297,10 +302,9 @@ impl Gateway {
         if self.node_context.shard_router.wait_for_directory(is_propagated, call.deadline).await {
             return Ok(());
         }
-        Err(ServeError::Unavailable(
+        Err(ServeError::incomplete(
             "the change is stored, but not every shard has received it yet: retry; `fen cluster \
-             status` shows what is missing"
-                .to_owned(),
+             status` shows what is missing",
         ))
     }
 
@@ -320,7 +324,9 @@ impl Gateway {
                 caller.map_or_else(String::new, |caller| caller.reason_for_approver.clone());
         }
         // The cluster directory checks this too, but a large request would not fit in its log.
-        proposal.check_size().map_err(ServeError::rejected)?;
+        proposal.check_size().map_err(|error| {
+            ServeError::limit_exceeded(fen_access::proposal::PROPOSAL_CONTENT_BYTES_MAX, error)
+        })?;
         self.change_access(AccessChange::Propose(proposal.clone()), call).await?;
         let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
         let id = directory
@@ -329,7 +335,7 @@ impl Gateway {
             .find_pending_duplicate(&proposal)
             .map(|proposal| proposal.id);
         let id =
-            id.ok_or_else(|| ServeError::Unavailable("the proposal was decided in the meantime".to_owned()))?;
+            id.ok_or_else(|| ServeError::concurrent_change("the proposal was decided in the meantime"))?;
         let message = pending_message(reason, id);
         if let Some(caller) = caller {
             caller.record_rejection(message.clone());
@@ -370,7 +376,7 @@ impl Gateway {
                 format!("by '{actor_name}': the caller is {principal} and cannot act under another name");
             if mode == EnforcementMode::Enforced {
                 caller.record_rejection(message.clone());
-                return Err(forbidden_error(message));
+                return Err(ServeError::forbidden(ErrorCause::AccessRule, message));
             }
             self.node_context.access_control.warn_unenforced_rejection(&caller, &message);
         } else if mode == EnforcementMode::Enforced {

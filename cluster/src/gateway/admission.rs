@@ -16,6 +16,7 @@ use super::access::may_merge_calls;
 use super::call_operations::{self, CallAccess};
 use super::outcome::call_outcome_label;
 use super::{Gateway, rest, sites};
+use crate::error::ServeError;
 use crate::node::NodeContext;
 use crate::node::access::known_grants_version;
 use crate::shard::caller::Caller;
@@ -27,7 +28,7 @@ use fen_access::token::TokenError;
 use fen_access::{EnforcementMode, Principal};
 use fen_api::report::EventKind;
 use fen_api::{
-    ACCEPTS_MERGED_BATCHES_METADATA_KEY, APPROVAL_REASON_METADATA_KEY, MERGED_BATCH_METADATA_KEY,
+    ACCEPTS_MERGED_BATCHES_METADATA_KEY, APPROVAL_REASON_METADATA_KEY, ErrorCause, MERGED_BATCH_METADATA_KEY,
     RETRIED_METADATA_KEY,
 };
 use fen_net::CertificateId;
@@ -148,22 +149,28 @@ fn parse_reason_header(headers: &HeaderMap) -> String {
 /// The HTTP authentication challenge sent to an unauthenticated caller.
 const AUTH_CHALLENGE: HeaderValue = HeaderValue::from_static("Bearer realm=\"fen\"");
 
-/// Builds a rejection in the caller's protocol.
-fn rejection_response(headers: &HeaderMap, status: StatusCode, reason: &str) -> Response {
-    let kind = headers.get(header::CONTENT_TYPE);
-    if kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc")) {
-        if status != StatusCode::UNAUTHORIZED {
-            return tonic::Status::permission_denied(reason).into_http();
-        }
-        let mut response: Response = tonic::Status::unauthenticated(reason).into_http();
-        response.headers_mut().insert(header::WWW_AUTHENTICATE, AUTH_CHALLENGE);
-        return response;
-    }
-    let mut response = rest::error_response_for_status(status, "", reason);
-    if status == StatusCode::UNAUTHORIZED {
-        response.headers_mut().insert(header::WWW_AUTHENTICATE, AUTH_CHALLENGE);
-    }
+fn is_grpc(headers: &HeaderMap) -> bool {
+    headers.get(header::CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
+}
+
+/// Builds the response to a caller whose credentials are invalid, in the caller's protocol.
+fn unauthenticated_response(headers: &HeaderMap, reason: &str) -> Response {
+    let mut response = if is_grpc(headers) {
+        tonic::Status::unauthenticated(reason).into_http()
+    } else {
+        rest::error_response_for_status(StatusCode::UNAUTHORIZED, "", reason)
+    };
+    response.headers_mut().insert(header::WWW_AUTHENTICATE, AUTH_CHALLENGE);
     response
+}
+
+/// Builds the response to a call that is not admitted, in the caller's protocol.
+fn denial_response(headers: &HeaderMap, error: ServeError) -> Response {
+    if is_grpc(headers) {
+        super::to_grpc_status(error).into_http()
+    } else {
+        rest::serve_error_response(&error)
+    }
 }
 
 /// Authenticates a call and forwards it if the caller is authorised to make it.
@@ -198,7 +205,7 @@ pub(crate) async fn authorise_and_forward_call(
                 Caller::new(None, "", request.extensions().get::<ClientPeer>().map(|peer| peer.remote_ip));
             anonymous.record_rejection(reason.clone());
             control.audit_call(&anonymous, mode, call, "refused");
-            return rejection_response(headers, StatusCode::UNAUTHORIZED, &reason);
+            return unauthenticated_response(headers, &reason);
         }
     };
     let decision = match named_call {
@@ -208,12 +215,14 @@ pub(crate) async fn authorise_and_forward_call(
         }
         CallAccess::Unrestricted | CallAccess::DependsOnRequestBody | CallAccess::UnknownCall => Ok(()),
     };
-    let decision = decision.map_err(|error| error.to_string());
-    let mut response =
-        match decision.and_then(|()| sites::site_rejection_reason(&context, &call).map_or(Ok(()), Err)) {
-            Ok(()) => caller.clone().run_in_scope(next.run(request)).await,
-            Err(reason) => rejection_response(headers, StatusCode::FORBIDDEN, &reason),
-        };
+    let decision = decision.and_then(|()| {
+        let reason = sites::site_rejection_reason(&context, &call);
+        reason.map_or(Ok(()), |reason| Err(ServeError::forbidden(ErrorCause::ReadOnlySite, reason)))
+    });
+    let mut response = match decision {
+        Ok(()) => caller.clone().run_in_scope(next.run(request)).await,
+        Err(error) => denial_response(headers, error),
+    };
     sites::add_standby_lag_to_staleness(&context, &mut response);
     if may_merge_calls(&directory, &caller) {
         response

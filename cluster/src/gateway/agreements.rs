@@ -62,7 +62,7 @@ impl Gateway {
         command: &[u8],
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
-        match AgreementCommand::decode(command).map_err(ServeError::rejected)? {
+        match AgreementCommand::decode(command).map_err(ServeError::invalid_input)? {
             AgreementCommand::PutProduct(product) => {
                 Ok(vec![self.put_deposit_product(&product, call).await?])
             }
@@ -400,10 +400,13 @@ fn shard_for_agreement(directory: &Directory, account: AccountId) -> Result<Grou
         directory.shards.first().map(|shard| GroupId(shard.group)).ok_or_else(not_bootstrapped_error)?;
     match home(account) {
         Home::Slot(slot) => directory.shard_of_slot(slot).ok_or_else(not_bootstrapped_error),
-        Home::Everywhere if directory.shards.len() > 1 => Err(ServeError::InvalidRequest(format!(
-            "account_id: {account} is an internal bank account with a part on every shard: \
+        Home::Everywhere if directory.shards.len() > 1 => Err(ServeError::invalid_field(
+            "account_id",
+            format!(
+                "{account} is an internal bank account with a part on every shard: \
              agreements require a customer account"
-        ))),
+            ),
+        )),
         Home::Everywhere | Home::Inherited => Ok(first),
     }
 }

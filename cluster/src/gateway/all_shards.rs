@@ -10,7 +10,7 @@ use crate::node::router::gather::{
 use crate::peer_request::{self, PeerRequest, ShardQuery};
 use bytes::Bytes;
 use fen_access::Operation;
-use fen_api::{records, wire};
+use fen_api::{ErrorCause, records, wire};
 use fen_book::clearing::{Step, is_clearing, step_id};
 use fen_book::home::{self, Home};
 use fen_book::{AccountId, Behaviour, EVENTS_MAX, Transfer, TransferId};
@@ -559,10 +559,10 @@ impl Gateway {
     ) -> Result<Bytes, ServeError> {
         match &self.home_shards(account)?[..] {
             [home] => self.read_shard(*home, query, call).await,
-            _several => Err(ServeError::InvalidRequest(
+            _several => Err(ServeError::invalid(
+                ErrorCause::SpansShards,
                 "internal bank accounts have a part on every shard: use a statement to get the \
-                 balance after each entry"
-                    .to_owned(),
+                 balance after each entry",
             )),
         }
     }
@@ -655,8 +655,7 @@ pub(super) fn sum_bank_account_parts(
 ) -> Result<wire::Account, ServeError> {
     let add = |one: Option<wire::Uint128>, other: Option<wire::Uint128>| {
         let sum = records::u128_from_wire(one).checked_add(records::u128_from_wire(other));
-        let overflow =
-            || ServeError::InvalidRequest("the parts of an account add up to more than 2^128".to_owned());
+        let overflow = || ServeError::conflict("the parts of an account add up to more than 2^128");
         sum.map(records::u128_to_wire).ok_or_else(overflow)
     };
     Ok(wire::Account {

@@ -8,6 +8,7 @@ use crate::error::ServeError;
 use crate::join::join_all;
 use crate::node::router::RoutedResponse;
 use crate::peer_request::{self, PeerRequest, ShardQuery};
+use fen_api::ErrorCause;
 use fen_api::wire::{self, PictureMove};
 use fen_net::NodeId;
 use fen_raft::GroupId;
@@ -31,7 +32,7 @@ impl Gateway {
         }
         if directory.standby.is_some() {
             let reason = "this site is a standby: take backups on the primary site";
-            return Err(ServeError::InvalidRequest(reason.to_owned()));
+            return Err(ServeError::invalid(ErrorCause::ReadOnlySite, reason));
         }
         // Fail fast if this node is rejected by its peers.
         self.node_context.shard_router.read_latest_directory(call.deadline).await?;
@@ -61,7 +62,8 @@ impl Gateway {
         let response =
             match self.node_context.shard_router.query_replica(node, group, &query, call.deadline).await {
                 Err(ServeError::InvalidRequest(reason)) => {
-                    return Err(ServeError::InvalidRequest(format!("shard {} on {node}: {reason}", group.0)));
+                    let message = format!("shard {} on {node}: {reason}", group.0);
+                    return Err(ServeError::InvalidRequest(reason.with_message(message)));
                 }
                 response => response?,
             };
@@ -85,7 +87,7 @@ impl Gateway {
         let findings = clearing_check::describe_imbalances(&imbalance);
         if !findings.is_empty() && previous_imbalance.as_ref() != Some(&imbalance) {
             *previous_imbalance = Some(imbalance);
-            return Err(ServeError::Unavailable(format!(
+            return Err(ServeError::internal(format!(
                 "cross-shard balances do not reconcile: {}",
                 findings.join("; ")
             )));
@@ -111,9 +113,8 @@ impl Gateway {
             let before = self.read_leader_directory(attempt_deadline).await?;
             run_step(PictureMove::Take, attempt_deadline).await?;
             if self.read_leader_directory(attempt_deadline).await? != before {
-                return Err(ServeError::Unavailable(
-                    "the cluster directory or the state of a payment file in it keeps changing: retry"
-                        .to_owned(),
+                return Err(ServeError::concurrent_change(
+                    "the cluster directory or the state of a payment file in it keeps changing: retry",
                 ));
             }
             Ok(before)
@@ -124,11 +125,11 @@ impl Gateway {
         let (directory, _) = (taken?, resumed?);
         let stored = DirectoryBackup::read(&directory).map_err(|_| malformed_response())?;
         if !stored.directory().shards.iter().map(|shard| GroupId(shard.group)).eq(shards.iter().copied()) {
-            return Err(ServeError::Unavailable("a shard was added during the snapshot: retry".to_owned()));
+            return Err(ServeError::concurrent_change("a shard was added during the snapshot: retry"));
         }
         if let Some(shard_split) = stored.directory().active_split() {
             let shard = shard_split.new_shard.group;
-            return Err(ServeError::Unavailable(format!(
+            return Err(ServeError::not_ready(format!(
                 "shard {shard} is being created: retry when it is ready"
             )));
         }

@@ -5,15 +5,15 @@ use super::reading_scope::ReadingScope;
 use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error, to_grpc_status};
 use crate::command_subjects::{is_standing_instruction_file, needs_approval, payment_file_operation};
 use crate::error::ServeError;
-use crate::node::access::{forbidden_error, record_rejection};
+use crate::node::access::record_rejection;
 use crate::peer_request::{self, PeerRequest, RemittanceTextsRequest, ShardQuery};
-use crate::shard::books::parse_rejection;
+use crate::shard::books::parse_denial;
 use crate::shard::caller::Caller;
 use crate::shard::new_ids::IdKind;
 use fen_access::{EnforcementMode, Operation};
 use fen_api::batches::ENTRIES_MAX;
 use fen_api::wire::batches_server::Batches;
-use fen_api::{batches, records, wire};
+use fen_api::{ErrorCause, batches, records, wire};
 use fen_book::payment_files::{BatchOrder, BatchReply};
 use fen_book::{Amount, LedgerCode};
 use tonic::{Request, Response, Status};
@@ -65,7 +65,7 @@ async_service! {
         async fn order(&self, request: Request<wire::BatchOrder>) -> RpcReply<wire::BatchReply> {
             let call = CallContext::from_metadata(request.metadata());
             let command = batches::decode_batch_command(request.into_inner()).ok_or_else(|| {
-                Status::invalid_argument("order: missing, or not supported by this release")
+                to_grpc_status(ServeError::invalid_field("order", "missing, or not supported by this release"))
             })?;
             if !self.node_context.shard_router.directory().is_initialised() {
                 return Err(to_grpc_status(not_bootstrapped_error()));
@@ -78,8 +78,7 @@ async_service! {
             let query = PeerRequest::PaymentFileCommand(command.encode().into());
             let response =
                 self.node_context.shard_router.request_from_directory_leader(&query, call.deadline).await.map_err(to_grpc_status)?;
-            if let Some(reason) = parse_rejection(&response) {
-                let error = crate::compat_0_2_0_3::decode_denial(reason);
+            if let Some(error) = parse_denial(&response) {
                 record_rejection(&error);
                 return Err(to_grpc_status(error));
             }
@@ -174,11 +173,16 @@ impl Gateway {
             BatchOrder::Instruct(instruction)
                 if exceeds_limit(instruction.ledger, instruction.amount.unwrap_or_default()) =>
             {
-                return Err(forbidden_error(format!(
-                    "{}: the amount exceeds the limit of {principal}: submit it each time as a \
+                let operation = Operation::Instruct.name().to_owned();
+                let cause = ErrorCause::OutOfScope { principal: principal.to_string(), operation };
+                return Err(ServeError::forbidden(
+                    cause,
+                    format!(
+                        "{}: the amount exceeds the limit of {principal}: submit it each time as a \
                      payment file, for maker-checker approval",
-                    Operation::Instruct.name()
-                )));
+                        Operation::Instruct.name()
+                    ),
+                ));
             }
             BatchOrder::Enter(_)
             | BatchOrder::Instruct(_)

@@ -9,8 +9,8 @@ use crate::peer_request::ShardQuery;
 use crate::shard::caller::Caller;
 use fen_api::problems::name;
 use fen_api::report::EventKind;
-use fen_api::wire;
 use fen_api::wire::cluster_server::Cluster;
+use fen_api::{ErrorCause, wire};
 use fen_net::NodeId;
 use fen_raft::GroupId;
 use futures_util::future::BoxFuture;
@@ -109,9 +109,7 @@ async_service! {
                 wire::RebalanceAction::Pause => BalancerChange::Pause,
                 wire::RebalanceAction::Resume => BalancerChange::Resume,
                 wire::RebalanceAction::Unspecified => {
-                    return Err(to_grpc_status(ServeError::InvalidRequest(
-                        "action: must be run, pause or resume".to_owned(),
-                    )));
+                    return Err(to_grpc_status(ServeError::invalid_field("action", "must be run, pause or resume")));
                 }
             };
             self.change_directory(&DirectoryChange::Balancer(change), &call).await
@@ -175,13 +173,13 @@ async_service! {
         async fn restart(&self, request: Request<wire::RestartRequest>) -> RpcReply<wire::RestartReply> {
             let node = request.into_inner().node;
             if node != self.node_context.node_id.0 {
-                return Err(to_grpc_status(ServeError::InvalidRequest(format!(
+                return Err(to_grpc_status(ServeError::invalid(ErrorCause::for_field_path("node"), format!(
                     "this is {}, not node {node}",
                     self.node_context.node_id
                 ))));
             }
             if let Some(Err(error)) = self.node_context.config_file.get().map(|file| crate::Config::read(file)) {
-                return Err(to_grpc_status(ServeError::InvalidRequest(format!(
+                return Err(to_grpc_status(ServeError::conflict(format!(
                     "node {node} was not restarted because its configuration cannot be read; if the \
                      configuration requires a newer release, restart the node manually: {error}"
                 ))));
@@ -248,7 +246,7 @@ async_service! {
 fn member_check_status(error: MemberCheckError) -> Status {
     match error {
         MemberCheckError::Unresponsive(cause) => fen_api::findings::with_cause(
-            to_grpc_status(ServeError::InvalidRequest(cause.message.clone())),
+            to_grpc_status(ServeError::invalid(ErrorCause::PeerUnreachable, &cause.message)),
             &cause,
         ),
         MemberCheckError::Other(error) => to_grpc_status(error),

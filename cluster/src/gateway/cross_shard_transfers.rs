@@ -225,7 +225,6 @@ async fn fetch_rejection_from_target(
     // rejected it.
     let status = if verdict.transfer_id.is_zero() { Some(Status::IdAlreadyFailed) } else { verdict.status() };
     let status = status.filter(|status| *status != Status::Created);
-    let status = status
-        .ok_or_else(|| ServeError::Unavailable("a cross-shard transfer is still in flight".to_owned()))?;
+    let status = status.ok_or_else(|| ServeError::incomplete("a cross-shard transfer is still in flight"))?;
     Ok(PackedResult { timestamp: transfer.timestamp, status: status_on_retry(status.number()) })
 }

@@ -72,11 +72,9 @@ impl Gateway {
         if let Ok(request) = ClusterCustomerRequest::deserialize(&json) {
             return self.search_or_export(request, call).await.map(AccessReply::CustomerFileReply);
         }
-        let request: CustomerRequest =
-            serde_json::from_value(json).map_err(|error| ServeError::InvalidRequest(error.to_string()))?;
+        let request: CustomerRequest = serde_json::from_value(json).map_err(ServeError::invalid_input)?;
         let reply = self.execute_customer_request(request, call).await?;
-        let reply =
-            serde_json::to_value(&reply).map_err(|error| ServeError::Unavailable(error.to_string()))?;
+        let reply = serde_json::to_value(&reply).map_err(ServeError::internal)?;
         Ok(AccessReply::CustomerFileReply(reply))
     }
 
@@ -88,7 +86,7 @@ impl Gateway {
     ) -> BoxFuture<'a, Result<CustomerReply, ServeError>> {
         Box::pin(async move {
             if let Some(error) = request.validation_error() {
-                return Err(ServeError::rejected(error));
+                return Err(ServeError::invalid_input(error));
             }
             let operation = match &request {
                 CustomerRequest::Names(_) | CustomerRequest::Find { .. } | CustomerRequest::Read(_) => {

@@ -312,9 +312,7 @@ impl Gateway {
         let (directory, call) = (facts.cluster_directory, &call.with_leader_only_reads());
         let parts = if record_kind == book::END_CHAINS {
             let routes = self.route_chain_ends(directory, bytes, call).await?;
-            batch_split::split_chain_ends_by_shard(directory, bytes, &routes.shard_by_pending_id)
-                .map_err(ServeError::rejected)?
-                .1
+            batch_split::split_chain_ends_by_shard(directory, bytes, &routes.shard_by_pending_id)?.1
         } else {
             let routes = self.route_posts_and_voids(directory, bytes, call).await?;
             routes.split_by_shard(directory, bytes, &BTreeSet::new())?.sub_batches_by_shard

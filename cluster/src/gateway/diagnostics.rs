@@ -7,6 +7,7 @@ use crate::diagnostics;
 use crate::directory::Directory;
 use crate::error::ServeError;
 use fen_access::Operation;
+use fen_api::ErrorCause;
 use fen_book::AccountId;
 use fen_book::home::{Home, home};
 use serde::Deserialize;
@@ -56,8 +57,7 @@ impl Gateway {
 
 /// Returns an account's placement in this node's copy of the cluster directory.
 fn account_placement_json(directory: &Directory, account: &str) -> Result<Value, ServeError> {
-    let invalid =
-        || ServeError::InvalidRequest("accounts: an id must be a positive 128-bit integer".to_owned());
+    let invalid = || ServeError::invalid_field("accounts", "an id must be a positive 128-bit integer");
     let id: u128 = account.parse().map_err(|_| invalid())?;
     let slot = match home(AccountId::new(id)) {
         Home::Slot(slot) => slot,
@@ -67,8 +67,9 @@ fn account_placement_json(directory: &Directory, account: &str) -> Result<Value,
         Home::Inherited => return Err(invalid()),
     };
     let shard = directory.shard_of_slot(slot).and_then(|group| directory.shard_entry(group));
-    let shard =
-        shard.ok_or_else(|| ServeError::InvalidRequest("this node belongs to no cluster yet".to_owned()))?;
+    let shard = shard.ok_or_else(|| {
+        ServeError::invalid(ErrorCause::NotBootstrapped, "this node belongs to no cluster yet")
+    })?;
     Ok(
         json!({"account_id": id.to_string(), "slot": slot.number(), "shard": shard.group, "nodes": shard.desired_voters}),
     )
@@ -80,21 +81,22 @@ fn strip_amount_metrics(metrics: &str) -> String {
 
 async fn capture_cpu_profile(seconds: u64) -> Result<String, ServeError> {
     if !(1..=PROFILE_SECONDS_MAX).contains(&seconds) {
-        return Err(ServeError::InvalidRequest(format!("seconds: must be 1 to {PROFILE_SECONDS_MAX}")));
+        return Err(ServeError::invalid_field("seconds", format!("must be 1 to {PROFILE_SECONDS_MAX}")));
     }
     let profiler = diagnostics::installed_profiler().ok_or_else(|| {
         let reason =
             "this build has no CPU profiler: install the Fen package, or build with --features profiling";
-        ServeError::InvalidRequest(reason.to_owned())
+        ServeError::invalid(ErrorCause::FeatureDisabled, reason)
     })?;
     // A detached thread, because the runtime would wait for a blocking task when the node shuts down.
     let (sender, receiver) = tokio::sync::oneshot::channel();
     std::thread::Builder::new()
         .name("fen-profiler".to_owned())
         .spawn(move || drop(sender.send(profiler(Duration::from_secs(seconds)))))
-        .map_err(|error| ServeError::Unavailable(format!("cannot start the profiler: {error}")))?;
-    let profile = receiver.await.map_err(|_| ServeError::InvalidRequest("the profiler failed".to_owned()))?;
-    profile.map_err(ServeError::rejected)
+        .map_err(|error| ServeError::internal(format!("cannot start the profiler: {error}")))?;
+    let profile =
+        receiver.await.map_err(|_| ServeError::invalid(ErrorCause::Internal, "the profiler failed"))?;
+    profile.map_err(ServeError::invalid_input)
 }
 
 #[cfg(test)]

@@ -13,11 +13,10 @@
 use super::{CallContext, Gateway, not_bootstrapped_error};
 use crate::directory::Directory;
 use crate::error::ServeError;
-use crate::node::access::forbidden_error;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::caller::Caller;
 use fen_access::{EnforcementMode, Operation};
-use fen_api::wire;
+use fen_api::{ErrorCause, wire};
 use fen_ledger::FeedPosition;
 use fen_raft::GroupId;
 use fen_raft::task;
@@ -104,16 +103,18 @@ impl Gateway {
             request.ledger = scope.resolve_ledger_filter(request.ledger)?;
             scope.require_all_products(request.ledger.as_slice())?;
         }
-        let cursor = FeedCursor::parse(&request.from).map_err(ServeError::rejected)?;
+        let cursor = FeedCursor::parse(&request.from)
+            .map_err(|error| ServeError::invalid(ErrorCause::for_field_path("from"), error))?;
         let changes = self.node_context.shard_router.subscribe_to_directory();
         let shards = shard_numbers(&changes.borrow());
         if shards.is_empty() {
             return Err(not_bootstrapped_error());
         }
         if let Some(unknown) = cursor.0.keys().find(|shard| !shards.contains(shard)) {
-            return Err(ServeError::InvalidRequest(format!(
-                "invalid feed position: shard {unknown} does not exist in this cluster"
-            )));
+            return Err(ServeError::invalid(
+                ErrorCause::for_field_path("from"),
+                format!("invalid feed position: shard {unknown} does not exist in this cluster"),
+            ));
         }
         let (parts_tx, parts) = mpsc::channel(1);
         for shard in &shards {
@@ -148,7 +149,7 @@ impl Gateway {
         directory
             .access_control
             .authorize(caller.principal.as_ref(), Operation::ReadFeed)
-            .map_err(forbidden_error)?;
+            .map_err(ServeError::denied)?;
         let Some(scope) = self.caller_reading_scope(Operation::ReadFeed) else { return Ok(()) };
         let allowed = scope.resolve_ledger_filter(ledger)?;
         if allowed != ledger.filter(|ledger| *ledger != 0) {
@@ -286,9 +287,7 @@ async fn merge(
                 if is_same {
                     continue;
                 }
-                Err(ServeError::Unavailable(
-                    "the cluster's set of shards has changed: resume from the last position".to_owned(),
-                ))
+                Err(ServeError::concurrent_change("the cluster's set of shards has changed: resume from the last position"))
             }
             () = tokio::time::sleep(KEEP_ALIVE_INTERVAL) => Ok(merged.keep_alive_page()),
             () = pages.closed() => return,

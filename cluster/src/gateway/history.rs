@@ -11,13 +11,12 @@ use super::{CallContext, Gateway, malformed_response, to_grpc_status};
 use crate::error::ServeError;
 use crate::gateway::all_shards::sum_bank_account_parts;
 use crate::join::join_all;
-use crate::node::access::forbidden_error;
 use crate::node::router::gather::require_all_shard_results;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::new_ids::OwningCustomer;
 use fen_access::Operation;
 use fen_api::wire::history_server::History;
-use fen_api::{records, search, wire};
+use fen_api::{ErrorCause, records, search, wire};
 use fen_book::AccountId;
 use fen_book::home::{Home, home};
 use fen_ledger::{Turnover, Turnovers};
@@ -32,7 +31,10 @@ use tonic::{Request, Response, Status};
 const SEARCH_RESULTS_MAX: u32 = fen_ledger::search::SEARCH_LIMIT_MAX;
 
 fn invalid_cursor(reason: &str) -> ServeError {
-    ServeError::InvalidRequest(format!("invalid cursor: {reason}: pass the value of `next` unchanged"))
+    ServeError::invalid(
+        ErrorCause::for_field_path("after"),
+        format!("invalid cursor: {reason}: pass the value of `next` unchanged"),
+    )
 }
 
 /// Describes a search for the audit stream, starting with the accounts that it names.
@@ -174,7 +176,10 @@ impl Gateway {
         let group = GroupId(shard);
         match self.context().shard_router.directory().shard_entry(group) {
             Some(_) => Ok(group),
-            None => Err(ServeError::InvalidRequest(format!("shard: shard {shard} does not exist"))),
+            None => Err(ServeError::invalid(
+                ErrorCause::UnknownShard { shard },
+                format!("shard: shard {shard} does not exist"),
+            )),
         }
     }
 
@@ -219,7 +224,7 @@ impl Gateway {
             request.ledger = scope.resolve_ledger_range(request.ledger)?;
         }
         let last = SearchCursor::parse(&request.after)?;
-        let (search, _period) = search::account_search(&request).map_err(ServeError::rejected)?;
+        let (search, _period) = search::account_search(&request).map_err(ServeError::invalid_input)?;
         let query_for_shard = |shard| {
             let after = SearchCursor::start_timestamp_for_shard(last, shard, request.newest_first);
             ShardQuery::SearchAccounts(wire::AccountSearch { after, ..request.clone() })
@@ -415,7 +420,8 @@ impl Gateway {
             return Ok(wire::InclusionReply::default());
         }
         if request.with_caller && self.caller_reading_scope(Operation::Prove).is_some() {
-            return Err(forbidden_error(
+            return Err(ServeError::forbidden(
+                ErrorCause::AccessRule,
                 "a proof of the caller includes all intervening records, so it requires a role that \
                  can read all ledgers and products",
             ));

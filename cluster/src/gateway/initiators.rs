@@ -16,7 +16,7 @@ type InitiatorNames = Vec<Option<String>>;
 fn to_wire_ids_checked(ids: &[u128]) -> Result<wire::Ids, ServeError> {
     if ids.len() > EVENTS_MAX {
         let reason = format!("{} ids; the maximum per call is {EVENTS_MAX}", ids.len());
-        return Err(ServeError::InvalidRequest(reason));
+        return Err(ServeError::limit_exceeded(EVENTS_MAX, reason));
     }
     Ok(super::execute::to_wire_ids(ids.iter().copied()))
 }

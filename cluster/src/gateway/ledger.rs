@@ -1,11 +1,12 @@
 //! The `Ledger` gRPC service. It only converts messages; the logic is implemented in other modules.
 
 use super::{CallContext, ExecuteError, Gateway, malformed_response, to_grpc_status};
+use crate::error::ServeError;
 use crate::shard::kind;
 use bytes::{BufMut, Bytes, BytesMut};
 use fen_api::records::{self, PackedResult};
 use fen_api::wire::ledger_server::Ledger;
-use fen_api::{reports, wire};
+use fen_api::{ErrorCause, reports, wire};
 use futures_util::{Stream, stream};
 use std::convert::Infallible;
 use std::fmt::Display;
@@ -27,8 +28,13 @@ fn pack_messages<M, R: IntoBytes + zerocopy::Immutable, E: Display>(
 ) -> Result<Bytes, Status> {
     let mut buffer = BytesMut::with_capacity(std::mem::size_of_val(messages));
     for (index, message) in messages.iter().enumerate() {
-        let record = record(message)
-            .map_err(|reason| Status::invalid_argument(format!("{name}[{index}].{reason}")))?;
+        let record = record(message).map_err(|reason| {
+            let field = format!("{name}[{index}]");
+            to_grpc_status(ServeError::invalid(
+                ErrorCause::for_field_path(&field),
+                format!("{field}.{reason}"),
+            ))
+        })?;
         buffer.put_slice(record.as_bytes());
     }
     Ok(buffer.freeze())
@@ -83,7 +89,7 @@ service! {
             wire::RecordKind::Accounts => kind::CREATE_ACCOUNTS,
             wire::RecordKind::Transfers => kind::CREATE_TRANSFERS,
             wire::RecordKind::Unspecified => {
-                return Err(Status::invalid_argument("kind: must be accounts or transfers"));
+                return Err(to_grpc_status(ServeError::invalid_field("kind", "must be accounts or transfers")));
             }
         };
         let (results, leader) =
@@ -141,7 +147,7 @@ service! {
         match Self::execute(self, &request.into_inner().json, &call).await {
             Ok(json) => Ok(self.build_write_response(wire::CommandReply { json }, &call)),
             Err(ExecuteError::Invalid(invalid)) => {
-                Err(Status::invalid_argument(format!("{}: {}", invalid.field, invalid.reason)))
+                Err(to_grpc_status(ServeError::invalid_field(&invalid.field, &invalid.reason)))
             }
             Err(ExecuteError::Serve(error)) => Err(to_grpc_status(error)),
         }

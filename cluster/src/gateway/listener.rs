@@ -275,7 +275,9 @@ fn add_default_error_code(mut response: Response) -> Response {
     if let Some(status) = status.filter(|status| *status != tonic::Code::Ok)
         && !response.headers().contains_key(fen_api::ERROR_CODE_METADATA_KEY)
     {
-        response.headers_mut().extend(crate::error::error_code_headers(fen_api::error::default_code(status)));
+        response
+            .headers_mut()
+            .extend(crate::error::error_code_headers(fen_api::error::default_code(status), None));
     }
     response
 }

@@ -48,7 +48,7 @@ impl Gateway {
             let results = self.execute_agreement_command(command, call).await?;
             return Ok(wire::LoanReply { results, day_end: None });
         }
-        match LoanCommand::decode(command).map_err(ServeError::rejected)? {
+        match LoanCommand::decode(command).map_err(ServeError::invalid_input)? {
             LoanCommand::PutProduct(product) => {
                 let result = self.put_product(&product, call).await?;
                 Ok(wire::LoanReply { results: vec![result], day_end: None })
@@ -434,11 +434,14 @@ fn require_behaviour(directory: &Directory, needs: Behaviour) -> Result<(), Serv
     if needs.get() <= directory.behaviour_version {
         return Ok(());
     }
-    Err(ServeError::InvalidRequest(format!(
-        "these terms require behaviour version {needs}, but the cluster is at version {}: run `fen \
+    Err(ServeError::upgrade_required(
+        needs.get(),
+        format!(
+            "these terms require behaviour version {needs}, but the cluster is at version {}: run `fen \
          cluster upgrade` first",
-        directory.behaviour_version
-    )))
+            directory.behaviour_version
+        ),
+    ))
 }
 
 /// Returns the status with which every shard would reject a product, in the book's order of checks. The

@@ -43,9 +43,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<(), ServeError> {
         if operations.iter().any(|operation| loan_security_message_of(operation).is_some()) {
-            return Err(ServeError::InvalidRequest(
-                "only the cluster itself can send security messages".to_owned(),
-            ));
+            return Err(ServeError::invalid_input("only the cluster itself can send security messages"));
         }
         if operations.iter().any(|operation| operation.act.as_microfinance().is_some()) {
             self.directory_supporting_behaviour(Behaviour::since(Behaviour::supports_microfinance), call)

@@ -20,7 +20,7 @@ use crate::error::ServeError;
 use crate::join::try_join_all;
 use crate::shard::kind;
 use bytes::Bytes;
-use fen_api::records;
+use fen_api::{ErrorCause, records};
 use fen_book::clearing::{NO_TRANSFER, is_clearing};
 use fen_book::home::{Path, owning_slot, path};
 use fen_book::{Behaviour, ChainEnd, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
@@ -59,8 +59,7 @@ impl ReservationRoutes {
     ) -> Result<SplitTransferBatch, ServeError> {
         let rejected = partial_reversals | &self.ambiguous_event_indexes;
         let mut split =
-            batch_split::split_transfers_by_shard(directory, records, &self.shard_by_pending_id, &rejected)
-                .map_err(ServeError::rejected)?;
+            batch_split::split_transfers_by_shard(directory, records, &self.shard_by_pending_id, &rejected)?;
         for unrouted in &mut split.unrouted_transfers {
             if unrouted.failing_event_index.is_some_and(|event| self.ambiguous_event_indexes.contains(&event))
             {
@@ -203,10 +202,13 @@ impl Gateway {
         let routes = self.route_posts_and_voids(directory, events.as_bytes(), call).await?;
         match routes.ambiguous_event_indexes.first() {
             None => Ok(routes),
-            Some(index) => Err(ServeError::InvalidRequest(format!(
-                "events[{index}].pending_id: ambiguous, because reservations on several shards have this \
+            Some(index) => Err(ServeError::invalid(
+                ErrorCause::InvalidField { field: format!("events[{index}].pending_id") },
+                format!(
+                    "events[{index}].pending_id: ambiguous, because reservations on several shards have this \
                  id: use another reservation of the chain, or post or void each with its debit_account_id"
-            ))),
+                ),
+            )),
         }
     }
 
@@ -305,8 +307,8 @@ impl Gateway {
         // The id is in use on a shard. If the reservation has appeared since the search, a concurrent copy of
         // this request may have applied the event there, and a retry gets that result.
         if self.search_reservations(&contested, call).await?.iter().any(|matches| !matches.is_empty()) {
-            return Err(ServeError::Unavailable(
-                "a reservation was created while it was being posted or voided: retry".to_owned(),
+            return Err(ServeError::concurrent_change(
+                "a reservation was created while it was being posted or voided: retry",
             ));
         }
         Ok(())

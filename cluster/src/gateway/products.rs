@@ -32,8 +32,8 @@ impl Gateway {
         if router.wait_for_directory(is_registered, call.deadline).await {
             return Ok(());
         }
-        Err(ServeError::Unavailable(
-            "the product is stored but not yet registered on every shard: retry the request".to_owned(),
+        Err(ServeError::incomplete(
+            "the product is stored but not yet registered on every shard: retry the request",
         ))
     }
 

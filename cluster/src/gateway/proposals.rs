@@ -10,7 +10,7 @@ use super::{CallContext, Gateway};
 use crate::directory::command_content::{CommandContent, DecodedProposal, GatewayAuthorisationFacts};
 use crate::directory::{Directory, DirectoryChange};
 use crate::error::ServeError;
-use crate::node::access::{forbidden_error, known_grants_version};
+use crate::node::access::known_grants_version;
 use crate::shard::caller::Caller;
 use crate::shard::kind;
 use bytes::Bytes;
@@ -20,7 +20,7 @@ use fen_access::proposal::Proposal;
 use fen_access::request::{AccessReply, ProposalEffect, ProposalView};
 use fen_access::role::Permission;
 use fen_access::{AccessChange, EnforcementMode, Operation, Principal};
-use fen_api::records;
+use fen_api::{ErrorCause, records};
 use fen_book::{Behaviour, CreateAccountStatus, CreateTransferStatus};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -230,7 +230,7 @@ impl Gateway {
         }
         content
             .authorise(&facts.authoriser_for(Some(principal), ApprovalRole::Checker))
-            .map_err(forbidden_error)
+            .map_err(ServeError::denied)
     }
 
     /// Approves a proposal as the checker and executes it immediately. A retry executes it again, which is
@@ -243,7 +243,12 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<AccessReply, ServeError> {
         let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
-        let not_found = || ServeError::InvalidRequest(format!("proposal {id} does not exist"));
+        let not_found = || {
+            ServeError::invalid(
+                ErrorCause::UnknownProposal { proposal: id },
+                format!("proposal {id} does not exist"),
+            )
+        };
         let proposal = directory.access_control.proposals().get(id).cloned().ok_or_else(not_found)?;
         if let Some(caller) = Caller::current() {
             caller.set_subject(format!("proposal {id}: {}", proposal.description));
@@ -252,7 +257,7 @@ impl Gateway {
         let decoded = if is_grant_change {
             None
         } else {
-            Some(DecodedProposal::decode(&proposal.encoded_request).map_err(ServeError::rejected)?)
+            Some(DecodedProposal::decode(&proposal.encoded_request).map_err(ServeError::invalid_input)?)
         };
         let mut allowed = None;
         if let Some(content) = decoded.as_ref().and_then(DecodedProposal::command_content)
@@ -265,7 +270,7 @@ impl Gateway {
                 call,
             ));
             let (decision, daily_allowance) = authorization.await?;
-            decision.map_err(forbidden_error)?;
+            decision.map_err(ServeError::denied)?;
             allowed = daily_allowance;
         }
         if let Err(error) = self
@@ -286,7 +291,7 @@ impl Gateway {
         tracing::info!(proposal = id, operation = proposal.operation, made_by = %proposal.requester, released_by = %approver, "proposal approved");
         let Some(decoded) = decoded else {
             let order = serde_json::from_slice(proposal.encoded_request.as_bytes())
-                .map_err(|error| ServeError::InvalidRequest(error.to_string()))?;
+                .map_err(ServeError::invalid_input)?;
             let change = AccessChange::GrantOrRevokeRole {
                 command: order,
                 by: Some(proposal.requester.clone()),
@@ -306,11 +311,11 @@ impl Gateway {
         maker.set_allowance(allowed);
         let outcome = match Box::pin(maker.run_in_scope(self.execute_approved(decoded, call))).await {
             Err(
-                ServeError::InvalidRequest(description)
-                | ServeError::Forbidden(description)
-                | ServeError::NeedsApproval(description)
-                | ServeError::AwaitingApproval { message: description, .. },
-            ) => ProposalOutcome { description, has_taken_effect: false },
+                error @ (ServeError::InvalidRequest(_)
+                | ServeError::Forbidden(_)
+                | ServeError::NeedsApproval(_)
+                | ServeError::AwaitingApproval { .. }),
+            ) => ProposalOutcome { description: error.to_string(), has_taken_effect: false },
             outcome => outcome?,
         };
         // Nodes of earlier releases cannot record a proposal as rejected.
@@ -330,10 +335,13 @@ impl Gateway {
                 text: format!("proposal {id} approved: {}", outcome.description),
             });
         }
-        Err(ServeError::InvalidRequest(format!(
-            "proposal {id} was approved but had no effect, because the ledger rejected it: {}",
-            outcome.description
-        )))
+        Err(ServeError::invalid(
+            ErrorCause::ProposalRejected { proposal: id },
+            format!(
+                "proposal {id} was approved but had no effect, because the ledger rejected it: {}",
+                outcome.description
+            ),
+        ))
     }
 
     /// Executes an approved proposal and returns its outcome.

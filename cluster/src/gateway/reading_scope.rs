@@ -14,7 +14,6 @@
 use super::Gateway;
 use crate::directory::{Directory, ProductEntry};
 use crate::error::ServeError;
-use crate::node::access::forbidden_error;
 use crate::shard::caller::Caller;
 use fen_access::check::{EffectivePermissions, EventAttributes, ScopeCheckResult};
 use fen_access::{AccessDenial, EnforcementMode, Operation, Principal};
@@ -164,13 +163,13 @@ impl ReadingScope {
     /// Returns the error for a target outside the caller's grants.
     pub(super) fn out_of_scope_error(&self, target: &str) -> ServeError {
         let (principal, operation, target) = (self.principal.clone(), self.operation, target.to_owned());
-        forbidden_error(AccessDenial::OutOfScope { principal, operation, subject: target })
+        ServeError::denied(AccessDenial::OutOfScope { principal, operation, subject: target })
     }
 
     /// Resolves the ledger to which a query over all customers is restricted.
     pub(super) fn resolve_ledger_filter(&self, requested: Option<u32>) -> Result<Option<u32>, ServeError> {
         let scope_error = |target: String| {
-            forbidden_error(AccessDenial::OutOfScope {
+            ServeError::denied(AccessDenial::OutOfScope {
                 principal: self.principal.clone(),
                 operation: self.operation,
                 subject: target,

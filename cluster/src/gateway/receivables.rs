@@ -97,8 +97,8 @@ impl Gateway {
     ) -> Result<Vec<AgreementOrder>, ServeError> {
         let receivables = || orders.iter().filter_map(|order| Some((order, as_receivable_command(order)?)));
         if receivables().any(|(_, order)| matches!(order.act, ReceivableAction::Settle { .. })) {
-            return Err(ServeError::InvalidRequest(
-                "receivable payments can only be settled by the cluster itself".to_owned(),
+            return Err(ServeError::invalid_input(
+                "receivable payments can only be settled by the cluster itself",
             ));
         }
         if receivables().next().is_none() {
@@ -389,8 +389,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<PaymentStatusesById, ServeError> {
         let parts =
-            batch_split::group_payments_by_payer_shard(&self.node_context.shard_router.directory(), due)
-                .map_err(ServeError::rejected)?;
+            batch_split::group_payments_by_payer_shard(&self.node_context.shard_router.directory(), due)?;
         let responses = self.submit_sub_batches(kind::CREATE_TRANSFERS, parts, call).await?;
         let results = batch_split::merge_results(due.len(), &responses)
             .and_then(|response| records::unpack_results(&response));

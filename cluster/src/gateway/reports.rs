@@ -144,7 +144,7 @@ impl Gateway {
         loop {
             let pages = self.fetch_shard_pages(shards, &request, call).await?;
             let page = merged_statement::merge_page(pages, &request, valued_on.as_ref(), limit - lines.len());
-            let mut page = page.map_err(ServeError::rejected)?;
+            let mut page = page.map_err(ServeError::invalid_input)?;
             lines.append(&mut page.lines);
             page.faults.retain(|error| !errors.contains(error));
             errors.append(&mut page.faults);
@@ -162,7 +162,8 @@ impl Gateway {
         request: &wire::StatementRequest,
         call: &CallContext,
     ) -> Result<Vec<ShardStatementPage>, ServeError> {
-        let cursors = &ShardCursors::parse(&request.after).map_err(ServeError::rejected)?;
+        let cursors = &ShardCursors::parse(&request.after)
+            .map_err(|error| ServeError::invalid(fen_api::ErrorCause::for_field_path("after"), error))?;
         let requests = shards.iter().map(|shard| async move {
             let after = cursors.cursor_of_shard(shard.0);
             let query =

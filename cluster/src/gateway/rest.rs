@@ -37,7 +37,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get, post};
 use body::FullBody;
 use commands::ParsedCommand;
-use fen_api::{ErrorCode, RESPONSE_AGE_METADATA_KEY, TIMEOUT_METADATA_KEY};
+use fen_api::{ErrorCause, ErrorCode, RESPONSE_AGE_METADATA_KEY, TIMEOUT_METADATA_KEY};
 use fen_book::operations::{OperationArea, WriteOperation};
 use fen_json::report::{Report, ReportParameters, ReportRoute};
 use fen_json::{FieldError, FieldPath as Place, Json, quote_large_numbers, write_json_string};
@@ -255,7 +255,7 @@ fn json_response_with_status(status: StatusCode, body: String) -> Response {
     (status, [(header::CONTENT_TYPE, "application/json")], body).into_response()
 }
 
-/// Builds an error response with the code that the HTTP status implies.
+/// Builds an error response with the code and the cause that the HTTP status implies.
 pub(crate) fn error_response_for_status(status: StatusCode, field: &str, reason: &str) -> Response {
     let code = match status.as_u16() {
         401 => ErrorCode::Unauthenticated,
@@ -265,11 +265,24 @@ pub(crate) fn error_response_for_status(status: StatusCode, field: &str, reason:
         408 | 500.. => ErrorCode::Unavailable,
         _ => ErrorCode::InvalidRequest,
     };
-    error_response_with_code(status, code, field, reason)
+    let cause = match status.as_u16() {
+        401 | 404 | 429 => None,
+        403 => Some(ErrorCause::AccessRule),
+        408 => Some(ErrorCause::Timeout),
+        500.. => Some(ErrorCause::Internal),
+        _ => Some(ErrorCause::for_field_path(field)),
+    };
+    error_response_with_code(status, (code, cause.as_ref()), field, reason)
 }
 
-/// Builds an error response: `{"error": {"field", "reason", "code"}}` and the code's own field, if any.
-fn error_response_with_code(status: StatusCode, code: ErrorCode, field: &str, reason: &str) -> Response {
+/// Builds an error response: `{"error": {"field", "reason", "code"}}`, with the code's own field and the cause, if any.
+fn error_response_with_code(
+    status: StatusCode,
+    (code, cause): (ErrorCode, Option<&ErrorCause>),
+    field: &str,
+    reason: &str,
+) -> Response {
+    let field = if let Some(ErrorCause::InvalidField { field }) = cause { field } else { field };
     let mut body = "{\"error\":{\"field\":".to_owned();
     write_json_string(&mut body, field);
     body.push_str(",\"reason\":");
@@ -282,9 +295,13 @@ fn error_response_with_code(status: StatusCode, code: ErrorCode, field: &str, re
         body.push(':');
         body.push_str(&value.to_string());
     }
+    if let Some(cause) = cause {
+        body.push_str(",\"cause\":");
+        body.push_str(&cause.to_json().to_string());
+    }
     body.push_str("}}");
     let mut response = json_response_with_status(status, body);
-    response.headers_mut().extend(error_code_headers(code));
+    response.headers_mut().extend(error_code_headers(code, cause));
     response
 }
 
@@ -308,12 +325,15 @@ pub(super) fn overloaded_response() -> Response {
 }
 
 fn error_response(failure: &ExecuteError) -> Response {
-    let failure = match failure {
+    match failure {
         ExecuteError::Invalid(invalid) => {
-            return error_response_for_status(StatusCode::BAD_REQUEST, &invalid.field, &invalid.reason);
+            error_response_for_status(StatusCode::BAD_REQUEST, &invalid.field, &invalid.reason)
         }
-        ExecuteError::Serve(failure) => failure,
-    };
+        ExecuteError::Serve(failure) => serve_error_response(failure),
+    }
+}
+
+pub(super) fn serve_error_response(failure: &ServeError) -> Response {
     let status = match failure {
         ServeError::InvalidRequest(_) => StatusCode::BAD_REQUEST,
         ServeError::Forbidden(_) | ServeError::NeedsApproval(_) | ServeError::AwaitingApproval { .. } => {
@@ -325,7 +345,8 @@ fn error_response(failure: &ExecuteError) -> Response {
         | ServeError::Unavailable(_)
         | ServeError::ShardUnavailable { .. } => StatusCode::SERVICE_UNAVAILABLE,
     };
-    let mut response = error_response_with_code(status, failure.code(), "", &failure.to_string());
+    let mut response =
+        error_response_with_code(status, (failure.code(), failure.cause()), "", &failure.to_string());
     if status == StatusCode::SERVICE_UNAVAILABLE {
         // `Retry-After` has a resolution of seconds, so a second header gives the precise delay.
         response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
@@ -650,6 +671,6 @@ mod tests {
         let outcome =
             |error| crate::gateway::outcome::call_outcome_label(&error_response(&ExecuteError::Serve(error)));
         assert_eq!(outcome(ServeError::Busy), "busy");
-        assert_eq!(outcome(ServeError::Unavailable("no leader".to_owned())), "unavailable");
+        assert_eq!(outcome(ServeError::no_quorum("no leader")), "unavailable");
     }
 }

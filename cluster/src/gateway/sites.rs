@@ -11,7 +11,7 @@ use axum::http::HeaderValue;
 use axum::response::Response;
 use fen_access::EnforcementMode;
 use fen_api::wire::change::What;
-use fen_api::{RESPONSE_AGE_METADATA_KEY, records, wire};
+use fen_api::{ErrorCause, RESPONSE_AGE_METADATA_KEY, records, wire};
 use fen_book::clearing::{Step, is_clearing, step_id};
 use fen_book::{Transfer, TransferId};
 use std::collections::BTreeMap;
@@ -101,12 +101,12 @@ impl Gateway {
         }
         let standby = directory.standby.as_ref();
         let standby = standby.ok_or_else(|| {
-            Status::invalid_argument("this site is not a standby, so it cannot be promoted")
+            to_grpc_status(ServeError::conflict("this site is not a standby, so it cannot be promoted"))
         })?;
         if standby.site_name != request.site {
             let reason =
                 format!("this is site {}, not {}: nothing was changed", standby.site_name, request.site);
-            return Err(Status::invalid_argument(reason));
+            return Err(to_grpc_status(ServeError::invalid(ErrorCause::for_field_path("site"), reason)));
         }
         let requested_by = Caller::current().and_then(|caller| caller.principal.clone());
         self.change_site(SiteChange::Promote { by: requested_by, at: self.now_ms(), accept_data_loss }, call)
@@ -118,9 +118,10 @@ impl Gateway {
             .as_ref()
             .is_some_and(|standby| !standby.is_promotion_approved(accept_data_loss));
         if awaits_approval && directory.access_control.enforcement_mode() == EnforcementMode::Enforced {
-            return Err(Status::permission_denied(
+            return Err(to_grpc_status(ServeError::forbidden(
+                ErrorCause::AccessRule,
                 "awaiting approval: a second operator must run the same command within an hour",
-            ));
+            )));
         }
         self.record_operator_action(&format!("site {} promoted", request.site));
         Ok(())
@@ -138,7 +139,7 @@ impl Gateway {
         if !is_own {
             let reason =
                 format!("this is cluster {cluster_id}, not {}: nothing was changed", request.cluster);
-            return Err(Status::invalid_argument(reason));
+            return Err(to_grpc_status(ServeError::invalid(ErrorCause::for_field_path("cluster"), reason)));
         }
         let fence = SiteFence { new_primary_site: request.site, site_failover_count: request.term };
         self.change_site(SiteChange::Fence(fence), call).await.map_err(to_grpc_status)?;
@@ -154,7 +155,7 @@ impl Gateway {
     ) -> Result<wire::LostReply, ServeError> {
         if self.node_context.shard_router.site_fence().is_none() {
             let reason = "this site is not fenced, so no changes were lost with it (see fen cluster fence)";
-            return Err(ServeError::InvalidRequest(reason.to_owned()));
+            return Err(ServeError::conflict(reason));
         }
         let request = wire::FeedRequest { from: request.from, ..wire::FeedRequest::default() };
         let mut pages = self.start_change_feed(&request)?;
@@ -169,7 +170,7 @@ impl Gateway {
                 match change.what {
                     Some(What::Opened(account)) => reply.accounts.extend(account.id),
                     Some(What::Transfer(record)) => {
-                        let record = records::transfer(&record).map_err(ServeError::Unavailable)?;
+                        let record = records::transfer(&record).map_err(ServeError::malformed)?;
                         if let Some(id) = payment_id_of_record(&record) {
                             records.entry(id).or_insert(record);
                         }

@@ -25,7 +25,7 @@ use super::{CallContext, Gateway, malformed_response};
 use crate::clock::ProposalClock as _;
 use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
-use crate::error::ServeError;
+use crate::error::{ErrorDetail, ServeError};
 use crate::join::try_join_all;
 use crate::peer_request::cut::{CutRequest, InFlightTransfer, InFlightTransfers, ShardStateAtCut};
 use crate::peer_request::{self, PeerRequest, ShardQuery};
@@ -33,7 +33,7 @@ use crate::shard::books::cut::sum_by_ledger;
 use crate::shard::kind;
 use bytes::Bytes;
 use fen_api::records::{self, u128_from_wire, u128_to_wire};
-use fen_api::{reports, wire};
+use fen_api::{ErrorCause, reports, wire};
 use fen_book::clearing::is_clearing;
 use fen_book::home::{Home, home};
 use fen_book::{AccountId, Amount, Behaviour, EVENTS_MAX};
@@ -81,12 +81,14 @@ impl Gateway {
             return Ok(None);
         }
         if ids.ids.len() > EVENTS_MAX {
-            return Err(ServeError::InvalidRequest(format!(
-                "a snapshot read takes at most {EVENTS_MAX} accounts"
-            )));
+            return Err(ServeError::limit_exceeded(
+                EVENTS_MAX,
+                format!("a snapshot read takes at most {EVENTS_MAX} accounts"),
+            ));
         }
         if let Some(reason) = self.cut_unavailable_reason(call).await? {
-            return Err(ServeError::InvalidRequest(format!("a snapshot read is not available: {reason}")));
+            let message = format!("a snapshot read is not available: {reason}");
+            return Err(ServeError::InvalidRequest(reason.with_message(message)));
         }
         let read = ConsistentCutRead { build_shard_query: ShardQuery::AccountsAtCut, accounts: Some(ids) };
         let part = |part: ShardStateAtCut| {
@@ -172,13 +174,14 @@ impl Gateway {
     }
 
     /// Returns why the cluster cannot provide a cut, if it cannot.
-    async fn cut_unavailable_reason(&self, call: &CallContext) -> Result<Option<String>, ServeError> {
+    async fn cut_unavailable_reason(&self, call: &CallContext) -> Result<Option<ErrorDetail>, ServeError> {
         if let Some(reason) = self.node_context.shard_router.read_only_reason() {
-            return Ok(Some(reason));
+            return Ok(Some(ErrorDetail::new(ErrorCause::ReadOnlySite, reason)));
         }
         let behaviour = Behaviour::since(Behaviour::reads_consistent_cuts);
         let is_active = self.is_behaviour_active(behaviour, call).await?;
-        Ok((!is_active).then(|| "run `fen cluster upgrade` first".to_owned()))
+        let cause = ErrorCause::UpgradeRequired { behaviour_version: behaviour.get() };
+        Ok((!is_active).then(|| ErrorDetail::new(cause, "run `fen cluster upgrade` first")))
     }
 
     /// Reads a cut, with the payers of transfers in flight adjusted to the payees' side.

@@ -11,14 +11,13 @@
 use super::shard_parts::encode_by_shard;
 use super::{CallContext, Gateway};
 use crate::command_subjects;
-use crate::compat_0_2_0_3::decode_denial;
 use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::join::join_all;
 use crate::node::access::record_rejection;
 use crate::peer_request::ShardQuery;
 use crate::shard::books::grants::preview::encode_access_preview_query;
-use crate::shard::books::{WRONG_SHARD_RESPONSE, parse_rejection};
+use crate::shard::books::{WRONG_SHARD_RESPONSE, parse_denial};
 use crate::shard::caller::Caller;
 use crate::shard::kind;
 use fen_access::check::EffectivePermissions;
@@ -128,7 +127,7 @@ impl Gateway {
             if &response[..] == WRONG_SHARD_RESPONSE {
                 return Err(ServeError::Busy);
             }
-            rejections.extend(parse_rejection(&response).map(decode_denial));
+            rejections.extend(parse_denial(&response));
         }
         // As on one shard, a denial takes precedence over the need for approval.
         let rejection =

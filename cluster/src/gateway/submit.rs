@@ -47,17 +47,18 @@ impl Gateway {
         Box::pin(async move {
             let events = records.len() / RECORD_BYTES;
             if records.len() != events * RECORD_BYTES {
-                return Err(ServeError::InvalidRequest(format!(
+                return Err(ServeError::invalid_input(format!(
                     "{} bytes is not a multiple of the record size",
                     records.len()
                 )));
             }
             if events > EVENTS_MAX {
-                return Err(ServeError::InvalidRequest(format!(
-                    "{events} events exceed the maximum of {EVENTS_MAX} per call"
-                )));
+                return Err(ServeError::limit_exceeded(
+                    EVENTS_MAX,
+                    format!("{events} events exceed the maximum of {EVENTS_MAX} per call"),
+                ));
             }
-            batch_split::reject_clearing_accounts(kind_number, &records).map_err(ServeError::rejected)?;
+            batch_split::reject_clearing_accounts(kind_number, &records)?;
             let content = CommandContent::PackedRecords(kind_number, &records);
             self.authorize_and_run(content, call, || {
                 self.submit_authorized_records(kind_number, records.clone(), call)
@@ -82,8 +83,7 @@ impl Gateway {
                 Ok((bytes, Some(leader)))
             }
             _several if kind_number == kind::CREATE_ACCOUNTS => {
-                let parts = batch_split::split_accounts_by_shard(&directory, &records)
-                    .map_err(ServeError::rejected)?;
+                let parts = batch_split::split_accounts_by_shard(&directory, &records)?;
                 let responses = self.submit_sub_batches(kind_number, parts, call).await?;
                 Ok((batch_split::merge_results(events, &responses).ok_or_else(malformed_response)?, None))
             }
@@ -169,7 +169,7 @@ impl Gateway {
         }
         let mut responses = Vec::new();
         for (events, task) in tasks {
-            let response = task.await.unwrap_or_else(|error| Err(ServeError::Unavailable(error.to_string())));
+            let response = task.await.unwrap_or_else(|error| Err(ServeError::internal(error)));
             record_possible_execution(&response);
             responses.push(response.map(|response| (events, response)));
         }
@@ -194,11 +194,10 @@ impl Gateway {
         let directory = self.node_context.shard_router.directory();
         let events = records.len() / RECORD_BYTES;
         let routes = self.route_posts_and_voids(&directory, records, call).await?;
-        batch_split::reject_clearing_accounts(kind::CREATE_TRANSFERS, records)
-            .map_err(ServeError::rejected)?;
+        batch_split::reject_clearing_accounts(kind::CREATE_TRANSFERS, records)?;
         let rejected = self.invalid_sale_payment_reversals(&directory, records, call).await?;
         let split = routes.split_by_shard(&directory, records, &rejected)?;
-        let (parts, unroutable) = split.reject_if_cross_shard().map_err(ServeError::rejected)?;
+        let (parts, unroutable) = split.reject_if_cross_shard()?;
         let mut responses =
             self.submit_sub_batches(kind::CREATE_TRANSFERS_WITH_BALANCES, parts, call).await?;
         responses.extend(unroutable.iter().map(|unroutable| {
@@ -230,8 +229,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::Openings, ServeError> {
         let directory = self.node_context.shard_router.directory();
-        let (events, parts) =
-            batch_split::split_openings_by_shard(&directory, records).map_err(ServeError::rejected)?;
+        let (events, parts) = batch_split::split_openings_by_shard(&directory, records)?;
         let responses = self.submit_sub_batches(kind::OPEN_ACCOUNTS, parts, call).await?;
         let openings = merge_responses(events, &responses, |part: wire::Openings| part.openings)?;
         Ok(wire::Openings { openings })
@@ -253,8 +251,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::Results, ServeError> {
         let directory = self.node_context.shard_router.directory();
-        let (events, parts) =
-            batch_split::split_limit_changes_by_shard(&directory, records).map_err(ServeError::rejected)?;
+        let (events, parts) = batch_split::split_limit_changes_by_shard(&directory, records)?;
         let responses = self.submit_sub_batches(kind::SET_LIMITS, parts, call).await?;
         let results = merge_responses(events, &responses, |part: wire::Results| part.results)?;
         Ok(wire::Results { results })

@@ -55,7 +55,7 @@ impl Gateway {
         let until = call.deadline.checked_sub(COMPARISON_TIME_RESERVE).unwrap_or(call.deadline);
         let recalculated = join_all(replicas.map(|replica| self.recalculate_history(replica, until))).await;
         if recalculated.contains(&false) {
-            return Err(ServeError::Unavailable("replicas are still recalculating their history".to_owned()));
+            return Err(ServeError::not_ready("replicas are still recalculating their history"));
         }
         let mut reply = wire::VerifyReply {
             passed_over: directory.skipped_commands.iter().map(skipped_command_message).collect(),

@@ -239,12 +239,6 @@ fn now_ms() -> u64 {
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Converts a rejection into the error that the gateway returns.
-#[allow(clippy::needless_pass_by_value, reason = "`map_err` passes it by value")]
-pub(crate) fn forbidden_error(rejection: impl ToString) -> ServeError {
-    ServeError::Forbidden(rejection.to_string())
-}
-
 /// Returns the version of a directory's grants, or `None` if the ledger's log does not record callers yet.
 pub(crate) fn known_grants_version(directory: &Directory) -> Option<u32> {
     (directory.behaviour_version >= LEAVING_SINCE).then(|| directory.access_control.grants_version())
@@ -254,13 +248,11 @@ pub(crate) fn known_grants_version(directory: &Directory) -> Option<u32> {
 /// admitted and a shard then rejected.
 pub(crate) fn record_rejection(error: &ServeError) {
     if let (
-        ServeError::Forbidden(reason)
-        | ServeError::NeedsApproval(reason)
-        | ServeError::AwaitingApproval { message: reason, .. },
+        ServeError::Forbidden(_) | ServeError::NeedsApproval(_) | ServeError::AwaitingApproval { .. },
         Some(caller),
     ) = (error, Caller::current())
     {
-        caller.record_rejection(reason.clone());
+        caller.record_rejection(error.to_string());
     }
 }
 
@@ -343,6 +335,6 @@ pub(crate) fn reauthorise_peer_caller(
     match decision {
         // The peer has already enforced the approval.
         Ok(()) | Err(AccessDenial::NeedsApproval { .. }) => Ok(()),
-        Err(rejection) => Err(forbidden_error(rejection)),
+        Err(rejection) => Err(ServeError::denied(rejection)),
     }
 }

@@ -47,7 +47,7 @@ enum ConsoleRequest {
 pub(crate) type ClusterAuditLines = (Vec<AuditEntry>, Vec<(u64, String)>);
 
 fn malformed_console_error(error: &dyn std::fmt::Display) -> ServeError {
-    ServeError::Unavailable(format!("malformed console request or response: {error}"))
+    ServeError::malformed(format!("malformed console request or response: {error}"))
 }
 
 fn encode_json(response: &impl Serialize) -> Result<Bytes, ServeError> {
@@ -65,7 +65,7 @@ impl NodeContext {
             context.access_control.audit().map_or(Ok(Vec::new()), |audit| audit.read(&query))
         });
         let read_error =
-            |error: &dyn std::fmt::Display| ServeError::Unavailable(format!("audit stream: {error}"));
+            |error: &dyn std::fmt::Display| ServeError::storage_failure(format!("audit stream: {error}"));
         reading.await.map_err(|error| read_error(&error))?.map_err(|error| read_error(&error))
     }
 
@@ -136,11 +136,9 @@ impl NodeContext {
 impl ShardRouter {
     /// Serves a request from a peer's console.
     pub(crate) async fn serve_peer_console_request(&self, request: &[u8]) -> Result<Bytes, ServeError> {
-        let request: ConsoleRequest =
-            serde_json::from_slice(request).map_err(|error| ServeError::InvalidRequest(error.to_string()))?;
+        let request: ConsoleRequest = serde_json::from_slice(request).map_err(ServeError::invalid_input)?;
         let context = self.recent_activity().node_context();
-        let context =
-            context.ok_or_else(|| ServeError::Unavailable("the node is still starting".to_owned()))?;
+        let context = context.ok_or_else(ServeError::still_starting)?;
         match request {
             ConsoleRequest::LookUpLogin(hash) => encode_json(&context.console_logins.lookup(&hash)),
             ConsoleRequest::AnnounceLoginOrLogout(login) => {
@@ -165,7 +163,7 @@ impl ShardRouter {
         let requests = others.map(|(node, entry)| async move {
             let pending =
                 self.request_directory_node(NodeId(*node), &entry.peer_address, self.encode_request(request));
-            let timed_out = |_elapsed| Err(ServeError::Unavailable("timed out".to_owned()));
+            let timed_out = |_elapsed| Err(ServeError::timed_out());
             let response =
                 tokio::time::timeout(PEER_CONSOLE_TIMEOUT, pending).await.unwrap_or_else(timed_out);
             let decode = |response: Bytes| {

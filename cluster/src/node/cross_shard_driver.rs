@@ -275,7 +275,7 @@ impl CrossShardDriverTermState {
             // The task's stream is unknown, so start again from the table.
             Err(error) => {
                 *self = Self::new(self.raft_term, config);
-                Err(ServeError::Unavailable(error.to_string()))
+                Err(ServeError::internal(error))
             }
         };
         if let Err(error) = result {

@@ -38,9 +38,10 @@ use super::router::ShardRouter;
 use crate::config::Config;
 use crate::directory::Directory;
 use crate::environment::NodeEnvironment;
-use crate::error::ServeError;
+use crate::error::{ErrorDetail, ServeError};
 use crate::shard::books::CustomerRecordsView;
 use bytes::Bytes;
+use fen_api::ErrorCause;
 use fen_book::Behaviour;
 use fen_raft::GroupId;
 use fen_raft::task;
@@ -132,11 +133,11 @@ async fn run_blocking<T: Send + 'static>(
     result.map_err(io::Error::other).flatten().map_err(|error| {
         let kind = error.kind();
         if kind == io::ErrorKind::InvalidInput {
-            ServeError::InvalidRequest(error.to_string())
+            ServeError::invalid_input(error)
         } else if kind == io::ErrorKind::StorageFull {
-            ServeError::DiskFull(error.to_string())
+            ServeError::DiskFull(ErrorDetail::new(ErrorCause::StorageFailure, error))
         } else {
-            ServeError::Unavailable(format!("customer file: {kind}: {error}"))
+            ServeError::storage_failure(format!("customer file: {kind}: {error}"))
         }
     })
 }
@@ -158,9 +159,9 @@ impl NodeContext {
     fn check_site_is_writable(&self) -> Result<(), ServeError> {
         match self.shard_router.read_only_reason() {
             Some(reason) if self.shard_router.directory().is_taking_over() => {
-                Err(ServeError::Unavailable(reason))
+                Err(ServeError::unavailable(ErrorCause::ReadOnlySite, reason))
             }
-            Some(reason) => Err(ServeError::Forbidden(reason)),
+            Some(reason) => Err(ServeError::forbidden(ErrorCause::ReadOnlySite, reason)),
             None => Ok(()),
         }
     }
@@ -176,8 +177,7 @@ impl ShardRouter {
     ) -> BoxFuture<'static, Result<Bytes, ServeError>> {
         let context = self.recent_activity().node_context();
         async move {
-            let context =
-                context.ok_or_else(|| ServeError::Unavailable("the node is still starting".to_owned()))?;
+            let context = context.ok_or_else(ServeError::still_starting)?;
             if group != GroupId::DIRECTORY {
                 context.serve_as_leader(group, protocol::decode(&request)?).await
             } else if request.first() == Some(&protocol::CUSTOMER_MESSAGE_TAG) {

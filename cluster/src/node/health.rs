@@ -87,8 +87,8 @@ impl HealthProbeState {
         let written = task::spawn_blocking(move || write_owner_only_file(&path, &text)).await;
         match written {
             Ok(Ok(())) => Ok(()),
-            Ok(Err(error)) => Err(ServeError::Unavailable(format!("{LAST_BACKUP_TIME_FILE}: {error}"))),
-            Err(_stopping) => Err(ServeError::Unavailable("the node is shutting down".to_owned())),
+            Ok(Err(error)) => Err(ServeError::storage_failure(format!("{LAST_BACKUP_TIME_FILE}: {error}"))),
+            Err(_stopping) => Err(ServeError::not_ready("the node is shutting down")),
         }
     }
 }
@@ -259,7 +259,7 @@ fn to_group_health(group: u32, result: Result<(), ServeError>) -> wire::GroupHea
     let error = match result {
         // A busy group is still making progress.
         Ok(()) | Err(ServeError::Busy) => String::new(),
-        Err(ServeError::ShardUnavailable { reason, .. }) => reason,
+        Err(ServeError::ShardUnavailable { reason, .. }) => reason.message,
         Err(
             error @ (ServeError::DiskFull(_)
             | ServeError::NotLeader(_)

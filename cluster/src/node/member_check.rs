@@ -8,7 +8,7 @@ use crate::directory::{LEAVING_SINCE, NODES_MAX};
 use crate::error::ServeError;
 use crate::node::NodeContext;
 use fen_api::findings::{Finding, FindingCode};
-use fen_api::wire;
+use fen_api::{ErrorCause, wire};
 use fen_book::Behaviour;
 use fen_net::NodeId;
 use std::time::Duration;
@@ -37,14 +37,16 @@ impl From<ServeError> for MemberCheckError {
 impl From<MemberCheckError> for ServeError {
     fn from(error: MemberCheckError) -> Self {
         match error {
-            MemberCheckError::Unresponsive(finding) => Self::InvalidRequest(finding.message),
+            MemberCheckError::Unresponsive(finding) => {
+                Self::invalid(ErrorCause::PeerUnreachable, finding.message)
+            }
             MemberCheckError::Other(error) => error,
         }
     }
 }
 
 pub(super) fn too_many_nodes_error() -> ServeError {
-    ServeError::InvalidRequest(format!("a cluster has at most {NODES_MAX} nodes"))
+    ServeError::limit_exceeded(NODES_MAX, format!("a cluster has at most {NODES_MAX} nodes"))
 }
 
 impl NodeContext {
@@ -78,11 +80,14 @@ impl NodeContext {
         };
         let active = u32::from(self.shard_router.directory().behaviour_version);
         if release_info.behaviour < active {
-            return Err(MemberCheckError::Other(ServeError::InvalidRequest(format!(
-                "node {}: release {} supports behaviour version {} at most, but the cluster uses \
+            return Err(MemberCheckError::Other(ServeError::invalid(
+                ErrorCause::NodeOutdated,
+                format!(
+                    "node {}: release {} supports behaviour version {} at most, but the cluster uses \
                  {active}: install the newer release",
-                node.id, release_info.release, release_info.behaviour
-            ))));
+                    node.id, release_info.release, release_info.behaviour
+                ),
+            )));
         }
         Ok(())
     }
@@ -107,10 +112,13 @@ impl NodeContext {
         if active >= LEAVING_SINCE {
             return Ok(());
         }
-        Err(ServeError::InvalidRequest(format!(
-            "this requires behaviour version {LEAVING_SINCE}, but {active} is active: install the \
+        Err(ServeError::upgrade_required(
+            LEAVING_SINCE,
+            format!(
+                "this requires behaviour version {LEAVING_SINCE}, but {active} is active: install the \
              newer release on all nodes, then run fen cluster upgrade"
-        )))
+            ),
+        ))
     }
 
     /// Checks that the active behaviour version has the balancer and can cancel splits.
@@ -119,12 +127,15 @@ impl NodeContext {
         if directory.has_balancer() {
             return Ok(());
         }
-        Err(ServeError::InvalidRequest(format!(
-            "this requires behaviour version {}, but {} is active: install the newer release on all nodes, \
-             then run fen cluster upgrade",
+        Err(ServeError::upgrade_required(
             Behaviour::SIXTH.get(),
-            directory.behaviour_version
-        )))
+            format!(
+                "this requires behaviour version {}, but {} is active: install the newer release on all nodes, \
+             then run fen cluster upgrade",
+                Behaviour::SIXTH.get(),
+                directory.behaviour_version
+            ),
+        ))
     }
 
     /// Rejects a node's new addresses while a separate instance of it, such as a copy, still responds at the
@@ -143,7 +154,7 @@ impl NodeContext {
             && let Ok(at_new) = self.shard_router.fetch_release_at_address(id, &node.peer_address).await
             && at_old.start != at_new.start
         {
-            return Err(MemberCheckError::Other(ServeError::InvalidRequest(format!(
+            return Err(MemberCheckError::Other(ServeError::conflict(format!(
                 "{id} is running twice, at {} and at {}. Stop the copy, then retry",
                 known.peer_address, node.peer_address
             ))));

@@ -13,10 +13,10 @@
 pub(crate) mod catch_up;
 mod routing;
 
-use crate::error::ServeError;
+use crate::error::{ErrorDetail, ServeError};
 use crate::peer_request::{RemittanceTextsRequest, Sha256Digest};
 use bytes::Bytes;
-use fen_api::{records, wire};
+use fen_api::{ErrorCause, records, wire};
 use fen_raft::Executor;
 use fen_store::disk::{Disk, File};
 use prost::Message;
@@ -101,11 +101,11 @@ impl RemittanceTextStore {
         result.map_err(|error| {
             let (kind, text) = (error.kind(), error.to_string());
             if kind == io::ErrorKind::InvalidInput {
-                ServeError::InvalidRequest(text)
+                ServeError::invalid_input(text)
             } else if kind == io::ErrorKind::StorageFull {
-                ServeError::DiskFull(text)
+                ServeError::DiskFull(ErrorDetail::new(ErrorCause::StorageFailure, text))
             } else {
-                ServeError::Unavailable(text)
+                ServeError::storage_failure(text)
             }
         })
     }

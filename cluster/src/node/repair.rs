@@ -200,7 +200,7 @@ async fn fetch_segment(
     replica: NodeId,
     number: u32,
 ) -> Result<(SegmentHash, Vec<u8>), ServeError> {
-    let malformed = || ServeError::Unavailable("malformed segment from a peer".to_owned());
+    let malformed = || ServeError::malformed("malformed segment from a peer");
     let mut segment = Vec::new();
     loop {
         let request = wire::SegmentPieceRequest { number, offset: segment.len() as u64 };
@@ -406,7 +406,7 @@ impl<'a> RemoteSnapshot<'a> {
             {
                 Ok(first) if first.len() > STATE_SNAPSHOT_HEAD_BYTES => break first,
                 Ok(_short) => {
-                    return Err(ServeError::Unavailable("the peer sent an empty snapshot".to_owned()));
+                    return Err(ServeError::malformed("the peer sent an empty snapshot"));
                 }
                 Err(error) if Instant::now() + RETRY_DELAY >= deadline => return Err(error),
                 Err(_not_ready) => tokio::time::sleep(RETRY_DELAY).await,

@@ -289,7 +289,7 @@ impl ShardRouter {
                     return Ok(RoutedResponse { bytes, leader: target });
                 }
                 Ok(Err(error)) => error,
-                Err(_elapsed) => ServeError::Unavailable("the request timed out".to_owned()),
+                Err(_elapsed) => ServeError::timed_out(),
             };
             if matches!(error, ServeError::DiskFull(_)) {
                 disk_full_nodes.insert(target.0);
@@ -471,7 +471,7 @@ impl ShardRouter {
             match fen_raft::forward_to_leader(&link, group, request, timeout).await {
                 Ok(response) => self.decode_response(response),
                 Err(error) if error.is_overloaded() => Err(ServeError::Busy),
-                Err(error) => Err(ServeError::Unavailable(error.to_string())),
+                Err(error) => Err(ServeError::peer_unreachable(error)),
             }
         })
     }

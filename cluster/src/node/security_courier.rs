@@ -146,7 +146,7 @@ async fn preview_security_on_shard(
         .run_in_scope(router.request_from_leader(group, &request, deadline))
         .await?;
     let Ok(AgreementCommand::Orders(replies)) = AgreementCommand::decode(&response.bytes) else {
-        return Err(ServeError::Unavailable("a shard returned malformed security messages".to_owned()));
+        return Err(ServeError::malformed("a shard returned malformed security messages"));
     };
     Ok(replies)
 }

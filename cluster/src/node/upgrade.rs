@@ -12,7 +12,7 @@ use crate::directory::{Directory, DirectoryChange};
 use crate::error::ServeError;
 use crate::join::join_all;
 use crate::node::NodeContext;
-use fen_api::wire;
+use fen_api::{ErrorCause, wire};
 use fen_net::{NodeId, ReleaseVersions};
 use tokio::time::Instant;
 
@@ -64,17 +64,18 @@ impl NodeContext {
         });
         let outdated: Vec<String> = outdated.collect();
         if !outdated.is_empty() {
-            return Err(ServeError::InvalidRequest(format!(
-                "version {target} is not supported by all nodes: {}. Install the newer release on \
+            return Err(ServeError::invalid(
+                ErrorCause::NodeOutdated,
+                format!(
+                    "version {target} is not supported by all nodes: {}. Install the newer release on \
                  them first",
-                outdated.join("; ")
-            )));
+                    outdated.join("; ")
+                ),
+            ));
         }
         let active = u32::from(self.shard_router.directory().behaviour_version);
         if target < active {
-            return Err(ServeError::InvalidRequest(format!(
-                "version {active} is active and cannot be downgraded"
-            )));
+            return Err(ServeError::conflict(format!("version {active} is active and cannot be downgraded")));
         }
         if target == active {
             return Ok(());

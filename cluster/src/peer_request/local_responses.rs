@@ -61,11 +61,7 @@ fn take(position: &[u8]) -> Option<Box<dyn Any + Send>> {
 
 /// Like [`respond`], for a value that other nodes get as JSON.
 pub(crate) fn respond_with_json<T: Serialize + Any + Send>(value: T) -> Result<Bytes, ServeError> {
-    respond(value, |value| {
-        serde_json::to_vec(&value)
-            .map(Bytes::from)
-            .map_err(|error| ServeError::Unavailable(error.to_string()))
-    })
+    respond(value, |value| serde_json::to_vec(&value).map(Bytes::from).map_err(ServeError::internal))
 }
 
 /// Runs queries that respond with [`respond_with_json`], and returns the values.

@@ -24,6 +24,7 @@ mod time;
 
 pub use admission::WRONG_SHARD_RESPONSE;
 pub(crate) use customers::CustomerRecordsView;
+pub(crate) use grants::parse_denial;
 pub use grants::parse_rejection;
 pub(crate) use time::ClockSlew;
 

@@ -42,7 +42,7 @@ pub(crate) async fn serve_membership_request<M: StateMachine>(
         MembershipRequest::TransferLeadership(to) => {
             let to = to.ids.first().copied().map(NodeId);
             let to = to.filter(|to| status.voters.contains(to)).ok_or_else(|| {
-                ServeError::InvalidRequest(format!(
+                ServeError::conflict(format!(
                     "cannot transfer leadership: the target is not a voter of {}",
                     group.id()
                 ))

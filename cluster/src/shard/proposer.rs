@@ -13,9 +13,9 @@ mod queue;
 use crate::clock::ProposalClock;
 use crate::entry_batch::{BODY_BYTES_MAX, PackedCommand};
 use crate::environment::NodeEnvironment;
-use crate::error::ServeError;
+use crate::error::{ErrorDetail, ServeError};
 use crate::shard::audit_cache::AuditCache;
-use crate::shard::books::{WRONG_SHARD_RESPONSE, parse_rejection};
+use crate::shard::books::{WRONG_SHARD_RESPONSE, parse_denial};
 use crate::shard::caller::{CALLER_BYTES_MAX, Caller, LoggedIdentity};
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::cross_shard_transfer::tracker::CrossShardTracker;
@@ -30,6 +30,7 @@ use crate::shard::{ShardMachine, shard_dir};
 use batcher::run_batcher;
 use bytes::Bytes;
 use check::check_command_decodes;
+use fen_api::ErrorCause;
 use fen_lookup::Lookup;
 use fen_net::NodeId;
 use fen_raft::task;
@@ -272,7 +273,7 @@ impl Proposer {
     ) -> Result<Bytes, ServeError> {
         check_command_decodes(&command)?;
         if let Some(reason) = self.failed_commands.rejection_reason(&command) {
-            return Err(ServeError::InvalidRequest(reason));
+            return Err(ServeError::invalid(ErrorCause::Internal, reason));
         }
         // A clock pulse has no caller.
         let principal = Caller::current()
@@ -280,10 +281,10 @@ impl Proposer {
             .and_then(|caller| caller.logged_identity());
         if principal.is_some() && command.body.len() > BODY_BYTES_MAX - CALLER_BYTES_MAX {
             let max_bytes = BODY_BYTES_MAX - CALLER_BYTES_MAX;
-            return Err(ServeError::InvalidRequest(format!(
-                "{} bytes exceed the maximum of {max_bytes} per command",
-                command.body.len()
-            )));
+            return Err(ServeError::limit_exceeded(
+                max_bytes,
+                format!("{} bytes exceed the maximum of {max_bytes} per command", command.body.len()),
+            ));
         }
         self.check_disk_space()?;
         let kib = u32::try_from(command.body.len() >> 10).unwrap_or(u32::MAX).saturating_add(1);
@@ -315,20 +316,16 @@ impl Proposer {
         match queue.try_send(QueuedCommand { command, principal, waiter, queued_at: Instant::now() }) {
             Ok(()) => {
                 let response = receiver.await;
-                let response =
-                    response.map_err(|_| ServeError::Unavailable("the shard has stopped".to_owned()))??;
+                let response = response.map_err(|_| ServeError::not_ready("the shard has stopped"))??;
                 // Retryable: a customer who is moving will shortly be found on the other shard, and missing
                 // grants will shortly arrive.
                 if &response[..] == WRONG_SHARD_RESPONSE {
                     return Err(ServeError::Busy);
                 }
-                parse_rejection(&response)
-                    .map_or(Ok(response), |reason| Err(crate::compat_0_2_0_3::decode_denial(reason)))
+                parse_denial(&response).map_or(Ok(response), Err)
             }
             Err(mpsc::error::TrySendError::Full(_)) => Err(ServeError::Busy),
-            Err(mpsc::error::TrySendError::Closed(_)) => {
-                Err(ServeError::Unavailable("the shard has stopped".to_owned()))
-            }
+            Err(mpsc::error::TrySendError::Closed(_)) => Err(ServeError::not_ready("the shard has stopped")),
         }
     }
 
@@ -392,15 +389,15 @@ impl Proposer {
         read: impl FnOnce() -> Result<T, fen_ledger::LedgerError> + Send + 'static,
     ) -> Result<T, ServeError> {
         let result = self.executor.run_blocking(read).await;
-        let result = result.map_err(|error| ServeError::Unavailable(error.to_string()))?;
-        result.map_err(|error| ServeError::InvalidRequest(error.to_string()))
+        let result = result.map_err(ServeError::internal)?;
+        result.map_err(ServeError::unreadable)
     }
 }
 
 fn disk_full_error(node: NodeId) -> ServeError {
     let reason =
         format!("the disk of {node} is full: it rejects writes until space is freed; reads are still served");
-    ServeError::DiskFull(reason)
+    ServeError::DiskFull(ErrorDetail::new(ErrorCause::NodeDiskFull { node: node.0 }, reason))
 }
 
 /// Advances the book's clock when no other commands do.

@@ -96,10 +96,10 @@ impl Proposer {
             | PeerRequest::PaymentFileCommand(_)
             | PeerRequest::ListPaymentFiles(_)
             | PeerRequest::ListStandingInstructions(_) => {
-                Err(ServeError::InvalidRequest("a cluster directory request was sent to a shard".to_owned()))
+                Err(ServeError::invalid_input("a cluster directory request was sent to a shard"))
             }
-            PeerRequest::OnBehalfOf(..) => Err(ServeError::InvalidRequest(
-                "a caller-wrapped request cannot be served by the shard directly".to_owned(),
+            PeerRequest::OnBehalfOf(..) => Err(ServeError::invalid_input(
+                "a caller-wrapped request cannot be served by the shard directly",
             )),
             PeerRequest::HostsShard => Ok(Bytes::new()),
             PeerRequest::Membership(membership_request) => {
@@ -231,7 +231,7 @@ impl ShardReader<'_> {
 
     async fn loan_event_details(&self, orders: wire::LoanBatch) -> Result<Bytes, ServeError> {
         let Ok(LoanCommand::Orders(orders)) = LoanCommand::decode(&orders.command) else {
-            return Err(ServeError::InvalidRequest("the command does not contain loan events".to_owned()));
+            return Err(ServeError::invalid_input("the command does not contain loan events"));
         };
         respond_with_json(self.read_state(move |shard| shard.books().loan_event_details(&orders)).await?)
     }
@@ -243,7 +243,7 @@ impl ShardReader<'_> {
 
     async fn preview_authorisation(&self, preview: wire::LoanBatch) -> Result<Bytes, ServeError> {
         let response = self.read_state(move |shard| shard.books().preview_access(&preview.command)).await?;
-        response.map_err(|error| ServeError::InvalidRequest(error.to_string()))
+        response.map_err(ServeError::invalid_input)
     }
 
     async fn read_split_copy_index(&self) -> Result<Bytes, ServeError> {
@@ -266,9 +266,9 @@ impl ShardReader<'_> {
         result.map(|chunk| encode_protobuf(&chunk)).map_err(|error| {
             // A missing file is permanent, so retrying does not help.
             if error.kind() == std::io::ErrorKind::NotFound {
-                ServeError::InvalidRequest(error.to_string())
+                ServeError::unreadable(error)
             } else {
-                ServeError::Unavailable(error.to_string())
+                ServeError::storage_failure(error)
             }
         })
     }
@@ -284,7 +284,7 @@ impl ShardReader<'_> {
             };
             ids.iter().map(verdict).collect::<std::io::Result<Vec<LegDecision>>>()
         });
-        let verdicts = verdicts.await?.map_err(|error| ServeError::InvalidRequest(error.to_string()))?;
+        let verdicts = verdicts.await?.map_err(ServeError::unreadable)?;
         Ok(Bytes::copy_from_slice(verdicts.as_bytes()))
     }
 
@@ -410,7 +410,7 @@ impl ShardReader<'_> {
     }
 
     async fn read_account_transfers(&self, filter: wire::AccountFilter) -> Result<Bytes, ServeError> {
-        let mut filter = records::account_filter(&filter).map_err(ServeError::rejected)?;
+        let mut filter = records::account_filter(&filter).map_err(ServeError::invalid_input)?;
         if home(filter.account_id) == Home::Everywhere {
             filter.timestamp_min = filter.timestamp_min.max(self.own_history_start().await?);
         }
@@ -428,7 +428,7 @@ impl ShardReader<'_> {
     }
 
     async fn read_balance_history(&self, filter: wire::AccountFilter) -> Result<Bytes, ServeError> {
-        let filter = records::account_filter(&filter).map_err(ServeError::rejected)?;
+        let filter = records::account_filter(&filter).map_err(ServeError::invalid_input)?;
         let tail = move |machine: &ShardMachine| {
             (history::tail_balances(machine.shard().book(), &filter), machine.shard().journal().clone())
         };
@@ -444,7 +444,7 @@ impl ShardReader<'_> {
     }
 
     async fn query_accounts(&self, filter: wire::QueryFilter) -> Result<Bytes, ServeError> {
-        let filter = records::query_filter(&filter).map_err(ServeError::rejected)?;
+        let filter = records::query_filter(&filter).map_err(ServeError::invalid_input)?;
         let accounts = self.read_state(move |machine| {
             let books = machine.books();
             let found = books.shard().book().query_accounts(&filter).into_iter();
@@ -455,7 +455,7 @@ impl ShardReader<'_> {
     }
 
     async fn query_transfers(&self, filter: wire::QueryFilter) -> Result<Bytes, ServeError> {
-        let mut filter = records::query_filter(&filter).map_err(ServeError::rejected)?;
+        let mut filter = records::query_filter(&filter).map_err(ServeError::invalid_input)?;
         filter.timestamp_min = filter.timestamp_min.max(self.own_history_start().await?);
         let tail = move |machine: &ShardMachine| {
             (history::tail_query(machine.shard().book(), &filter), machine.shard().journal().clone())
@@ -564,10 +564,10 @@ fn ledger_totals_to_wire(ledger: u32, totals: &LedgerTotals, own_accounts: u64) 
 
 fn decode_ids(ids: &wire::Ids) -> Result<Vec<u128>, ServeError> {
     if ids.ids.len() > IDS_PER_LOOKUP_MAX {
-        return Err(ServeError::InvalidRequest(format!(
-            "{} ids exceed the maximum of {IDS_PER_LOOKUP_MAX} per call",
-            ids.ids.len()
-        )));
+        return Err(ServeError::limit_exceeded(
+            IDS_PER_LOOKUP_MAX,
+            format!("{} ids exceed the maximum of {IDS_PER_LOOKUP_MAX} per call", ids.ids.len()),
+        ));
     }
     Ok(ids.ids.iter().map(|id| records::u128_from_wire(Some(*id))).collect())
 }

@@ -166,7 +166,9 @@ impl From<ConnectionError> for ExportError {
             }
             ConnectionError::Unreachable(reason)
             | ConnectionError::Unavailable { message: reason, .. }
-            | ConnectionError::DiskFull(reason) => Self::FileOrLedgerAccess(reason),
+            | ConnectionError::DiskFull(fen_connection::RejectedRequest { message: reason, .. }) => {
+                Self::FileOrLedgerAccess(reason)
+            }
             ConnectionError::Ledger(error) => Self::FileOrLedgerAccess(error.to_string()),
         }
     }

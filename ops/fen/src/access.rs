@@ -198,7 +198,7 @@ pub(crate) async fn send_request(
     request: &AccessControlRequest,
 ) -> Result<AccessReply, Failure> {
     let json = serde_json::to_string(request).map_err(Failure::usage)?;
-    let reply = client.access(&json).await.map_err(client_failure)?;
+    let reply = client.send_access_command(&json).await.map_err(client_failure)?;
     serde_json::from_str(&reply).map_err(|error| {
         Failure::unreachable(format!("cannot parse the response: {error}"))
             .with_help("the cluster may be running a newer release")

@@ -337,7 +337,7 @@ fn file_failure(name: &Path, error: PaymentFilesError) -> Failure {
         PaymentFilesError::FileNotFound => unknown_payment_file_failure(&name.display().to_string()),
         // The caller is not authorised, and nothing was executed.
         PaymentFilesError::Ledger(LedgerError::Rejected(rejected)) => {
-            Failure::rejected(rejected.message).with_code(rejected.code)
+            Failure::rejected(rejected.message).with_code(rejected.code).with_cause(rejected.cause)
         }
         PaymentFilesError::Ledger(error) => {
             Failure::unreachable(error.to_string()).with_help(text!("cli-batch-completed-work-is-saved-run"))

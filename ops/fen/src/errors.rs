@@ -119,7 +119,7 @@ pub(crate) fn ledger_stopped_failure(error: &LedgerError) -> Failure {
 /// Converts an error from a local or remote ledger.
 impl From<ConnectionError> for Failure {
     fn from(error: ConnectionError) -> Self {
-        let code = error.code();
+        let (code, cause) = (error.code(), error.cause().cloned().map(Box::new));
         let failure = match error {
             ConnectionError::Rejected(rejected) => {
                 Self::rejected(i18n::render_rejected_request(rejected.code.name(), &rejected.message))
@@ -127,7 +127,7 @@ impl From<ConnectionError> for Failure {
             ConnectionError::InvalidCursor(reason) => Self::usage(format!("--after: {reason}"))
                 .with_help(text!("cli-common-pass-cursor-that-previous-page-printed")),
             ConnectionError::InvalidConfig(reason) => Self::usage(reason),
-            ConnectionError::DiskFull(reason) => crate::connect::disk_full_failure(reason),
+            ConnectionError::DiskFull(rejected) => crate::connect::disk_full_failure(rejected.message),
             ConnectionError::Unreachable(reason) => crate::connect::unreachable_failure(reason),
             ConnectionError::Unavailable { tried_addresses, elapsed_seconds, last_error, .. } => {
                 let message = translate!(
@@ -140,7 +140,7 @@ impl From<ConnectionError> for Failure {
             }
             ConnectionError::Ledger(error) => ledger_failure(&error),
         };
-        failure.with_code(code)
+        failure.with_code(code).with_cause(cause)
     }
 }
 

@@ -18,7 +18,7 @@ use crate::exit::{Exit, Failure};
 use crate::lines::{LINE_SIZE_MAX, ReadLineOutcome, next_line};
 use clap::{Args, ValueEnum};
 use fen_book::Timestamp;
-use fen_connection::{Connection, ConnectionError, ErrorCode};
+use fen_connection::{Connection, ConnectionError, ErrorCause, ErrorCode};
 use fen_export::LedgerAddress;
 use fen_json::command::{ExecCommand, parse_command};
 use fen_json::reply::error_reply;
@@ -160,7 +160,7 @@ fn execute(books: &dyn Connection, line: &str, command: ExecCommand) -> LineResu
         Ok(reply) => return Ok(Ok(reply)),
         Err(error) => error,
     };
-    let code = error.code();
+    let (code, cause) = (error.code(), error.cause().cloned());
     let reason = match error {
         // An error for this line only, such as a denial or a command that a sharded cluster cannot execute.
         ConnectionError::Rejected(rejected) => rejected.message,
@@ -178,7 +178,7 @@ fn execute(books: &dyn Connection, line: &str, command: ExecCommand) -> LineResu
         | ConnectionError::Unavailable { .. }
         | ConnectionError::Unreachable(_)) => return Err(error.into()),
     };
-    Ok(Err(LineError { code, error: FieldPath::Root.field_error(reason) }))
+    Ok(Err(LineError { code, cause, error: FieldPath::Root.field_error(reason) }))
 }
 
 impl ExecLedgerArguments {
@@ -212,19 +212,22 @@ type LineResult = Result<Result<String, LineError>, Failure>;
 /// An error that affects one line only.
 struct LineError {
     code: ErrorCode,
+    /// The cause, if a node reported one.
+    cause: Option<ErrorCause>,
     error: FieldError,
 }
 
 impl From<FieldError> for LineError {
     fn from(error: FieldError) -> Self {
-        Self { code: ErrorCode::InvalidRequest, error }
+        Self { code: ErrorCode::InvalidRequest, cause: None, error }
     }
 }
 
 impl LineError {
     /// Formats the response to the line with this number.
     fn format_reply(&self, line: u64) -> String {
-        error_reply(line, &self.error, self.code.name(), self.code.field())
+        let cause = self.cause.as_ref().map(|cause| cause.to_json().to_string());
+        error_reply(line, &self.error, (self.code.name(), self.code.field()), cause.as_deref())
     }
 }
 

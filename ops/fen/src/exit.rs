@@ -1,6 +1,6 @@
 //! Exit codes of `fen` commands, and the error message written to stderr.
 
-use fen_connection::ErrorCode;
+use fen_connection::{ErrorCause, ErrorCode};
 use std::fmt;
 use std::process::ExitCode;
 
@@ -57,13 +57,15 @@ pub(crate) struct Failure {
     help: Option<String>,
     /// The code, if a request to the ledger failed or a record does not exist.
     error_code: Option<ErrorCode>,
+    /// The cause, if a node reported one.
+    error_cause: Option<Box<ErrorCause>>,
     /// The stable name of the status, if the ledger rejected an event.
     rejection_status: Option<Box<str>>,
 }
 
 impl Failure {
     fn new(exit_code: Exit, message: String) -> Self {
-        Self { exit_code, message, help: None, error_code: None, rejection_status: None }
+        Self { exit_code, message, help: None, error_code: None, error_cause: None, rejection_status: None }
     }
 
     /// Creates a failure for invalid or rejected input.
@@ -111,6 +113,12 @@ impl Failure {
         Self { error_code: Some(code), ..self }
     }
 
+    /// Adds the cause that a node reported for the failed request.
+    #[must_use]
+    pub(crate) fn with_cause(self, error_cause: Option<Box<ErrorCause>>) -> Self {
+        Self { error_cause, ..self }
+    }
+
     /// Adds the name of the status that rejected an event. A status such as `product_not_found` also sets the
     /// code, so that a missing record has the same code whether the command or the ledger detects it.
     #[must_use]
@@ -136,6 +144,9 @@ impl Failure {
         let mut error = serde_json::json!({"code": self.error_code.map_or(by_exit, ErrorCode::name), "reason": self.message});
         if let Some((name, value)) = self.error_code.and_then(ErrorCode::field) {
             error[name] = value.into();
+        }
+        if let Some(cause) = &self.error_cause {
+            error["cause"] = cause.to_json();
         }
         if let Some(status) = self.rejection_status.as_deref() {
             error["status"] = status.into();

@@ -167,7 +167,7 @@ impl Bank {
         name: &str,
         request: &AccessControlRequest,
     ) -> Result<AccessReply, String> {
-        match self.client_for_user(name).access(&serde_json::to_string(request).unwrap()).await {
+        match self.client_for_user(name).send_access_command(&serde_json::to_string(request).unwrap()).await {
             Ok(reply) => Ok(serde_json::from_str(&reply).unwrap()),
             Err(error) => Err(error.to_string()),
         }

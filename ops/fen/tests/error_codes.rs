@@ -10,9 +10,9 @@ use crate::bank::{Bank, CNY};
 
 use fen_access::Role;
 use fen_access::access::Scope;
-use fen_api::{ErrorCode, with_code};
+use fen_api::{ErrorCause, ErrorCode, with_code};
 use fen_book::AccountId;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 const CODES_AS_MESSAGES_ENV: [(&str, &str); 1] = [("FEN_TEST_CODES_AS_MESSAGES", "1")];
 const WRITE_OFF_COMMAND: &str = r#"{"op":"write_off","id":"555","loan_id":"17"}"#;
@@ -43,6 +43,16 @@ async fn approval_and_permission_do_not_depend_on_messages() {
     assert_eq!(pending.code, ErrorCode::AwaitingApproval { proposal_id: 1 });
     let denied = with_code(bank.users["sub"].client.execute(WRITE_OFF_COMMAND)).await.unwrap_err();
     assert_eq!(denied.code, ErrorCode::PermissionDenied);
+    let missing_role =
+        ErrorCause::MissingRole { principal: "person/sub".to_owned(), operation: "write_off".to_owned() };
+    assert_eq!(denied.cause.as_deref(), Some(&missing_role));
+    let (_, head, body) = bank.rest("sub", "POST", "/v1/commands", WRITE_OFF_COMMAND);
+    let cause = r#"{"name":"missing_role","operation":"write_off","principal":"person/sub"}"#;
+    assert_eq!(parse_error_object(&body)["cause"].to_string(), cause);
+    assert!(head.contains(&format!("fen-error-cause: {cause}")), "{head}");
+    let (_, _, body) =
+        bank.rest("li", "POST", "/v1/commands", r#"{"op":"write_off","id":"x","loan_id":"17"}"#);
+    assert_eq!(parse_error_object(&body)["cause"], json!({"name": "invalid_field", "field": "id"}));
 
     let (status, _, body) = bank.rest("li", "POST", "/v1/commands", WRITE_OFF_COMMAND);
     let pending = parse_error_object(&body);
@@ -53,12 +63,15 @@ async fn approval_and_permission_do_not_depend_on_messages() {
     let (status, head, body) = bank.rest("li", "GET", "/v1/no-such-path", "");
     assert_eq!((status, &parse_error_object(&body)["code"]), (404, &"not_found".into()));
     assert!(head.contains("fen-error-code: not_found"), "{head}");
+    let (status, _, body) = bank.rest("anna", "GET", "/v1/accounts/424242", "");
+    assert_eq!((status, &parse_error_object(&body)["field"]), (404, &"id".into()));
 
     let pending = parse_error_object(&bank.fen("anna", &["pay", "1001", "1002", "100.00", "--json"]));
     assert_eq!((&pending["code"], &pending["proposal"]), (&"awaiting_approval".into(), &2.into()));
+    let denied = parse_error_object(&bank.fen("sub", &["approve", "1", "--json"]));
     assert_eq!(
-        parse_error_object(&bank.fen("sub", &["approve", "1", "--json"]))["code"],
-        "permission_denied"
+        (&denied["code"], &denied["cause"]["name"]),
+        (&"permission_denied".into(), &"missing_role".into())
     );
     assert_eq!(
         parse_error_object(&bank.fen("anna", &["cluster", "drain", "--node", "9", "--json"]))["code"],

@@ -21,7 +21,7 @@ use crate::bank::{Bank, CNY, USD};
 use calls::{pending_file, send_dedicated_rpc};
 use fen_access::access::Scope;
 use fen_access::{Operation, Role};
-use fen_api::ClientError;
+use fen_api::{ClientError, CodedError, ErrorCause, with_code};
 use fen_book::payment_files::{BatchOrder, BatchStatus};
 use requests::{OperationRequest, RequestTargets, request_for};
 
@@ -134,12 +134,37 @@ impl OperationRequest {
 /// An observed outcome and the response text.
 type Reply = (ObservedOutcome, String);
 
-fn to_classified_reply(result: Result<String, ClientError>) -> Reply {
+fn to_classified_reply(result: Result<String, CodedError>) -> Reply {
     match result {
         Ok(text) => (classify(false, &text), text),
-        Err(ClientError::Refused(reason)) => (classify(true, &reason), reason),
+        Err(CodedError { error: ClientError::Refused(reason), cause, .. }) => {
+            let outcome = classify(true, &reason);
+            assert_cause_matches(outcome, cause.as_deref(), &reason);
+            (outcome, reason)
+        }
         Err(error) => panic!("{error}"),
     }
+}
+
+/// Checks that an error has the cause of a denial if and only if its message reports one, and that both name the same caller.
+fn assert_cause_matches(outcome: ObservedOutcome, cause: Option<&ErrorCause>, message: &str) {
+    let is_denial =
+        if let Some(ErrorCause::MissingRole { principal, .. } | ErrorCause::OutOfScope { principal, .. }) =
+            cause
+        {
+            message.contains(principal)
+        } else {
+            matches!(cause, Some(ErrorCause::CredentialsRequired { .. }))
+        };
+    assert_eq!(is_denial, outcome == ObservedOutcome::Rejected, "{cause:?}: {message}");
+}
+
+/// Like [`assert_cause_matches`], for the JSON of a REST response or of `fen exec`.
+fn assert_json_cause_matches(outcome: ObservedOutcome, response: &str) {
+    let body: serde_json::Value =
+        serde_json::from_str(response.lines().next().unwrap_or_default()).unwrap_or_default();
+    let reason = body["error"]["reason"].as_str().unwrap_or(response);
+    assert_cause_matches(outcome, ErrorCause::from_json(&body["error"]["cause"]).as_ref(), reason);
 }
 
 impl Bank {
@@ -176,6 +201,7 @@ impl Bank {
             let (status, _, text) = self.rest(name, method, path, body);
             let observed =
                 if status == 404 { ObservedOutcome::NotFound } else { classify(status == 400, &text) };
+            assert_json_cause_matches(observed, &text);
             (observed, text)
         };
         if !request.supports(interface) {
@@ -187,15 +213,21 @@ impl Bank {
             assert!(setup_reply.contains("created") || setup_reply.contains("exists"), "{setup_reply}");
         }
         Some(match interface {
-            Interface::GrpcJsonCommand => to_classified_reply(client.execute(&request.exec_line).await),
+            Interface::GrpcJsonCommand => {
+                to_classified_reply(with_code(client.execute(&request.exec_line)).await)
+            }
             Interface::GrpcDedicatedCall => {
-                to_classified_reply(send_dedicated_rpc(client, operation, subject).await?)
+                let call =
+                    Box::pin(async { send_dedicated_rpc(client, operation, subject).await.transpose() });
+                to_classified_reply(with_code(call).await.transpose()?)
             }
             Interface::Rest => rest("POST", "/v1/commands", &request.exec_line),
             Interface::RestGet => rest("GET", &request.rest_get_path, ""),
             Interface::FenExec => {
                 let text = self.exec(name, &(request.exec_line + "\n"));
-                (classify(text.contains("\"error\""), &text), text)
+                let observed = classify(text.contains("\"error\""), &text);
+                assert_json_cause_matches(observed, &text);
+                (observed, text)
             }
             Interface::CommandLine => {
                 let arguments: Vec<&str> = request.cli_arguments.iter().map(String::as_str).collect();

@@ -2,7 +2,7 @@
 //! call timed out.
 
 use super::Client;
-use crate::error::{ClientError, ErrorCode, error_code_of};
+use crate::error::{ClientError, ErrorCode, error_cause_of, error_code_of};
 use crate::liveness::{
     PROBE_TIMEOUT, PROBE_TIMEOUT_MAX, detect_hang, format_status_with_causes, responds_to_probe,
 };
@@ -128,7 +128,7 @@ impl Client {
                 () = self.shared.first_contact_timeout.wait_for_timeout(&connection, started) => None,
             };
             self.shared.first_contact_timeout.record_outcome(result.as_ref());
-            let (code, last_error) = match result {
+            let (code, cause, last_error) = match result {
                 Some(Ok(response)) => {
                     self.record_response(index, response.metadata());
                     self.report_staleness(response.metadata());
@@ -136,7 +136,8 @@ impl Client {
                 }
                 Some(Err(status)) => {
                     if status.code() == Code::FailedPrecondition {
-                        return Err(ClientError::NoRoom(status.message().to_owned()));
+                        return Err(ClientError::NoRoom(status.message().to_owned())
+                            .record_error_code(ErrorCode::DiskFull, error_cause_of(&status)));
                     }
                     if !is_retryable(status.code()) {
                         return Err(ClientError::from_rejection(&status));
@@ -151,7 +152,8 @@ impl Client {
                         }
                         self.with_node_pool(|nodes| nodes.mark_failed(index));
                     }
-                    let error = (error_code_of(&status), format_status_with_causes(&status));
+                    let error =
+                        (error_code_of(&status), error_cause_of(&status), format_status_with_causes(&status));
                     unavailable_shard = error.0.shard().map(|_| error.clone());
                     error
                 }
@@ -163,7 +165,7 @@ impl Client {
                     // The deadline usually cuts the last attempt short, which must not hide the known cause.
                     unavailable_shard
                         .clone()
-                        .unwrap_or_else(|| (ErrorCode::Unavailable, "timed out".to_owned()))
+                        .unwrap_or_else(|| (ErrorCode::Unavailable, None, "timed out".to_owned()))
                 }
             };
             let is_shard_timed_out = unavailable_shard.is_some()
@@ -175,9 +177,8 @@ impl Client {
                 let last_error = self.diagnose_certificate_error().await.unwrap_or(last_error);
                 let endpoints = self.with_node_pool(|nodes| nodes.addresses().join(", "));
                 let seconds = (started.elapsed() + Duration::from_millis(500)).as_secs();
-                return Err(
-                    ClientError::Unreachable { endpoints, seconds, last: last_error }.record_error_code(code)
-                );
+                return Err(ClientError::Unreachable { endpoints, seconds, last: last_error }
+                    .record_error_code(code, cause));
             }
             tokio::time::sleep(backoff).await;
             backoff = (backoff * 2).min(BACKOFF_MAX);

@@ -21,7 +21,7 @@ const AUDIT_LINES_PER_PAGE: usize = 200;
 
 async fn send_access_request(client: &Client, request: &AccessControlRequest) -> Result<AccessReply, Error> {
     let malformed = |error: serde_json::Error| Error::service_unavailable(error.to_string());
-    let reply = client.access(&serde_json::to_string(request).map_err(malformed)?).await?;
+    let reply = client.send_access_command(&serde_json::to_string(request).map_err(malformed)?).await?;
     serde_json::from_str(&reply).map_err(malformed)
 }
 

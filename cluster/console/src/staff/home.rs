@@ -68,7 +68,9 @@ async fn approvable_proposals(session: &Session) -> Result<Vec<ProposalView>, Er
     };
     let json_error = |error: serde_json::Error| Error::service_unavailable(error.to_string());
     let reply = client
-        .access(&serde_json::to_string(&AccessControlRequest::ListProposals).map_err(json_error)?)
+        .send_access_command(
+            &serde_json::to_string(&AccessControlRequest::ListProposals).map_err(json_error)?,
+        )
         .await?;
     let AccessReply::Proposals(mut all) = serde_json::from_str(&reply).map_err(json_error)? else {
         return Ok(Vec::new());

@@ -14,7 +14,7 @@ use fen_access::role::Permission;
 use fen_api::Network;
 use fen_book::payment_files::{BatchEntry, BatchOrder, BatchState};
 use fen_book::{AccountId, TransferId};
-use fen_connection::{Connection, ConnectionError, ErrorCode};
+use fen_connection::{Connection, ConnectionError, ErrorCause, ErrorCode};
 use fen_paper::{DocumentError, DocumentSettings, DocumentSource, Fonts, StatementDateRange};
 use fen_payments::file_store::FileStoreError;
 use fen_payments::ledger::LedgerError;
@@ -39,32 +39,34 @@ static FILE_EXECUTION_LOCK: Mutex<()> = Mutex::new(());
 pub struct ServiceError {
     /// The stable code.
     pub code: ErrorCode,
+    /// The cause, if a node reported one.
+    pub cause: Option<ErrorCause>,
     /// The explanation for a person.
     pub message: String,
 }
 
 impl ServiceError {
     fn invalid_request(message: impl Into<String>) -> Self {
-        Self { code: ErrorCode::InvalidRequest, message: message.into() }
+        Self { code: ErrorCode::InvalidRequest, cause: None, message: message.into() }
     }
 }
 
 impl From<ConnectionError> for ServiceError {
     fn from(error: ConnectionError) -> Self {
-        Self { code: error.code(), message: error.to_string() }
+        Self { code: error.code(), cause: error.cause().cloned(), message: error.to_string() }
     }
 }
 
 impl From<DocumentError> for ServiceError {
     fn from(error: DocumentError) -> Self {
-        let code = if let DocumentError::Ledger(cause) = &error {
-            cause.code()
+        let (code, cause) = if let DocumentError::Ledger(error) = &error {
+            (error.code(), error.cause().cloned())
         } else if matches!(error, DocumentError::NotFound(_)) {
-            ErrorCode::NotFound
+            (ErrorCode::NotFound, None)
         } else {
-            ErrorCode::InvalidRequest
+            (ErrorCode::InvalidRequest, None)
         };
-        Self { code, message: error.to_string() }
+        Self { code, cause, message: error.to_string() }
     }
 }
 
@@ -74,7 +76,11 @@ impl From<PaymentFilesError> for ServiceError {
             PaymentFilesError::FileNotFound => ErrorCode::NotFound,
             PaymentFilesError::Ledger(LedgerError::Rejected(rejected))
             | PaymentFilesError::RunInterrupted(RunError::Ledger(LedgerError::Rejected(rejected))) => {
-                rejected.code
+                return Self {
+                    code: rejected.code,
+                    cause: rejected.cause.as_deref().cloned(),
+                    message: error.to_string(),
+                };
             }
             PaymentFilesError::Store(FileStoreError::Io(_, cause))
                 if cause.kind() == std::io::ErrorKind::StorageFull =>
@@ -87,7 +93,7 @@ impl From<PaymentFilesError> for ServiceError {
             | PaymentFilesError::Rejected(_)
             | PaymentFilesError::Write(_) => ErrorCode::InvalidRequest,
         };
-        Self { code, message: error.to_string() }
+        Self { code, cause: None, message: error.to_string() }
     }
 }
 

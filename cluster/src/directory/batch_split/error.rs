@@ -1,5 +1,7 @@
 //! Errors in splitting a client's batch by shard.
 
+use crate::error::ServeError;
+use fen_api::ErrorCause;
 use thiserror::Error;
 
 /// The reason why a whole batch is rejected before it reaches a shard.
@@ -73,4 +75,23 @@ pub enum BatchError {
         /// The event's index in the batch.
         event_index: usize,
     },
+}
+
+impl From<BatchError> for ServeError {
+    fn from(error: BatchError) -> Self {
+        let cause = match error {
+            BatchError::NotInitialised => ErrorCause::NotBootstrapped,
+            BatchError::InvalidAccountRecordSize
+            | BatchError::InvalidOpeningRecordSize
+            | BatchError::InvalidLimitRecordSize
+            | BatchError::InvalidTransferRecordSize
+            | BatchError::ReferencesClearingAccount { .. } => ErrorCause::InvalidInput,
+            BatchError::OpeningOfAllShardAccount { .. }
+            | BatchError::ContraAccountOnOtherShard { .. }
+            | BatchError::LimitOnAllShardAccount { .. }
+            | BatchError::ReceiptsAcrossShards { .. }
+            | BatchError::LinkedChainAcrossShards { .. } => ErrorCause::SpansShards,
+        };
+        Self::invalid(cause, error)
+    }
 }

@@ -2,7 +2,6 @@
 
 use crate::error::ServeError;
 use crate::gateway::{CallContext, Gateway, to_grpc_status};
-use crate::node::access::forbidden_error;
 use crate::shard::caller::Caller;
 use fen_access::access::AccessCommand;
 use fen_access::audit::{AuditEntry, AuditQuery};
@@ -10,7 +9,7 @@ use fen_access::proposal::Proposal;
 use fen_access::request::{AccessControlRequest as AccessRequest, AccessReply};
 use fen_access::role::Permission;
 use fen_access::{AccessChange, AccessDenial, EnforcementMode, Operation, Principal, Role};
-use fen_api::wire;
+use fen_api::{ErrorCause, wire};
 use fen_book::Behaviour;
 use fen_net::{CertificateId, newest_crls, revoked_certificates};
 use futures_util::future::BoxFuture;
@@ -54,8 +53,9 @@ impl Gateway {
         json: &str,
         call: &CallContext,
     ) -> Result<Response<wire::AccessReply>, Status> {
-        let request: AccessRequest = serde_json::from_slice(json.as_bytes())
-            .map_err(|error| Status::invalid_argument(format!("invalid access command: {error}")))?;
+        let request: AccessRequest = serde_json::from_slice(json.as_bytes()).map_err(|error| {
+            to_grpc_status(ServeError::invalid_input(format!("invalid access command: {error}")))
+        })?;
         let reply = self.execute_access_request(request, call).await.map_err(to_grpc_status)?;
         let json = serde_json::to_string(&reply).map_err(|error| Status::internal(error.to_string()))?;
         Ok(Response::new(wire::AccessReply { json }))
@@ -90,7 +90,7 @@ impl Gateway {
         let caller = Caller::current();
         let principal = caller.as_ref().and_then(|caller| caller.principal.clone());
         let require_principal = |operation| {
-            principal.clone().ok_or_else(|| forbidden_error(AccessDenial::Unauthenticated { operation }))
+            principal.clone().ok_or_else(|| ServeError::denied(AccessDenial::Unauthenticated { operation }))
         };
         match request {
             AccessRequest::ListGrants => {
@@ -212,11 +212,13 @@ impl Gateway {
             });
         }
         if !caller.is_none_or(Caller::is_identified_by_connection) {
-            return Err(forbidden_error("a login link requires a client certificate"));
+            return Err(ServeError::forbidden(
+                ErrorCause::ClientCertificateRequired,
+                "a login link requires a client certificate",
+            ));
         }
         let console = self.node_context.console_url.get();
-        let console =
-            console.ok_or_else(|| ServeError::Unavailable("the node is still starting".to_owned()))?;
+        let console = console.ok_or_else(ServeError::still_starting)?;
         let principal =
             caller.and_then(|caller| caller.principal.as_ref()).map(Principal::to_string).unwrap_or_default();
         let link = self
@@ -234,7 +236,8 @@ impl Gateway {
         caller: Option<&Caller>,
         call: &CallContext,
     ) -> Result<AccessReply, ServeError> {
-        let content = serde_json::to_string(&command).map_err(forbidden_error)?;
+        let content = serde_json::to_string(&command)
+            .map_err(|error| ServeError::forbidden(ErrorCause::Internal, error))?;
         if let Some(caller) = caller {
             caller.record_operation(Operation::Grant, || command.to_string());
         }
@@ -288,14 +291,14 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<AccessReply, ServeError> {
         let credentials = self.node_context.health_probe.tls_credentials();
-        let credentials = credentials
-            .ok_or_else(|| ServeError::InvalidRequest("this cluster runs without certificates".to_owned()))?;
-        let to_rejection = |error: fen_net::NetError| ServeError::InvalidRequest(error.to_string());
+        let credentials = credentials.ok_or_else(|| {
+            ServeError::invalid(ErrorCause::FeatureDisabled, "this cluster runs without certificates")
+        })?;
+        let to_rejection = |error: fen_net::NetError| ServeError::invalid_input(error);
         if newest_crls(lists).map_err(to_rejection)?.is_empty() {
-            return Err(ServeError::InvalidRequest(
+            return Err(ServeError::invalid_input(
                 "the input contains no certificate revocation list: create one with `fen cluster \
-                 revoke --authority` on the machine that has the CA directory"
-                    .to_owned(),
+                 revoke --authority` on the machine that has the CA directory",
             ));
         }
         let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
@@ -307,10 +310,9 @@ impl Gateway {
         let parse = |lists: &str| revoked_certificates(lists).map_err(to_rejection);
         let (earlier, requested, later) = (parse(&before)?, parse(&given)?, parse(&merged)?);
         if !requested.is_subset(&later) {
-            return Err(ServeError::InvalidRequest(
+            return Err(ServeError::conflict(
                 "the cluster has a later list of this authority, without these certificates: give --authority and --endpoint together, and they \
-                 are added to the next list"
-                    .to_owned(),
+                 are added to the next list",
             ));
         }
         credentials.check_crl(&merged).map_err(to_rejection)?;
@@ -343,7 +345,7 @@ impl Gateway {
 /// Parses decimal ids.
 fn parse_ids(ids: &[String]) -> Result<Vec<u128>, ServeError> {
     let read = |id: &String| {
-        id.parse().map_err(|_| ServeError::InvalidRequest(format!("'{id}' is not a decimal id")))
+        id.parse().map_err(|_| ServeError::invalid_input(format!("'{id}' is not a decimal id")))
     };
     ids.iter().map(read).collect()
 }

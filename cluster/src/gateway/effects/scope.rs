@@ -8,7 +8,6 @@ use crate::error::ServeError;
 use crate::gateway::execute::to_wire_ids;
 use crate::gateway::receivables::{as_receivable_command, referenced_accounts};
 use crate::gateway::{CallContext, Gateway};
-use crate::node::access::forbidden_error;
 use crate::shard::caller::Caller;
 use crate::shard::kind;
 use fen_access::check::{EffectivePermissions, EventAttributes, ScopeCheckResult};
@@ -137,7 +136,7 @@ impl Gateway {
         for (operation, permitted, accounts) in restricted {
             let mut ledgers = accounts.iter().filter_map(|account| ledgers.get(&account.get()));
             if let Some(ledger) = ledgers.find(|ledger| !permitted.contains(ledger)) {
-                return Err(forbidden_error(AccessDenial::OutOfScope {
+                return Err(ServeError::denied(AccessDenial::OutOfScope {
                     principal,
                     operation,
                     subject: currency(*ledger),

@@ -2,6 +2,7 @@
 
 use super::error_response_for_status;
 use crate::config::REQUEST_MB_MAX;
+use crate::error::ServeError;
 use axum::body::Bytes;
 use axum::extract::{FromRequest, Request};
 use axum::http::StatusCode;
@@ -56,7 +57,10 @@ impl<S: Send + Sync> FromRequest<S> for FullBody {
         }
         if rejection.status() == StatusCode::PAYLOAD_TOO_LARGE {
             let reason = format!("the body exceeds the limit of {REQUEST_MB_MAX} MiB: send several requests");
-            return Err(error_response_for_status(StatusCode::PAYLOAD_TOO_LARGE, "", &reason));
+            let mut response =
+                super::serve_error_response(&ServeError::limit_exceeded(REQUEST_MB_MAX << 20, reason));
+            *response.status_mut() = StatusCode::PAYLOAD_TOO_LARGE;
+            return Err(response);
         }
         Err(error_response_for_status(rejection.status(), "", &rejection.body_text()))
     }

@@ -237,11 +237,11 @@ pub(super) async fn export_transfers(State(gateway): State<Gateway>, RawQuery(qu
                 .read_export_page(request, &CallContext::with_timeout(Some(EXPORT_PAGE_TIMEOUT), false))
                 .await?;
             if let Some(error) = page.faults.first() {
-                return Err(ServeError::InvalidRequest(error.clone()));
+                return Err(ServeError::unreadable(error));
             }
             let mut rows = String::new();
             for message in &page.lines {
-                let (shard, line) = export::export_line(message).map_err(ServeError::Unavailable)?;
+                let (shard, line) = export::export_line(message).map_err(ServeError::malformed)?;
                 write_csv_row(&mut rows, &transfer_row(shard, &line));
             }
             Ok((rows, Some(page.next).filter(|next| !next.is_empty())))
@@ -276,7 +276,7 @@ pub(super) async fn export_accounts(State(gateway): State<Gateway>, RawQuery(que
             for message in &page.accounts {
                 write_csv_row(
                     &mut rows,
-                    &account_row(&records::account(message).map_err(ServeError::Unavailable)?),
+                    &account_row(&records::account(message).map_err(ServeError::malformed)?),
                 );
             }
             Ok((rows, Some(page.next).filter(|next| !next.is_empty())))

@@ -159,7 +159,8 @@ fn error_responses() -> Value {
     let mut responses = value!({});
     for (name, _, _, summary) in ERROR_RESPONSES {
         responses[name] = value!({"description": summary, "content": {JSON_MEDIA_TYPE: {"schema": schema_reference("Error")}},
-            "headers": {"Fen-Error-Code": {"schema": schema_reference("ErrorCode")}}});
+            "headers": {"Fen-Error-Code": {"schema": schema_reference("ErrorCode")},
+                "Fen-Error-Cause": {"schema": String::schema(), "description": "The body's `cause`, as JSON text"}}});
     }
     for (response, header, schema) in [
         ("NotNow", "Retry-After", u64::schema()),

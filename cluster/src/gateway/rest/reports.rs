@@ -121,7 +121,7 @@ pub(super) fn parse_id(text: &str) -> Result<u128, ExecuteError> {
 }
 
 pub(super) fn malformed_reply(reason: impl Display) -> ExecuteError {
-    ExecuteError::Serve(ServeError::Unavailable(reason.to_string()))
+    ExecuteError::Serve(ServeError::malformed(reason))
 }
 
 pub(super) fn json_response(result: Result<Option<String>, ExecuteError>, call: &CallContext) -> Response {
@@ -232,7 +232,13 @@ pub(super) fn ledger_totals_json(ledger: &wire::LedgerTotals) -> Value {
 
 /// Attributes a rejected feed request to its `from` position.
 fn feed_position_error(error: ServeError) -> ExecuteError {
-    if let ServeError::InvalidRequest(reason) = error { invalid_field("from", reason) } else { error.into() }
+    if matches!(error, ServeError::InvalidRequest(_))
+        && error.cause() != Some(&fen_api::ErrorCause::StorageFailure)
+    {
+        invalid_field("from", error)
+    } else {
+        error.into()
+    }
 }
 
 /// Streams the change feed as one JSON object per line for as long as the client keeps reading. An invalid
@@ -285,7 +291,7 @@ pub(super) async fn stream_change_feed(
 fn format_feed_page(page: &wire::FeedPage) -> Result<String, ServeError> {
     let mut out = String::new();
     for message in &page.changes {
-        if let Some(change) = feed::change(message).map_err(ServeError::Unavailable)? {
+        if let Some(change) = feed::change(message).map_err(ServeError::malformed)? {
             report::feed::write_change_feed_line(&mut out, &message.position, &change);
         }
     }

@@ -129,7 +129,7 @@ fn services_for_caller(parts: &Parts) -> Result<UserWorkflows, WorkflowAccessErr
 }
 
 fn failure_response(failure: &WorkflowFailure) -> Response {
-    let ServiceError { code, message } = match failure {
+    let ServiceError { code, cause, message } = match failure {
         WorkflowFailure::Request(invalid) => return error_response(invalid),
         WorkflowFailure::Service(error) => error,
     };
@@ -141,7 +141,7 @@ fn failure_response(failure: &WorkflowFailure) -> Response {
         "disk_full" => StatusCode::INSUFFICIENT_STORAGE,
         _ => StatusCode::SERVICE_UNAVAILABLE,
     };
-    error_response_with_code(status, *code, "", message)
+    error_response_with_code(status, (*code, cause.as_ref()), "", message)
 }
 
 /// Parses a parameter with a fixed set of values. The first is the default.

@@ -59,16 +59,14 @@ impl Gateway {
             &directory,
             chains.as_bytes(),
             &routes.shard_by_pending_id,
-        )
-        .map_err(ServeError::rejected)?;
+        )?;
         let transfers: Vec<Transfer> = cross_shard.values().copied().collect();
         let posts = batch_split::split_transfers_by_shard(
             &directory,
             transfers.as_bytes(),
             &routes.shard_by_pending_id,
             &BTreeSet::new(),
-        )
-        .map_err(ServeError::rejected)?;
+        )?;
         if !chains.is_empty() && !transfers.is_empty() {
             // The two kinds are submitted one after the other, and neither may be executed if the other is denied.
             for (kind, parts) in

@@ -74,8 +74,7 @@ impl TransferMerger {
             && queue.has_capacity_for(transfers.len())
         {
             let dispatch = tokio::time::timeout_at(deadline, batching::dispatch(&queue, &transfers)).await;
-            let timeout =
-                |_| ServeError::Unavailable("the request timed out".to_owned()).attribute_to_shard(group);
+            let timeout = |_| ServeError::timed_out().attribute_to_shard(group);
             let dispatch = dispatch.map_err(timeout)?;
             if dispatch.is_retry() {
                 Caller::record_retry();

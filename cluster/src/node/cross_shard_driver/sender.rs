@@ -225,12 +225,12 @@ impl CrossShardStepSender {
                 biased;
                 response = self.try_send_to_leader(group, &request) => response,
                 () = self.wait_until_obsolete(destination, command) => {
-                    Err(ServeError::Unavailable("the request timed out".to_owned()))
+                    Err(ServeError::timed_out())
                 }
             };
             let error = match response {
                 Ok(response) if response.is_empty() && command.kind != kind::RECORD_LEG_END_ON_SOURCE => {
-                    ServeError::Unavailable("the command was skipped".to_owned())
+                    ServeError::internal("the command was skipped")
                 }
                 Ok(response) => return Ok(Some(response)),
                 Err(error) => error,
@@ -295,7 +295,7 @@ impl CrossShardStepSender {
             .map(|decision| decision.transfer_id)
             .eq(requested.iter().map(|transfer| transfer.id))
         {
-            return Err(ServeError::Unavailable("cannot decode the target shard's decisions".to_owned()));
+            return Err(ServeError::malformed("cannot decode the target shard's decisions"));
         }
         Ok(decisions)
     }
@@ -316,7 +316,7 @@ impl CrossShardStepSender {
             let abandon =
                 encode_step_command(target, kind::ABANDON_LEG_ON_TARGET, std::slice::from_ref(transfer));
             let response = self.submit_with_retry(target, &abandon).await?;
-            let fails = || ServeError::Unavailable("aborting the payment also failed".to_owned());
+            let fails = || ServeError::internal("aborting the payment also failed");
             decisions.extend_from_slice(&response.ok_or_else(fails)?);
         }
         requested.retain(|transfer| aborted.iter().all(|other| other.id != transfer.id));

@@ -70,7 +70,7 @@ impl CustomerWritePlan {
 }
 
 pub(super) fn missing_name_error(customer: u64) -> ServeError {
-    ServeError::InvalidRequest(format!("name: customer {customer} has no name"))
+    ServeError::invalid_field("name", format!("customer {customer} has no name"))
 }
 
 impl NodeContext {
@@ -140,7 +140,7 @@ impl NodeContext {
             return Err(ServeError::Busy);
         }
         if view.records.live_record(id).is_none() {
-            return Err(ServeError::InvalidRequest(format!(
+            return Err(ServeError::conflict(format!(
                 "customer {customer} has no entry in the customer file"
             )));
         }
@@ -162,13 +162,12 @@ impl NodeContext {
             return Err(ServeError::Busy);
         }
         let mut entries = self.encrypted_entries_with_keys(group, records, &ids).await?;
-        let (mut plan, failed) = (CustomerWritePlan::default(), |error: std::io::Error| {
-            ServeError::Unavailable(error.to_string())
-        });
+        let (mut plan, failed) =
+            (CustomerWritePlan::default(), |error: std::io::Error| ServeError::storage_failure(error));
         for (id, fields) in changes {
             let existing = entries.remove(&id);
             if existing.is_none() && id.payment_id_low_bits.is_none() && records.live_record(id).is_some() {
-                return Err(ServeError::InvalidRequest(format!(
+                return Err(ServeError::conflict(format!(
                     "the key of customer {} was not restored: run fen customer restore, or erase the customer and \
                      enter the details again",
                     id.customer_id

@@ -14,6 +14,7 @@ use crate::node::router::ShardRouter;
 use crate::peer_request::PeerRequest;
 use crate::shard::customer_records::{CustomerRecordId, CustomerRecords, slot_of_customer};
 use bytes::Bytes;
+use fen_api::ErrorCause;
 use fen_customers::SealedEntry;
 use fen_net::NodeId;
 use fen_raft::GroupId;
@@ -60,7 +61,12 @@ impl NodeContext {
             return protocol::decode(&self.serve_key_request(request).await?);
         }
         let directory = self.shard_router.directory();
-        let unknown = || ServeError::Unavailable(format!("node {node} is not in the cluster"));
+        let unknown = || {
+            ServeError::unavailable(
+                ErrorCause::UnknownNode { node },
+                format!("node {node} is not in the cluster"),
+            )
+        };
         let address = &directory.node_entry(NodeId(node)).ok_or_else(unknown)?.peer_address;
         let encoded =
             self.shard_router.encode_request(&PeerRequest::CustomerRecords(protocol::encode(&request)));
@@ -133,7 +139,7 @@ impl NodeContext {
                     Some(Err(error)) => last_error = error.to_string(),
                     None => {
                         let reason = format!("no quorum has stored the customer's key: {last_error}");
-                        return Err(ServeError::Unavailable(reason));
+                        return Err(ServeError::no_quorum(reason));
                     }
                 }
             }
@@ -203,7 +209,7 @@ impl NodeContext {
             self.store_keys(found.clone()).await?;
         }
         if !wanted.is_empty() && voters.intersection(&responded).count() * 2 <= voters.len() {
-            return Err(ServeError::Unavailable("the nodes with a customer's key do not respond".to_owned()));
+            return Err(ServeError::no_quorum("the nodes with a customer's key do not respond"));
         }
         Ok(found)
     }
@@ -258,7 +264,7 @@ impl NodeContext {
                 && self.send_key_request::<usize>(node, KeyRequest::CountMissing(group.0)).await?
                     > missing_here
             {
-                return Err(ServeError::Unavailable(format!("node {node} is still receiving customer keys")));
+                return Err(ServeError::not_ready(format!("node {node} is still receiving customer keys")));
             }
         }
         Ok(())

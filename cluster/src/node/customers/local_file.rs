@@ -198,8 +198,7 @@ impl NodeContext {
     /// Serves a peer's request.
     pub(super) async fn serve_local_file(&self, encoded: Bytes) -> Result<Bytes, ServeError> {
         let request = CustomerSyncRequest::decode(encoded);
-        let request =
-            request.ok_or_else(|| ServeError::InvalidRequest("unknown customer file request".to_owned()))?;
+        let request = request.ok_or_else(|| ServeError::invalid_input("unknown customer file request"))?;
         self.with_local_file(move |store| handle_request(store, &request)).await
     }
 

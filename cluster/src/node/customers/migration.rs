@@ -123,7 +123,7 @@ impl NodeContext {
         // A large migration outlasts the request that starts it.
         let context = self.clone();
         let migration = task::spawn(async move { context.migrate_shard(group).await });
-        migration.await.map_err(|error| ServeError::Unavailable(error.to_string()))?
+        migration.await.map_err(ServeError::internal)?
     }
 
     async fn migrate_shard(self: &Arc<Self>, group: GroupId) -> Result<(), ServeError> {

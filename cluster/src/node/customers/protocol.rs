@@ -57,7 +57,7 @@ pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, ServeError>
 }
 
 pub(super) fn malformed_message_error() -> ServeError {
-    ServeError::InvalidRequest("malformed message about customer records".to_owned())
+    ServeError::invalid_input("malformed message about customer records")
 }
 
 pub(super) fn encode_entries(entries: &[SealedEntry]) -> String {

@@ -9,11 +9,12 @@ use super::protocol::{self, CustomerLeaderRequest, RECORD_BYTES_PER_MESSAGE};
 use super::replicates_customer_records;
 use crate::clock::ProposalClock as _;
 use crate::directory::Directory;
-use crate::error::ServeError;
+use crate::error::{ErrorDetail, ServeError};
 use crate::join::{join_all, try_join_all};
 use crate::node::NodeContext;
 use crate::peer_request::PeerRequest;
 use crate::shard::customer_records::{all_slots, slot_of_customer};
+use fen_api::ErrorCause;
 use fen_book::home::Slot;
 use fen_customers::{
     CustomerDetails, CustomerMatches, CustomerReply, CustomerRequest, CustomerStore, DetailField, EntryPage,
@@ -40,7 +41,7 @@ type CustomerDetailChanges = Vec<(u64, CustomerDetails)>;
 fn require_shard_of_slot(directory: &Directory, slot: Slot) -> Result<GroupId, ServeError> {
     directory
         .shard_of_slot(slot)
-        .ok_or_else(|| ServeError::Unavailable("the cluster has no shards yet".to_owned()))
+        .ok_or_else(|| ServeError::unavailable(ErrorCause::NotBootstrapped, "the cluster has no shards yet"))
 }
 
 /// Waits before a retry and returns `true` if the result is `Busy` and there is time left.
@@ -68,7 +69,7 @@ fn changes_fitting_one_message(changes: &[(u64, CustomerDetails)]) -> usize {
 }
 
 fn check_fields(details: &CustomerDetails) -> Result<(), ServeError> {
-    details.validation_error().map_or(Ok(()), |error| Err(ServeError::rejected(error)))
+    details.validation_error().map_or(Ok(()), |error| Err(ServeError::invalid_input(error)))
 }
 
 impl NodeContext {
@@ -163,7 +164,7 @@ impl NodeContext {
             CustomerRequest::Find { text, limit } => {
                 // The reply to `Find` has no field for unavailable shards, so a partial result is an error.
                 let results = self.search_shards(&directory, (&text, limit), deadline).await?;
-                let reason = "the search cannot cover its customers".to_owned();
+                let reason = ErrorDetail::new(ErrorCause::NoQuorum, "the search cannot cover its customers");
                 match results.missing_shards.first() {
                     Some(shard) => Err(ServeError::ShardUnavailable { shard: *shard, reason }),
                     None => Ok(CustomerReply::Found(results.found)),
@@ -388,9 +389,7 @@ impl NodeContext {
                 pending.extend(remaining?);
             }
             if !pending.is_empty() && !wait_if_retryable(true, deadline).await {
-                return Err(ServeError::Unavailable(
-                    "a customer's shard is busy or is being split".to_owned(),
-                ));
+                return Err(ServeError::not_ready("a customer's shard is busy or is being split"));
             }
         }
         Ok(CustomerReply::Done { missing: Vec::new() })
@@ -440,7 +439,10 @@ impl NodeContext {
         }
         let from = if cursor == 0 { Some(0) } else { cursor.checked_sub(FIRST_SLOT_EXPORT_CURSOR) };
         let from = from.filter(|from| *from < all_slots().len()).ok_or_else(|| {
-            ServeError::InvalidRequest("the cluster was upgraded during the backup: run it again".to_owned())
+            ServeError::invalid(
+                ErrorCause::ConcurrentChange,
+                "the cluster was upgraded during the backup: run it again",
+            )
         })?;
         loop {
             let directory = self.shard_router.directory();

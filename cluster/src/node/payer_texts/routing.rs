@@ -19,7 +19,7 @@ impl ShardRouter {
     ) -> Result<Bytes, ServeError> {
         match self.remittance_texts.get() {
             Some(store) => store.serve(request).await,
-            None => Err(ServeError::Unavailable("the node is still starting".to_owned())),
+            None => Err(ServeError::still_starting()),
         }
     }
 
@@ -33,7 +33,7 @@ impl ShardRouter {
         let requests = directory.nodes.iter().map(|(id, entry)| async move {
             let node = NodeId(*id);
             let response = self.send_texts_request(node, &entry.peer_address, request);
-            let timed_out = |_elapsed| Err(ServeError::Unavailable("request timed out".to_owned()));
+            let timed_out = |_elapsed| Err(ServeError::timed_out());
             (node, tokio::time::timeout_at(deadline, response).await.unwrap_or_else(timed_out))
         });
         join_all(requests).await

@@ -79,9 +79,7 @@ impl ReconcilerRound<'_> {
             self.submit_split_command(parent_id, kind::SPLIT_RELEASE_SLOTS_KIND, group, shard_split).await?;
             let response = self.request_from_leader(parent_id, &PeerRequest::ReadIndex).await?;
             let at = <[u8; 8]>::try_from(&response[..]).map(u64::from_le_bytes);
-            let at = at.map_err(|_| {
-                ServeError::Unavailable("cannot read the parent shard's log index".to_owned())
-            })?;
+            let at = at.map_err(|_| ServeError::malformed("cannot read the parent shard's log index"))?;
             self.try_change_directory(&DirectoryChange::ParentReleasedSlots { group, parent_log_index: at })
                 .await;
             return Ok(format!("shard {parent} has released its customers"));
@@ -107,7 +105,7 @@ impl ReconcilerRound<'_> {
         let response =
             self.request_from_leader(GroupId(group), &PeerRequest::Read(ShardQuery::CopiedAt)).await?;
         let at = <[u8; 8]>::try_from(&response[..]).map(u64::from_le_bytes);
-        let at = at.map_err(|_| ServeError::Unavailable("cannot read the new shard's origin".to_owned()))?;
+        let at = at.map_err(|_| ServeError::malformed("cannot read the new shard's origin"))?;
         self.try_change_directory(&DirectoryChange::Split {
             group,
             change: SplitChange::Copied { parent, copied_parent_log_index: at },

@@ -5,13 +5,14 @@ use crate::clock::ProposalClock;
 use crate::directory::{
     DirectoryChange, registry_batch_with_log_time, registry_batch_with_requester, registry_entry_batch,
 };
+use crate::error::ServeError;
 use crate::peer_request::{MembershipRequest, PeerRequest};
 use crate::shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN as GRANTS_SINCE;
 use crate::shard::caller::Caller;
 use crate::shard::snapshot::CHUNK_BYTES_MAX;
 use bytes::Bytes;
 use fen_api::batches::{ENTRIES_MAX, entry_message, instruction_message};
-use fen_api::{records, wire};
+use fen_api::{ErrorCause, records, wire};
 use fen_book::BusinessDate;
 use fen_book::payment_files::{BatchEntry, BatchOrder, Batches, InstructionFilter};
 use fen_net::NodeId;
@@ -21,12 +22,41 @@ use futures_util::future::BoxFuture;
 use prost::Message;
 use std::sync::PoisonError;
 
+/// The reason why this node did not serve a request to the cluster directory.
+pub(super) enum DirectoryRequestError {
+    /// An error of the directory's Raft group. It may have the leader's address, which a [`ServeError`] lacks.
+    Replication(GroupError),
+    /// The request was rejected before it reached the log.
+    Rejected(ServeError),
+}
+
+impl From<GroupError> for DirectoryRequestError {
+    fn from(error: GroupError) -> Self {
+        Self::Replication(error)
+    }
+}
+
+impl From<ServeError> for DirectoryRequestError {
+    fn from(error: ServeError) -> Self {
+        Self::Rejected(error)
+    }
+}
+
+impl From<DirectoryRequestError> for ServeError {
+    fn from(error: DirectoryRequestError) -> Self {
+        match error {
+            DirectoryRequestError::Replication(error) => error.into(),
+            DirectoryRequestError::Rejected(error) => error,
+        }
+    }
+}
+
 impl ShardRouter {
     /// Serves a request to the cluster directory, if this node is its leader.
     pub(super) fn serve_directory_request(
         &self,
         request: PeerRequest,
-    ) -> BoxFuture<'_, Result<Bytes, GroupError>> {
+    ) -> BoxFuture<'_, Result<Bytes, DirectoryRequestError>> {
         self.handle_directory_request(request).boxed()
     }
 
@@ -44,12 +74,12 @@ impl ShardRouter {
         }
     }
 
-    async fn handle_directory_request(&self, request: PeerRequest) -> Result<Bytes, GroupError> {
+    async fn handle_directory_request(&self, request: PeerRequest) -> Result<Bytes, DirectoryRequestError> {
         let group = self.directory_group().ok_or(GroupError::NotLeader { leader: None })?;
         match request {
             // Keep changes that this release cannot decode out of the log, where they would stop every node.
             PeerRequest::ChangeClusterDirectory(change) => {
-                DirectoryChange::decode(&change).map_err(|error| GroupError::Rejected(error.to_string()))?;
+                DirectoryChange::decode(&change).map_err(ServeError::invalid_input)?;
                 // A directory change has no timestamp of its own, so the field holds the entry's log time.
                 Ok(group
                     .propose(EntryBatch { timestamp: self.peer_clock_monitor.next_log_time(), body: change })
@@ -58,9 +88,9 @@ impl ShardRouter {
             }
             PeerRequest::PaymentFileCommand(command) => {
                 if let Some(reason) = self.read_only_reason() {
-                    return Err(GroupError::Rejected(reason));
+                    return Err(ServeError::invalid(ErrorCause::ReadOnlySite, reason).into());
                 }
-                BatchOrder::decode(&command).map_err(GroupError::Rejected)?;
+                BatchOrder::decode(&command).map_err(ServeError::invalid_input)?;
                 let (now, log_time) =
                     (self.peer_clock_monitor.now(), self.peer_clock_monitor.next_log_time());
                 let caller = Caller::current().filter(|_| self.directory().behaviour_version >= GRANTS_SINCE);
@@ -96,8 +126,8 @@ impl ShardRouter {
             PeerRequest::GetSupportedVersions => Ok(Bytes::from(self.node_release().encode_to_vec())),
             PeerRequest::GetNodeReport => {
                 let reply = self.recent_activity.build_node_report().await;
-                let reply =
-                    reply.ok_or_else(|| GroupError::Rejected("the node is still starting".to_owned()))?;
+                let reply = reply
+                    .ok_or_else(|| ServeError::invalid(ErrorCause::NotReady, "the node is still starting"))?;
                 Ok(Bytes::from(reply.encode_to_vec()))
             }
             PeerRequest::GetReconcilerPlan => {
@@ -151,7 +181,7 @@ impl ShardRouter {
                 | MembershipRequest::AddLearner(_)
                 | MembershipRequest::SetVoters(_)
                 | MembershipRequest::RemoveLearners(_),
-            ) => Err(GroupError::Rejected("the directory is not a shard".to_owned())),
+            ) => Err(ServeError::invalid_input("the directory is not a shard").into()),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Finds the directory leader among the directory's voters, even from a node that does not know the current
 //! leader.
 
+use super::directory::DirectoryRequestError;
 use super::{PEER_TIMEOUT, ShardRouter};
 use crate::error::ServeError;
 use crate::node::access::attach_caller;
@@ -18,7 +19,7 @@ impl ShardRouter {
         request: &PeerRequest,
         deadline: Instant,
         attempt: &mut usize,
-    ) -> Result<Bytes, GroupError> {
+    ) -> Result<Bytes, DirectoryRequestError> {
         let leads = self.directory_group().is_some_and(|group| group.status().is_leader);
         let local_deadline = if leads { deadline } else { deadline.min(Instant::now() + PEER_TIMEOUT) };
         if let Ok(served) =
@@ -33,7 +34,7 @@ impl ShardRouter {
         *attempt += 1;
         let peer =
             |node| directory.node_entry(node).map(|entry| Peer { address: entry.peer_address.clone() });
-        Err(GroupError::NotLeader { leader: other.and_then(|node| Some((node, peer(node)?))) })
+        Err(GroupError::NotLeader { leader: other.and_then(|node| Some((node, peer(node)?))) }.into())
     }
 
     /// Forwards a directory request to another node, and follows one redirect to the leader.
@@ -67,6 +68,6 @@ impl ShardRouter {
     ) -> Result<Bytes, ServeError> {
         let link = self.peer_connections.link_to(node, address, StreamKind::ForwardedRequests);
         let result = fen_raft::forward_to_leader(&link, GroupId::DIRECTORY, request, PEER_TIMEOUT).await;
-        self.decode_response(result.map_err(|error| ServeError::Unavailable(error.to_string()))?)
+        self.decode_response(result.map_err(ServeError::peer_unreachable)?)
     }
 }

@@ -1,5 +1,6 @@
 //! Sends requests to the directory leader, retrying until the deadline, and fetches other nodes' versions.
 
+use super::directory::DirectoryRequestError;
 use super::{NO_LEADER_RETRY_DELAY, PEER_TIMEOUT, ShardRouter};
 use crate::compat_0_2_0_3::decode_directory_rejection;
 use crate::directory::DirectoryChange;
@@ -48,7 +49,9 @@ impl ShardRouter {
         let mut attempt = 0_usize;
         loop {
             let error = match self.serve_directory_or_redirect(request, deadline, &mut attempt).await {
-                Err(GroupError::NotLeader { leader: Some((node, peer)) }) if node != self.node => {
+                Err(DirectoryRequestError::Replication(GroupError::NotLeader {
+                    leader: Some((node, peer)),
+                })) if node != self.node => {
                     match self.forward_to_directory(node, &peer.address, request).await {
                         Ok(response) => return Ok(response),
                         Err(error) => error,
@@ -70,9 +73,7 @@ impl ShardRouter {
             }
             if Instant::now() + NO_LEADER_RETRY_DELAY >= deadline {
                 return Err(match error {
-                    ServeError::NotLeader(_) => {
-                        ServeError::Unavailable("the cluster directory has no leader".to_owned())
-                    }
+                    ServeError::NotLeader(_) => ServeError::no_quorum("the cluster directory has no leader"),
                     ServeError::Busy
                     | ServeError::DiskFull(_)
                     | ServeError::InvalidRequest(_)
@@ -104,9 +105,7 @@ impl ShardRouter {
                 PEER_TIMEOUT,
             )
             .await;
-            peer_request::decode_response(
-                result.map_err(|error| ServeError::Unavailable(error.to_string()))?,
-            )?
+            peer_request::decode_response(result.map_err(ServeError::peer_unreachable)?)?
         };
         let release: wire::NodeRelease = peer_request::decode_message(response)?;
         self.peer_connections
@@ -132,9 +131,7 @@ impl ShardRouter {
             PEER_TIMEOUT,
         )
         .await;
-        let response = peer_request::decode_response(
-            result.map_err(|error| ServeError::Unavailable(error.to_string()))?,
-        )?;
+        let response = peer_request::decode_response(result.map_err(ServeError::peer_unreachable)?)?;
         peer_request::decode_message(response)
     }
 }
@@ -143,5 +140,5 @@ fn rejection_to_result(reason: &Bytes) -> Result<(), ServeError> {
     if reason.is_empty() {
         return Ok(());
     }
-    Err(decode_directory_rejection(String::from_utf8_lossy(reason).into_owned()))
+    Err(decode_directory_rejection(&String::from_utf8_lossy(reason)))
 }

@@ -89,7 +89,7 @@ pub(crate) fn require_all_shard_results<T>(parts: Vec<Result<T, ServeError>>) ->
     if let (Err(ServeError::ShardUnavailable { reason, .. }), [_first, others @ ..]) =
         (&mut result, &missing[..])
     {
-        reason.extend(others.iter().map(|shard| format!("; shard {shard} is unavailable too")));
+        reason.message.extend(others.iter().map(|shard| format!("; shard {shard} is unavailable too")));
     }
     result
 }

@@ -242,9 +242,5 @@ impl ShardRouter {
 /// Converts an error with an unknown outcome to `Unavailable`, keeping the number of the unavailable shard in the
 /// message, because a response to a peer has no field for it.
 fn into_claim_error(error: ServeError) -> ServeError {
-    if error.is_outcome_unknown() {
-        ServeError::Unavailable(format!("cannot claim a new id: {error}"))
-    } else {
-        error
-    }
+    if error.is_outcome_unknown() { error.to_unavailable("cannot claim a new id") } else { error }
 }

@@ -145,6 +145,6 @@ impl ShardRouter {
 fn leader_change_error(leader: Option<NodeId>) -> ServeError {
     match leader {
         Some(leader) => ServeError::NotLeader(Some(leader)),
-        None => ServeError::Unavailable("the request timed out".to_owned()),
+        None => ServeError::timed_out(),
     }
 }

@@ -13,6 +13,7 @@ use crate::shard::cross_shard_transfer::steps::kind::is_from_another_shard;
 use crate::shard::kind::PULSE;
 use bytes::Bytes;
 use fen_api::report::NodeReport;
+use fen_book::behaviour::Behaviour;
 use fen_net::{NodeId, PeerRejection, StreamKind};
 use fen_raft::{ForwardHandler, ForwardHandlerError, GroupId};
 use std::future::Future;
@@ -54,7 +55,7 @@ impl ShardRouter {
         } else {
             &directory.shard_entry(group)?.replica_nodes
         };
-        no_quorum_message(replicas, &self.rejections_by_peers()).map(ServeError::Unavailable)
+        no_quorum_message(replicas, &self.rejections_by_peers()).map(ServeError::no_quorum)
     }
 
     /// Returns whether a node has free disk space. The probe is a clock pulse, which changes nothing and
@@ -106,8 +107,7 @@ impl ShardRouter {
         read: Option<AuthorisedRead>,
         peer_request: PeerRequest,
     ) -> Result<Bytes, ServeError> {
-        let read =
-            read.ok_or_else(|| ServeError::InvalidRequest("the read has a malformed caller".to_owned()))?;
+        let read = read.ok_or_else(|| ServeError::invalid_input("the read has a malformed caller"))?;
         let response = if let PeerRequest::CustomerRecords(request) = peer_request {
             self.serve_customers(group, request).await?
         } else {
@@ -135,9 +135,7 @@ impl ShardRouter {
             REPORT_TIMEOUT,
         )
         .await;
-        match peer_request::decode_response(
-            result.map_err(|error| ServeError::Unavailable(error.to_string()))?,
-        ) {
+        match peer_request::decode_response(result.map_err(ServeError::peer_unreachable)?) {
             Ok(response) => peer_request::decode_message(response).map(Some),
             Err(ServeError::InvalidRequest(_)) => Ok(None),
             Err(error) => Err(error),
@@ -185,7 +183,7 @@ impl ForwardHandler for ShardRouter {
                 Err(PeerRequestError::NewerProtocol)
             };
             let response = match peer_request {
-                Err(error) => Err(ServeError::rejected(error)),
+                Err(error) => Err(ServeError::invalid_input(error)),
                 // The step depends on an entry of another log but carries no log time: the sender has not yet
                 // learned that all nodes support log times.
                 Ok(peer_request)
@@ -233,7 +231,9 @@ impl ForwardHandler for ShardRouter {
                 Ok(peer_request) => router.serve_peer_request(group, peer_request).await,
             };
             let log_time = log_time.map(|_| router.peer_clock_monitor.log_time().latest());
-            Ok(peer_request::encode_response_with_log_time(log_time, &response))
+            let includes_cause = response.is_err()
+                && Behaviour::new(router.directory().behaviour_version).sends_error_causes();
+            Ok(peer_request::encode_response_for_peer(log_time, includes_cause, &response))
         })
     }
 }

@@ -134,7 +134,7 @@ impl ShardRouter {
             PeerRequest::SubmitCommand(PackedCommand { kind: lending_quotas::QUOTA_COMMAND_KIND, body });
         let response = self.request_from_leader(group, &request, deadline).await.map_err(|error| {
             if error.is_outcome_unknown() {
-                ServeError::Unavailable(format!("cannot check the limits of the loan product: {error}"))
+                error.to_unavailable("cannot check the limits of the loan product")
             } else {
                 error
             }

@@ -9,7 +9,6 @@
 
 use super::ShardRouter;
 use crate::error::ServeError;
-use crate::node::access::forbidden_error;
 use crate::peer_request::{CallerContext, PeerRequest};
 use crate::shard::caller::Caller;
 use fen_access::{EnforcementMode, Operation, Permission, Principal, ShardGrants};
@@ -68,11 +67,11 @@ impl AuthorisedRead {
         let permissions = grants
             .permission_table()
             .check_role(Some(&self.principal), self.operation)
-            .map_err(forbidden_error)?;
+            .map_err(ServeError::denied)?;
         if permissions.is_unrestricted(self.operation.permission()) {
             return Ok(());
         }
-        Err(ServeError::Unavailable("this node has not received the latest grants yet".to_owned()))
+        Err(ServeError::not_ready("this node has not received the latest grants yet"))
     }
 }
 

@@ -7,6 +7,7 @@ use crate::error::ServeError;
 use crate::peer_request::{PeerRequest, ShardQuery};
 use crate::shard::proposer::Proposer;
 use bytes::{Buf, Bytes};
+use fen_api::ErrorCause;
 use fen_net::NodeId;
 use fen_raft::{GroupId, ReplicationGroup, StateMachine};
 use std::sync::{Arc, PoisonError};
@@ -39,9 +40,9 @@ impl ShardRouter {
         deadline: Instant,
     ) -> Result<Arc<Directory>, ServeError> {
         let response = self.request_from_directory_leader(&PeerRequest::ReadIndex, deadline).await?;
-        let group = self.directory_group().ok_or_else(|| {
-            ServeError::Unavailable("the cluster directory is not running on this node".to_owned())
-        })?;
+        let group = self
+            .directory_group()
+            .ok_or_else(|| ServeError::not_ready("the cluster directory is not running on this node"))?;
         wait_for_read_index(&group, &response, deadline.saturating_duration_since(Instant::now())).await?;
         Ok(self.directory())
     }
@@ -57,8 +58,7 @@ impl ShardRouter {
         if group == GroupId::DIRECTORY {
             return self.read_latest_directory(deadline).await.map(drop);
         }
-        let proposer =
-            self.proposer(group).ok_or_else(|| ServeError::Unavailable("it is not open yet".to_owned()))?;
+        let proposer = self.proposer(group).ok_or_else(|| ServeError::not_ready("it is not open yet"))?;
         let response = self.request_from_leader(group, &PeerRequest::ReadIndex, deadline).await?;
         wait_for_read_index(
             proposer.group(),
@@ -86,9 +86,9 @@ impl ShardRouter {
                     let age = response.get_u64_le();
                     return Ok((response, age));
                 }
-                Ok(Ok(_short)) => ServeError::Unavailable("malformed response from a peer".to_owned()),
+                Ok(Ok(_short)) => ServeError::malformed("malformed response from a peer"),
                 Ok(Err(error)) => error,
-                Err(_elapsed) => ServeError::Unavailable("the request timed out".to_owned()),
+                Err(_elapsed) => ServeError::timed_out(),
             };
             if matches!(error, ServeError::Busy | ServeError::InvalidRequest(_) | ServeError::Forbidden(_))
                 || Instant::now() + NO_LEADER_RETRY_DELAY >= deadline
@@ -143,10 +143,12 @@ impl ShardRouter {
         let request = PeerRequest::StaleRead(request.clone());
         let timeout = deadline.saturating_duration_since(Instant::now());
         let pending = self.request_node_with_timeout(replica, group, &request, timeout);
-        let timeout_error = |_elapsed| ServeError::Unavailable(format!("{replica}: the request timed out"));
+        let timeout_error = |_elapsed| {
+            ServeError::unavailable(ErrorCause::Timeout, format!("{replica}: the request timed out"))
+        };
         let mut response = tokio::time::timeout_at(deadline, pending).await.map_err(timeout_error)??;
         if response.len() < 8 {
-            return Err(ServeError::Unavailable(format!("{replica}: malformed response")));
+            return Err(ServeError::malformed(format!("{replica}: malformed response")));
         }
         response.advance(8);
         Ok(response)

@@ -9,6 +9,7 @@ use crate::node::standby::state::SiteFailoverState;
 use crate::peer_request::PeerRequest;
 use crate::shard::kind::PULSE;
 use bytes::Bytes;
+use fen_api::ErrorCause;
 use fen_net::NodeId;
 use fen_raft::GroupId;
 use tokio::time::Instant;
@@ -81,9 +82,9 @@ impl ShardRouter {
         match self.read_only_reason() {
             // During a failover, clients should retry, because this site is about to serve them.
             Some(reason) if self.cluster_directory.borrow().is_taking_over() => {
-                Err(ServeError::Unavailable(reason))
+                Err(ServeError::unavailable(ErrorCause::ReadOnlySite, reason))
             }
-            Some(reason) => Err(ServeError::Forbidden(reason)),
+            Some(reason) => Err(ServeError::forbidden(ErrorCause::ReadOnlySite, reason)),
             None => Ok(()),
         }
     }

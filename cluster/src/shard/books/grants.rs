@@ -18,6 +18,7 @@ use crate::command_subjects::{
     ReservationDetails, amount_of_loan_event, amounts_moved_by_agreements, amounts_moved_by_chain_ends,
     amounts_moved_by_loan_events, amounts_moved_by_records, classify_loan_event, owning_customer_id,
 };
+use crate::error::{ErrorDetail, ServeError};
 use crate::shard::cross_shard_transfer::steps::{self, LEDGER_INITIATED_FLAG, kind};
 use bytes::Bytes;
 use fen_access::allowed_sums::DailyLimitCommand;
@@ -92,12 +93,11 @@ impl CallerEntry {
 }
 
 /// Encodes a rejection response.
-pub(crate) fn encode_forbidden_response(rejection: &AccessDenial) -> Bytes {
+pub(crate) fn encode_forbidden_response(rejection: &AccessDenial, behaviour: Behaviour) -> Bytes {
+    let text = ErrorDetail::from(rejection).to_text(behaviour.sends_error_causes());
     let mut response = vec![FORBIDDEN_RESPONSE_TAG];
     let needs_approval = matches!(rejection, AccessDenial::NeedsApproval { .. });
-    response.extend_from_slice(
-        crate::compat_0_2_0_3::encode_denial(&rejection.to_string(), needs_approval).as_bytes(),
-    );
+    response.extend_from_slice(crate::compat_0_2_0_3::encode_denial(&text, needs_approval).as_bytes());
     let padded = (response.len() - 1).next_multiple_of(RESPONSE_ALIGNMENT) + 1;
     response.resize(padded, b' ');
     response.into()
@@ -105,11 +105,16 @@ pub(crate) fn encode_forbidden_response(rejection: &AccessDenial) -> Bytes {
 
 /// Returns the rejection message if the response is a rejection.
 pub fn parse_rejection(response: &[u8]) -> Option<String> {
+    parse_denial(response).map(|denial| denial.to_string())
+}
+
+/// Returns the error for the client if the response is a rejection.
+pub(crate) fn parse_denial(response: &[u8]) -> Option<ServeError> {
     let (first, message) = response.split_first()?;
     let is_rejection = *first == FORBIDDEN_RESPONSE_TAG
         && !message.is_empty()
         && message.len().is_multiple_of(RESPONSE_ALIGNMENT);
-    is_rejection.then(|| String::from_utf8_lossy(message).trim_end().to_owned())
+    is_rejection.then(|| crate::compat_0_2_0_3::decode_denial(String::from_utf8_lossy(message).trim_end()))
 }
 
 impl ShardLedger {
@@ -201,7 +206,9 @@ impl ShardLedger {
             None | Some(Ok(())) => None,
             Some(Err(_)) if grants_version > self.access_grants.version() => retry(),
             Some(Err(AccessDenial::NeedsApproval { .. })) if self.is_duplicate(number, body)? => None,
-            Some(Err(rejection)) => Some(encode_forbidden_response(&rejection)),
+            Some(Err(rejection)) => {
+                Some(encode_forbidden_response(&rejection, self.storage.book().behaviour()))
+            }
         })
     }
 

@@ -91,7 +91,7 @@ pub(crate) async fn submit_cross_shard(
     priority: Priority,
 ) -> Result<Bytes, ServeError> {
     let events = steps::copy_unaligned_records::<Transfer>(&body).ok_or_else(|| {
-        ServeError::InvalidRequest(format!("{} bytes are not a whole number of records", body.len()))
+        ServeError::invalid_input(format!("{} bytes are not a whole number of records", body.len()))
     })?;
     if !proposer.outcomes().can_admit_batch(&events) {
         return Err(ServeError::Busy);
@@ -105,7 +105,7 @@ pub(crate) async fn submit_cross_shard(
 }
 
 fn in_flight_timeout_error() -> ServeError {
-    ServeError::Unavailable("a cross-shard transfer is still in flight".to_owned())
+    ServeError::incomplete("a cross-shard transfer is still in flight")
 }
 
 /// Completes when this node loses leadership and can deliver no more results, or when the timeout expires.
@@ -143,7 +143,7 @@ async fn submit_and_await_final_results(
 ) -> Result<Vec<(PackedResult, EventDisposition)>, ServeError> {
     let aborted = wait_until_aborted(proposer, priority);
     tokio::pin!(aborted);
-    let malformed = || ServeError::Unavailable("cannot decode the shard's response".to_owned());
+    let malformed = || ServeError::malformed("cannot decode the shard's response");
     let mut final_results: Vec<Option<(PackedResult, EventDisposition)>> = vec![None; events.len()];
     let mut remaining: Vec<usize> = (0..events.len()).collect();
     while !remaining.is_empty() {

@@ -273,7 +273,7 @@ fn send_responses(
     let split = result.and_then(|response| {
         entry_batch::split_responses(response.0)
             .filter(|responses| responses.len() == waiters.len())
-            .ok_or_else(|| ServeError::Unavailable("malformed response from the shard".to_owned()))
+            .ok_or_else(|| ServeError::malformed("malformed response from the shard"))
     });
     match split {
         Ok(responses) => {

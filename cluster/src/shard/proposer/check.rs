@@ -22,65 +22,68 @@ use fen_book::{EVENTS_MAX, Transfer, TransferId};
 /// Rejects any command that the state machine could not decode.
 pub(super) fn check_command_decodes(command: &PackedCommand) -> Result<(), ServeError> {
     if steps::kind::is_cross_shard_step_kind(command.kind) {
-        return check_cross_shard_step_decodes(command).map_err(ServeError::rejected);
+        return check_cross_shard_step_decodes(command).map_err(ServeError::invalid_input);
     }
     if split_command::kind::is_split_command(command.kind) {
         let has_valid_size = command.body.len() == size_of::<SplitCommand>();
-        let malformed = || ServeError::InvalidRequest("malformed shard split command".to_owned());
+        let malformed = || ServeError::invalid_input("malformed shard split command");
         return if has_valid_size { Ok(()) } else { Err(malformed()) };
     }
-    let reject = |reason: String| Err(ServeError::InvalidRequest(reason));
+    let reject = |reason: &str| Err(ServeError::invalid_input(reason));
     if id_entries::is_record_command(command.kind) {
         let is_valid = id_entries::is_valid_command(command.kind, &command.body);
-        return if is_valid { Ok(()) } else { reject("malformed forwarding records".to_owned()) };
+        return if is_valid { Ok(()) } else { reject("malformed forwarding records") };
     }
     if command.kind == steps::kind::REPLACE_GRANTS {
         let is_valid =
             command.body.len() <= BODY_MAX && serde_json::from_slice::<GrantsUpdate>(&command.body).is_ok();
-        return if is_valid { Ok(()) } else { reject("malformed grants update".to_owned()) };
+        return if is_valid { Ok(()) } else { reject("malformed grants update") };
     }
     if command.kind == steps::kind::DAILY_ALLOWANCE {
         let is_valid = command.body.len() <= BODY_MAX
             && serde_json::from_slice::<DailyLimitCommand>(&command.body).is_ok();
-        return if is_valid { Ok(()) } else { reject("malformed daily total command".to_owned()) };
+        return if is_valid { Ok(()) } else { reject("malformed daily total command") };
     }
     if command.kind == customer_records::RECORDS_COMMAND_KIND {
         let is_valid =
             command.body.len() <= BODY_BYTES_MAX && CustomerRecordsCommand::decode(&command.body).is_some();
-        return if is_valid { Ok(()) } else { reject("malformed customer command".to_owned()) };
+        return if is_valid { Ok(()) } else { reject("malformed customer command") };
     }
     if command.kind == lending_quotas::QUOTA_COMMAND_KIND {
         let is_valid = serde_json::from_slice::<QuotaCommand>(&command.body).is_ok();
-        return if is_valid { Ok(()) } else { reject("malformed quota command".to_owned()) };
+        return if is_valid { Ok(()) } else { reject("malformed quota command") };
     }
     if command.kind == steps::kind::ACTIVATE_BEHAVIOUR {
         return if command.body.len() == 2 {
             Ok(())
         } else {
-            reject("a behaviour version must be two bytes".to_owned())
+            reject("a behaviour version must be two bytes")
         };
     }
     let Some(record_bytes) = kind::body_layout(command.kind) else {
-        return reject(format!("command {} is not known to this release", command.kind));
+        return reject(&format!("command {} is not known to this release", command.kind));
     };
     if command.body.len() > BODY_BYTES_MAX {
-        return reject(format!(
-            "{} bytes exceed the maximum of {BODY_BYTES_MAX} per command",
-            command.body.len()
+        return Err(ServeError::limit_exceeded(
+            BODY_BYTES_MAX,
+            format!("{} bytes exceed the maximum of {BODY_BYTES_MAX} per command", command.body.len()),
         ));
     }
     match record_bytes {
         BodyLayout::Opaque if command.kind == kind::AGREEMENTS => {
-            AgreementCommand::decode(&command.body).map(drop).map_err(ServeError::rejected)
+            AgreementCommand::decode(&command.body).map(drop).map_err(ServeError::invalid_input)
         }
-        BodyLayout::Opaque => LoanCommand::check(&command.body).map_err(ServeError::rejected),
+        BodyLayout::Opaque => LoanCommand::check(&command.body).map_err(ServeError::invalid_input),
         BodyLayout::Fixed { record_bytes: bytes, record_count_max: max } => {
             let records = command.body.len() / bytes.max(1);
             if command.body.len() != records * bytes {
-                return reject(format!("{} bytes is not a multiple of the record size", command.body.len()));
+                return reject(&format!("{} bytes is not a multiple of the record size", command.body.len()));
             }
             if records > max {
-                return reject(format!("{records} events exceed the maximum of {max} per command"));
+                return Err(ServeError::limit_exceeded(
+                    max,
+                    format!("{records} events exceed the maximum of {max} per command"),
+                ));
             }
             Ok(())
         }

@@ -60,8 +60,7 @@ impl ShardReader<'_> {
                 let has_more = sealed_history_audit.sum_and_verify_until(&position);
                 (sealed_history_audit, has_more)
             });
-            let (updated, has_more) =
-                task.await.map_err(|error| ServeError::Unavailable(error.to_string()))?;
+            let (updated, has_more) = task.await.map_err(ServeError::internal)?;
             if !has_more {
                 let sealed_history_audit = Arc::new(Mutex::new(updated));
                 return Ok(SealedHistoryTotals {

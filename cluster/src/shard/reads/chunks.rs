@@ -16,10 +16,6 @@ pub(crate) const STATE_SNAPSHOT_HEAD_BYTES: usize = 24;
 /// The header size of a segment chunk response: the segment's hash and size.
 pub(crate) const SEGMENT_HEAD_BYTES: usize = 40;
 
-fn unavailable_error(message: &str) -> ServeError {
-    ServeError::Unavailable(message.to_owned())
-}
-
 /// Returns the length of the chunk that starts at `offset`.
 fn chunk_len(offset: u64, size: u64) -> io::Result<usize> {
     let rest = size.checked_sub(offset).ok_or(io::ErrorKind::UnexpectedEof)?;
@@ -36,25 +32,24 @@ impl ShardReader<'_> {
         let state_snapshot = if request.offset == 0 {
             let state_snapshot =
                 self.proposer.group().read_local(fen_raft::StateMachine::state_snapshot).await?;
-            let state_snapshot =
-                state_snapshot.map_err(|error| ServeError::Unavailable(error.to_string()))?;
+            let state_snapshot = state_snapshot.map_err(ServeError::storage_failure)?;
             let is_recent_enough = |state_snapshot: &StateSnapshot| {
                 state_snapshot.meta.position.is_some_and(|position| position.index >= request.at_least)
             };
             let Some(state_snapshot) = state_snapshot.filter(is_recent_enough) else {
                 self.proposer.group().trigger_snapshot().await?;
-                return Err(unavailable_error("the snapshot is being created"));
+                return Err(ServeError::not_ready("the snapshot is being created"));
             };
             self.proposer.retain_snapshot(state_snapshot.clone());
             state_snapshot
         } else {
             self.proposer
                 .retained_snapshot()
-                .ok_or_else(|| unavailable_error("no snapshot is retained for transfer"))?
+                .ok_or_else(|| ServeError::not_ready("no snapshot is retained for transfer"))?
         };
         let position = state_snapshot.meta.position.unwrap_or_default();
         if request.offset > 0 && (position.term, position.index) != (request.term, request.index) {
-            return Err(unavailable_error("the retained snapshot has been replaced"));
+            return Err(ServeError::concurrent_change("the retained snapshot has been replaced"));
         }
         let read = move || {
             let size = state_snapshot.content.size()?;
@@ -72,7 +67,7 @@ impl ShardReader<'_> {
                 .map(|()| response.freeze())
         };
         let read = self.proposer.executor().run_blocking(read).await.flatten();
-        read.map_err(|error| ServeError::Unavailable(error.to_string()))
+        read.map_err(ServeError::storage_failure)
     }
 
     /// Returns a chunk of a segment, after verifying the segment against its hash.
@@ -83,14 +78,12 @@ impl ShardReader<'_> {
         let journal = self.read_state(|machine| machine.shard().journal().clone()).await?;
         let read = move || journal.read_segment(request.number);
         let read = self.proposer.executor().run_blocking(read).await;
-        let (hash, segment) = read
-            .map_err(|error| ServeError::Unavailable(error.to_string()))?
-            .map_err(|error| ServeError::Unavailable(error.to_string()))?;
+        let (hash, segment) = read.map_err(ServeError::internal)?.map_err(ServeError::storage_failure)?;
         let size = segment.len() as u64;
         let bytes = chunk_len(request.offset, size)
-            .map_err(|_| unavailable_error("the chunk offset is past the end of the segment"))?;
+            .map_err(|_| ServeError::internal("the chunk offset is past the end of the segment"))?;
         let start = usize::try_from(request.offset)
-            .map_err(|_| unavailable_error("the chunk offset is past the end of the segment"))?;
+            .map_err(|_| ServeError::internal("the chunk offset is past the end of the segment"))?;
         let mut response = BytesMut::with_capacity(SEGMENT_HEAD_BYTES + bytes);
         response.put_slice(hash.bytes());
         response.put_u64_le(size);

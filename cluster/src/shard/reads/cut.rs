@@ -47,7 +47,7 @@ impl ShardReader<'_> {
             let sides = transfers.iter().map(|transfer| machine.books().with_payee_amounts(transfer, clock));
             sides.collect::<io::Result<Vec<_>>>()
         });
-        let transfers = sides.await?.map_err(|error| ServeError::InvalidRequest(error.to_string()))?;
+        let transfers = sides.await?.map_err(ServeError::unreadable)?;
         Ok(encode_protobuf(&InFlightTransfers { clock, transfers }))
     }
 }

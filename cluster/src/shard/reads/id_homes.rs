@@ -38,8 +38,7 @@ impl Proposer {
 impl ShardReader<'_> {
     pub(super) async fn locate_ids(&self, query: Bytes) -> Result<Bytes, ServeError> {
         let queries = id_entries::decode::<IdQueryPurpose>(&query);
-        let queries =
-            queries.ok_or_else(|| ServeError::InvalidRequest("malformed list of ids".to_owned()))?;
+        let queries = queries.ok_or_else(|| ServeError::invalid_input("malformed list of ids"))?;
         // Check announcements first: an id that is no longer announced is in the ledger, or must be claimed
         // again before it is used.
         let announced = self.proposer.announced_ids();

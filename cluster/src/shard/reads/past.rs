@@ -9,6 +9,7 @@ use crate::cgroup::has_cpu_quota;
 use crate::error::ServeError;
 use crate::shard::proposer::Proposer;
 use crate::thread_cpu::ThreadCpuStopwatch;
+use fen_api::ErrorCause;
 use fen_book::{Book, Timestamp};
 use fen_ledger::past::HistorySource;
 use fen_ledger::search::booking_timestamp_bounds;
@@ -77,7 +78,19 @@ pub(super) fn restrict_period(
 impl ShardHistory<'_> {
     fn to_serve_error(&self, error: &LedgerError) -> ServeError {
         let read_error = self.read_error.lock().unwrap_or_else(PoisonError::into_inner).take();
-        read_error.unwrap_or_else(|| ServeError::InvalidRequest(error.to_string()))
+        let cause = match error {
+            LedgerError::Cursor(_) => ErrorCause::for_field_path("after"),
+            LedgerError::Damaged(_)
+            | LedgerError::Open(_)
+            | LedgerError::Stopped(_)
+            | LedgerError::DiskFull(_) => ErrorCause::StorageFailure,
+            LedgerError::TooManyEvents { .. }
+            | LedgerError::TooLarge { .. }
+            | LedgerError::Unreadable(_)
+            | LedgerError::ClockIsNotOurs
+            | LedgerError::ClockAtItsEnd => ErrorCause::InvalidInput,
+        };
+        read_error.unwrap_or_else(|| ServeError::invalid(cause, error))
     }
 }
 
@@ -117,7 +130,7 @@ impl ShardReader<'_> {
         let past = ShardHistory { book_access, journal, secondary_indexes, read_error };
         let run_query = move || query(&past).map_err(|error| past.to_serve_error(&error));
         let result = self.proposer.executor().run_blocking(run_query).await;
-        result.map_err(|error| ServeError::Unavailable(error.to_string()))?
+        result.map_err(ServeError::internal)?
     }
 }
 

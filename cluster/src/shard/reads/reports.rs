@@ -7,7 +7,7 @@ use crate::error::ServeError;
 use crate::peer_request::local_responses::{respond, respond_with_json};
 use crate::peer_request::to_wire_documents;
 use bytes::Bytes;
-use fen_api::{feed, records, reports, statements, wire};
+use fen_api::{ErrorCause, feed, records, reports, statements, wire};
 use fen_book::clearing::{is_clearing, to_submitted_transfer};
 use fen_book::home::{Home, home};
 use fen_book::{Account, AccountId, Balances, Book, BusinessDate, Timestamp, TransferFlags, TransferId};
@@ -30,7 +30,8 @@ impl ShardReader<'_> {
         let cursor = Some(&message.after).filter(|after| !after.is_empty());
         let cursor = cursor.map(|after| after.parse::<Cursor>()).transpose();
         let mut request = statements::read_statement_request(&message);
-        request.after = cursor.map_err(|error| ServeError::InvalidRequest(error.to_string()))?;
+        request.after =
+            cursor.map_err(|error| ServeError::invalid(ErrorCause::for_field_path("after"), error))?;
         let account = request.account_id;
         let page = if home(account) == Home::Everywhere {
             self.read_internal_statement_part(request).await?
@@ -145,7 +146,7 @@ impl ShardReader<'_> {
     }
 
     pub(super) async fn read_feed_page(&self, message: wire::FeedRequest) -> Result<Bytes, ServeError> {
-        let mut request = feed::feed_request(&message).map_err(ServeError::rejected)?;
+        let mut request = feed::feed_request(&message).map_err(ServeError::invalid_input)?;
         let shard_split = self.proposer.group().read_local(|machine| {
             machine.books().slot_ownership().and_then(|slot_ownership| slot_ownership.own_history_start)
         });

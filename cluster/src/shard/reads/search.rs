@@ -7,7 +7,7 @@ use super::past::{ShardHistory, restrict_period};
 use super::{ShardReader, cross_shard_turnover, encode_protobuf};
 use crate::error::ServeError;
 use bytes::Bytes;
-use fen_api::{export, records, search, wire};
+use fen_api::{ErrorCause, export, records, search, wire};
 use fen_book::clearing::to_submitted_transfer;
 use fen_book::home::{Home, home};
 use fen_book::{Account, BusinessDate, RecordNumber, Timestamp};
@@ -28,7 +28,7 @@ const INTERNAL_ACCOUNTS_MAX: usize = 65_536;
 
 impl ShardReader<'_> {
     pub(super) async fn search_transfers(&self, message: wire::TransferSearch) -> Result<Bytes, ServeError> {
-        let (search, period) = search::transfer_search(&message).map_err(ServeError::rejected)?;
+        let (search, period) = search::transfer_search(&message).map_err(ServeError::invalid_input)?;
         let (after, begin) = (parse_cursor(&message.after)?, self.own_history_start().await?);
         let find = move |past: &ShardHistory<'_>| {
             let period = restrict_period(past, period, begin)?;
@@ -47,7 +47,7 @@ impl ShardReader<'_> {
     }
 
     pub(super) async fn search_accounts(&self, message: wire::AccountSearch) -> Result<Bytes, ServeError> {
-        let (search, period) = search::account_search(&message).map_err(ServeError::rejected)?;
+        let (search, period) = search::account_search(&message).map_err(ServeError::invalid_input)?;
         let after = parse_cursor(&message.after)?;
         let find = move |past: &ShardHistory<'_>| {
             let booked = searching::booking_timestamp_bounds(past, period)?;
@@ -81,7 +81,7 @@ impl ShardReader<'_> {
     }
 
     pub(super) async fn read_turnover(&self, message: wire::TurnoverRequest) -> Result<Bytes, ServeError> {
-        let request = search::read_turnover_request(&message).map_err(ServeError::rejected)?;
+        let request = search::read_turnover_request(&message).map_err(ServeError::invalid_input)?;
         // A customer's entire history is reported by the shard that serves them.
         let customer = request.account_id.filter(|account| home(*account) != Home::Everywhere);
         let begin = if customer.is_some() { Timestamp::ZERO } else { self.own_history_start().await? };
@@ -219,7 +219,9 @@ fn parse_cursor(text: &str) -> Result<u64, ServeError> {
     if text.is_empty() {
         return Ok(0);
     }
-    text.parse().map_err(|_| ServeError::InvalidRequest("invalid cursor: it is not a timestamp".to_owned()))
+    text.parse().map_err(|_| {
+        ServeError::invalid(ErrorCause::for_field_path("after"), "invalid cursor: it is not a timestamp")
+    })
 }
 
 /// Returns the part of the bounds that remains after the cursor.

@@ -9,9 +9,7 @@ impl ShardReader<'_> {
     /// Returns the book's replies to a list of operations, as another list.
     pub(super) async fn read_loan_security_replies(&self, command: Bytes) -> Result<Bytes, ServeError> {
         let Ok(AgreementCommand::Orders(operations)) = AgreementCommand::decode(&command) else {
-            return Err(ServeError::InvalidRequest(
-                "the query does not contain agreement operations".to_owned(),
-            ));
+            return Err(ServeError::invalid_input("the query does not contain agreement operations"));
         };
         let accounts = operations.iter().map(|operation| operation.account_id).collect();
         let replies = self.read_if_serving_accounts(accounts, move |books, _accounts| {

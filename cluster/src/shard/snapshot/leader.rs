@@ -9,6 +9,7 @@ use super::{CheckpointStage, ShardSnapshot};
 use crate::error::ServeError;
 use crate::shard::ShardMachine;
 use bytes::Bytes;
+use fen_api::ErrorCause;
 use fen_api::wire::{self, PictureMove};
 use fen_raft::ReplicationGroup;
 #[cfg(feature = "mutations")]
@@ -65,10 +66,10 @@ pub(crate) struct ShardSnapshotCoordinator {
 }
 
 fn superseded_error() -> ServeError {
-    ServeError::InvalidRequest(
+    ServeError::invalid(
+        ErrorCause::ConcurrentChange,
         "this snapshot is no longer being taken on this node: another one was requested, or the \
-         leader changed"
-            .to_owned(),
+         leader changed",
     )
 }
 
@@ -157,8 +158,9 @@ impl ShardSnapshotCoordinator {
             tokio::time::timeout(IN_FLIGHT_STEPS_TIMEOUT, self.cross_shard_step_lock.clone().write_owned())
                 .await;
         let guard = acquired.map_err(|_elapsed| {
-            ServeError::InvalidRequest(
-                "timed out waiting for in-flight cross-shard steps: retry shortly".to_owned(),
+            ServeError::invalid(
+                ErrorCause::Timeout,
+                "timed out waiting for in-flight cross-shard steps: retry shortly",
             )
         })?;
         // The read index also covers steps whose response was lost with an earlier leader.
@@ -209,9 +211,9 @@ impl ShardSnapshotCoordinator {
             CheckpointStage::Complete(snapshot, _cut) => snapshot.clone(),
             CheckpointStage::Requested | CheckpointStage::Started => return Err(superseded_error()),
         };
-        let selector = request.what.ok_or_else(|| {
-            ServeError::InvalidRequest("what: no part of the snapshot was specified".to_owned())
-        })?;
+        let selector = request
+            .what
+            .ok_or_else(|| ServeError::invalid_field("what", "no part of the snapshot was specified"))?;
         Ok(move || snapshot.read_chunk(&selector))
     }
 }
@@ -223,7 +225,7 @@ async fn start_checkpoint(
     from: u64,
 ) -> Result<watch::Receiver<CheckpointStage>, ServeError> {
     let requested = group.read_local(move |machine| machine.request_checkpoint(from)).await?;
-    let mut stage = requested.map_err(|error| ServeError::Unavailable(error.to_string()))?;
+    let mut stage = requested.map_err(ServeError::storage_failure)?;
     loop {
         if !matches!(*stage.borrow(), CheckpointStage::Requested) {
             return Ok(stage);

@@ -2,6 +2,7 @@
 //!
 //! `docs/reference/error-codes.md` lists the codes with their gRPC and HTTP statuses.
 
+use crate::error_cause::ErrorCause;
 use thiserror::Error;
 
 /// The kind of a failed request, with the fields that belong to that kind.
@@ -98,6 +99,8 @@ impl ErrorCode {
 pub struct RejectedRequest {
     /// The kind of rejection.
     pub code: ErrorCode,
+    /// The cause, if a node reported one.
+    pub cause: Option<Box<ErrorCause>>,
     /// The explanation for a person.
     pub message: String,
 }

@@ -10,12 +10,14 @@
 
 mod commands;
 mod embedded;
+mod error_cause;
 mod error_code;
 mod lines;
 mod products;
 mod query;
 mod texts;
 
+pub use error_cause::ErrorCause;
 pub use error_code::{ErrorCode, RejectedRequest};
 pub use fen_json::report::{Report, ReportDocument, report_query};
 pub use lines::execute_command;
@@ -104,6 +106,8 @@ pub enum ConnectionError {
     Unavailable {
         /// The kind of the last error, which may name an unavailable shard.
         code: ErrorCode,
+        /// The cause of the last error, if the node reported one.
+        cause: Option<Box<ErrorCause>>,
         /// The nodes that were tried, the time spent, and the cause.
         message: String,
         /// The addresses of the nodes that were tried.
@@ -115,7 +119,7 @@ pub enum ConnectionError {
     },
     /// A disk of the cluster is full. The request had no effect and can be retried once space is freed.
     #[error("{0}")]
-    DiskFull(String),
+    DiskFull(RejectedRequest),
     /// An error from the embedded ledger.
     #[error(transparent)]
     Ledger(#[from] LedgerError),
@@ -124,7 +128,21 @@ pub enum ConnectionError {
 impl ConnectionError {
     /// Creates the error for an invalid request.
     pub fn invalid_request(message: impl Into<String>) -> Self {
-        Self::Rejected(RejectedRequest { code: ErrorCode::InvalidRequest, message: message.into() })
+        Self::Rejected(RejectedRequest {
+            code: ErrorCode::InvalidRequest,
+            cause: None,
+            message: message.into(),
+        })
+    }
+
+    /// Returns the cause that a node reported, if any.
+    pub fn cause(&self) -> Option<&ErrorCause> {
+        match self {
+            Self::Rejected(RejectedRequest { cause, .. })
+            | Self::DiskFull(RejectedRequest { cause, .. })
+            | Self::Unavailable { cause, .. } => cause.as_deref(),
+            Self::InvalidCursor(_) | Self::InvalidConfig(_) | Self::Unreachable(_) | Self::Ledger(_) => None,
+        }
     }
 
     /// Returns the stable code, on which callers can branch.

@@ -39,7 +39,12 @@ pub fn format_response<T: JsonResponse>(op: &str, results: &[T]) -> String {
 }
 
 /// Formats the error response to a line, with the name of its error code and the code's own field, if any.
-pub fn error_reply(line: u64, error: &FieldError, code: &str, code_field: Option<(&str, u64)>) -> String {
+pub fn error_reply(
+    line: u64,
+    error: &FieldError,
+    (code, code_field): (&str, Option<(&str, u64)>),
+    cause_json: Option<&str>,
+) -> String {
     let mut out = String::new();
     append!(out, "{{\"error\":{{\"line\":{line},\"field\":");
     write_json_string(&mut out, &error.field);
@@ -48,6 +53,9 @@ pub fn error_reply(line: u64, error: &FieldError, code: &str, code_field: Option
     append!(out, ",\"code\":\"{code}\"");
     if let Some((name, value)) = code_field {
         append!(out, ",\"{name}\":{value}");
+    }
+    if let Some(cause) = cause_json {
+        append!(out, ",\"cause\":{cause}");
     }
     out.push_str("}}");
     out
@@ -236,8 +244,8 @@ mod tests {
     fn error_reply_escapes_client_input() {
         let error = FieldError { field: "events[0].a\"b".into(), reason: "is not a field".into() };
         assert_eq!(
-            error_reply(3, &error, "shard_unavailable", Some(("shard", 2))),
-            r#"{"error":{"line":3,"field":"events[0].a\"b","reason":"is not a field","code":"shard_unavailable","shard":2}}"#
+            error_reply(3, &error, ("shard_unavailable", Some(("shard", 2))), Some(r#"{"name":"timeout"}"#)),
+            r#"{"error":{"line":3,"field":"events[0].a\"b","reason":"is not a field","code":"shard_unavailable","shard":2,"cause":{"name":"timeout"}}}"#
         );
     }
 }

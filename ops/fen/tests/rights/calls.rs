@@ -120,7 +120,7 @@ async fn customer_call(client: &Client, operation: Operation, subject: RequestTa
     };
     to_debug_reply(
         client
-            .access(&access_request_json(&AccessControlRequest::CustomerFileRequest(
+            .send_access_command(&access_request_json(&AccessControlRequest::CustomerFileRequest(
                 serde_json::to_value(request).unwrap(),
             )))
             .await,
@@ -146,24 +146,28 @@ async fn cluster_call(client: &Client, operation: Operation) -> Option<CallReply
         Op::Upgrade => client.upgrade(None).await,
         Op::ReadAccess => {
             return to_debug_reply(
-                client.access(&access_request_json(&AccessControlRequest::ListGrants)).await,
+                client.send_access_command(&access_request_json(&AccessControlRequest::ListGrants)).await,
             );
         }
         Op::Grant => {
             let order = AccessCommand::Revoke { principal: "nobody-there".parse().unwrap(), role: None };
             return to_debug_reply(
-                client.access(&access_request_json(&AccessControlRequest::GrantOrRevokeRole(order))).await,
+                client
+                    .send_access_command(&access_request_json(&AccessControlRequest::GrantOrRevokeRole(
+                        order,
+                    )))
+                    .await,
             );
         }
         Op::CloseAccess => {
             return to_debug_reply(
-                client.access(&access_request_json(&AccessControlRequest::EnforceGrants)).await,
+                client.send_access_command(&access_request_json(&AccessControlRequest::EnforceGrants)).await,
             );
         }
         Op::RevokeCertificates => {
             return to_debug_reply(
                 client
-                    .access(&access_request_json(&AccessControlRequest::RevokeCertificates {
+                    .send_access_command(&access_request_json(&AccessControlRequest::RevokeCertificates {
                         lists: String::new(),
                     }))
                     .await,
@@ -171,19 +175,23 @@ async fn cluster_call(client: &Client, operation: Operation) -> Option<CallReply
         }
         Op::ReadProposals => {
             return to_debug_reply(
-                client.access(&access_request_json(&AccessControlRequest::ListProposals)).await,
+                client.send_access_command(&access_request_json(&AccessControlRequest::ListProposals)).await,
             );
         }
         Op::DecideProposal => {
             return to_debug_reply(
                 client
-                    .access(&access_request_json(&AccessControlRequest::WithdrawProposal { id: 999_999_999 }))
+                    .send_access_command(&access_request_json(&AccessControlRequest::WithdrawProposal {
+                        id: 999_999_999,
+                    }))
                     .await,
             );
         }
         Op::LogIn => {
             return to_debug_reply(
-                client.access(&access_request_json(&AccessControlRequest::CreateLoginLink)).await,
+                client
+                    .send_access_command(&access_request_json(&AccessControlRequest::CreateLoginLink))
+                    .await,
             );
         }
         // There is no such standby, and an authorised caller gets that error.

@@ -1,5 +1,5 @@
 //! Sends every operation through every interface of two identical banks. In one of them, the node and the CLI
-//! replace each message with its code or id. Error codes, statuses and exit codes must not differ.
+//! replace each message with its code or id. Error codes, causes, statuses and exit codes must not differ.
 
 use super::ScopedRoleGrant;
 use super::calls::send_dedicated_rpc;
@@ -13,11 +13,12 @@ use serde_json::Value;
 
 type EnvironmentVariables<'a> = &'a [(&'a str, &'a str)];
 
-/// Collects the statuses and the error codes in a JSON response.
+/// Collects the statuses, the error codes and their causes in a JSON response.
 fn collect_statuses(value: &Value, found: &mut Vec<String>) {
     for (name, value) in value.as_object().into_iter().flatten() {
         match (name.as_str(), value.as_str()) {
             ("status" | "code", Some(text)) => found.push(text.to_owned()),
+            ("cause", None) => found.push(value.to_string()),
             _other => collect_statuses(value, found),
         }
     }
@@ -57,7 +58,7 @@ async fn outcome(
         "grpc" if !request.exec_line.is_empty() => {
             match with_code(user.client.execute(&request.exec_line)).await {
                 Ok(body) => format!("{:?}", statuses(&body)),
-                Err(error) => error.code.name().to_owned(),
+                Err(error) => format!("{} {:?}", error.code.name(), error.cause),
             }
         }
         "grpc-call" => {
@@ -65,7 +66,7 @@ async fn outcome(
                 Box::pin(async { send_dedicated_rpc(&user.client, operation, subject).await.transpose() });
             match with_code(call).await {
                 Ok(response) => response.map(|_text| "accepted".to_owned())?,
-                Err(error) => error.code.name().to_owned(),
+                Err(error) => format!("{} {:?}", error.code.name(), error.cause),
             }
         }
         "rest" if !request.exec_line.is_empty() => rest("POST", "/v1/commands", &request.exec_line),

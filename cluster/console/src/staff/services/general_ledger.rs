@@ -19,7 +19,9 @@ fn command_to_service_error(error: CommandError) -> ServiceError {
     match error {
         CommandError::Ledger(error) => error.into(),
         CommandError::InvalidField { .. } => ServiceError::invalid_request(error.to_string()),
-        CommandError::InvalidResponse(message) => ServiceError { code: ErrorCode::Unavailable, message },
+        CommandError::InvalidResponse(message) => {
+            ServiceError { code: ErrorCode::Unavailable, cause: None, message }
+        }
     }
 }
 
@@ -28,7 +30,7 @@ fn accounting_to_service_error(error: AccountingError) -> ServiceError {
         AccountingError::Ledger(error) => error.into(),
         AccountingError::Rejected { .. } => ServiceError::invalid_request(error.to_string()),
         AccountingError::Corrupt(_) => {
-            ServiceError { code: ErrorCode::Unavailable, message: error.to_string() }
+            ServiceError { code: ErrorCode::Unavailable, cause: None, message: error.to_string() }
         }
     }
 }

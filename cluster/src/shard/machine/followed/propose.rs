@@ -76,7 +76,7 @@ impl Proposer {
     /// Proposes entries of the primary's log. Returns the index of the last such entry that the shard has applied
     /// (0 if it follows no log), and the end position of its change feed.
     pub(crate) async fn propose_primary_site_entries(&self, request: Bytes) -> Result<Bytes, ServeError> {
-        let malformed = || ServeError::InvalidRequest("malformed entries of the followed log".to_owned());
+        let malformed = || ServeError::invalid_input("malformed entries of the followed log");
         let PrimarySiteEntries { mut entries, is_end_of_log } =
             PrimarySiteEntries::decode(request).ok_or_else(malformed)?;
         if is_end_of_log {

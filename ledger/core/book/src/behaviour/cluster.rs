@@ -89,6 +89,8 @@ rules! {
     accepts_payment_ranges since SIXTH;
     /// A node passes a request's bulk priority on to the shard's leader.
     forwards_bulk_priority since SIXTH;
+    /// Errors between nodes carry their cause, which earlier releases would show as part of the message.
+    sends_error_causes since SIXTH;
     /// Checkpoints store the pages of accounts and loans packed by column, which earlier releases cannot read.
     packs_checkpoint_pages_by_column since SIXTH;
 
