@@ -295,17 +295,17 @@ async fn writes_blocked_on_full_disks_do_not_block_reads() {
         disk.set_capacity(Some(disk.used_bytes()));
     }
     let client = &test_cluster.client;
-    let payments = (0..40_u128).map(|batch| async move {
+    let pay_batch = |batch: u128| async move {
         let transfers: Vec<Transfer> =
             (batch * 8_000 + 1..=(batch + 1) * 8_000).map(|id| pay(id, BANK, anna, 1)).collect();
         client.create_transfers(&transfers).await
-    });
-    let results = join_all(payments).await;
-    assert!(
-        results.iter().any(|results| matches!(results, Err(ClientError::NoRoom(_)))),
-        "{:?}",
-        results.last()
-    );
+    };
+    let mut results = join_all((0..40).map(pay_batch)).await;
+    // A node accepts writes into its preallocated log until it fails to seal a chunk, which may be after all of those.
+    while !matches!(results.last(), Some(Err(ClientError::NoRoom(_)))) {
+        assert!(results.len() < 64, "seven unsealed chunks must have stopped every node");
+        results.push(pay_batch(results.len() as u128).await);
+    }
     let balance = tokio::time::timeout(TIMEOUT, test_cluster.balance(anna)).await.unwrap();
     let paid = results.iter().filter(|results| results.is_ok()).count() as u128 * 8_000;
     assert!(balance >= paid, "balance is {balance}, but {paid} payments were acknowledged");

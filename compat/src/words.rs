@@ -26,7 +26,9 @@ pub fn externally_visible_names(directory: &Path) -> Result<BTreeSet<String>, Bo
         for entry in std::fs::read_dir(&directory)? {
             let path = entry?.path();
             let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-            if path.is_dir() && !name.starts_with('.') && !INTERNAL_DIRECTORIES.contains(&name) {
+            // The load generator's tests create and remove such directories while this runs.
+            let is_temporary = name.starts_with('.') || name.starts_with("fen-bench-");
+            if path.is_dir() && !is_temporary && !INTERNAL_DIRECTORIES.contains(&name) {
                 directories.push(path);
             } else if path.extension().is_some_and(|extension| extension == "rs")
                 && !name.contains(".generated.")

@@ -48,7 +48,9 @@ fn sources(directory: &Path, package: &Path, found: &mut Vec<(PathBuf, PathBuf)>
         if path.is_dir() {
             // Under `src`, `testing` holds a crate's test helpers. Elsewhere it groups whole crates.
             let is_test_helpers = name == "testing" && path.starts_with(package.join("src"));
-            if !name.starts_with('.') && !EXCLUDED_DIRECTORIES.contains(&name) && !is_test_helpers {
+            // The load generator's tests create and remove such directories while this runs.
+            let is_temporary = name.starts_with('.') || name.starts_with("fen-bench-");
+            if !is_temporary && !EXCLUDED_DIRECTORIES.contains(&name) && !is_test_helpers {
                 sources(&path, package, found);
             }
         } else if path.extension().is_some_and(|extension| extension == "rs")
