@@ -13,7 +13,7 @@ use prost::Message;
 
 /// Encodes a request that carries the transfers as messages.
 fn encode_as_messages(batch: &[Transfer]) -> Vec<u8> {
-    wire::CreateTransfersRequest { transfers: batch.iter().map(records::transfer_message).collect() }
+    wire::CreateTransfersRequest { transfers: batch.iter().map(records::encode_transfer).collect() }
         .encode_to_vec()
 }
 
@@ -25,7 +25,7 @@ fn encode_as_packed_records(batch: &[Transfer]) -> Vec<u8> {
 
 fn decode_messages(request: &[u8]) -> Vec<Transfer> {
     let request = wire::CreateTransfersRequest::decode(request).expect("the request was just encoded");
-    request.transfers.iter().map(|message| records::transfer(message).expect("a transfer")).collect()
+    request.transfers.iter().map(|message| records::decode_transfer(message).expect("a transfer")).collect()
 }
 
 fn decode_packed_records(request: Bytes) -> Vec<Transfer> {
@@ -55,13 +55,13 @@ fn bench_gateway_codec(criterion: &mut Criterion) {
         let outcome = |at| Outcome { timestamp: Timestamp::new(at), status: CreateTransferStatus::Created };
         let reply = Reply::Transfers((1..=count as u64).map(outcome).collect());
         group.bench_function(BenchmarkId::new("answers, packed", count), |bencher| {
-            bencher.iter(|| replies::pack(&reply));
+            bencher.iter(|| replies::encode_reply(&reply));
         });
-        let results = replies::pack(&reply);
+        let results = replies::encode_reply(&reply);
         group.bench_function(BenchmarkId::new("answers, as messages", count), |bencher| {
             bencher.iter(|| {
                 let results = records::unpack_results(&results).expect("complete results");
-                records::transfer_results(&results).encode_to_vec()
+                records::encode_transfer_results(&results).encode_to_vec()
             });
         });
     }

@@ -322,7 +322,10 @@ impl NodeContext {
     }
 
     /// Returns the steps that remain until the cluster reaches its desired state.
-    pub async fn remaining_plan_steps(&self, deadline: Instant) -> Result<wire::PlanReply, ServeError> {
+    pub async fn remaining_plan_steps(
+        &self,
+        deadline: Instant,
+    ) -> Result<wire::PendingClusterChanges, ServeError> {
         let response = self
             .shard_router
             .request_from_directory_leader(&PeerRequest::GetReconcilerPlan, deadline)

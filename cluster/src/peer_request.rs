@@ -36,14 +36,14 @@ pub enum PeerRequest {
     /// Sends a command to the payment file registry; directory group only. The response is a
     /// [`fen_book::payment_files::BatchReply`].
     PaymentFileCommand(Bytes),
-    /// Lists the files in the registry; directory group only. The response is a [`wire::BatchList`].
-    ListPaymentFiles(wire::BatchQuery),
-    /// Lists standing instructions; directory group only. The response is a [`wire::StandingList`].
-    ListStandingInstructions(wire::StandingQuery),
+    /// Lists the files in the registry; directory group only. The response is a [`wire::PaymentFileList`].
+    ListPaymentFiles(wire::PaymentFileQuery),
+    /// Lists standing instructions; directory group only. The response is a [`wire::StandingInstructionList`].
+    ListStandingInstructions(wire::StandingInstructionQuery),
     /// Accesses payers' remittance texts. Addressed to the directory group, and served by the receiving node
     /// whether or not it is the leader.
     RemittanceTexts(RemittanceTextsRequest),
-    /// Requests the directory leader's planned actions. The response is a [`wire::PlanReply`].
+    /// Requests the directory leader's planned actions. The response is a [`wire::PendingClusterChanges`].
     GetReconcilerPlan,
     /// Requests the balancer's plan from the directory's leader. The response is a [`wire::RebalancePlan`]. Sent
     /// from behaviour version 6.
@@ -51,7 +51,7 @@ pub enum PeerRequest {
     /// Requests the leader's applied index, confirmed by a quorum. The response is a little-endian `u64`.
     ReadIndex,
     /// Requests the versions that a node supports, whether or not it is the leader. Addressed to the
-    /// directory group. The response is a [`wire::NodeRelease`].
+    /// directory group. The response is a [`wire::NodeVersionInfo`].
     GetSupportedVersions,
     /// Requests a node's current and past status for the console, whether or not it is the leader. Addressed
     /// to the directory group. The response is a [`fen_api::report::NodeReport`]. Earlier releases reject it.
@@ -70,8 +70,8 @@ pub enum PeerRequest {
     /// response is sent once all of them are decided.
     SubmitCrossShardBatch(Bytes, Priority),
     /// One step of a snapshot of all shards; see `shard/snapshot.rs`. The response is empty, except that the
-    /// directory group returns a [`wire::BackupPiece`].
-    BackupSnapshotStep(wire::PictureRequest),
+    /// directory group returns a [`wire::BackupChunk`].
+    BackupSnapshotStep(wire::BackupSnapshotRequest),
     /// Applies entries of a log that a standby site follows; see `shard/machine/followed.rs`. The response is
     /// the position that the shard has reached in that log, as a little-endian `u64`, followed by the end of
     /// its feed.
@@ -100,13 +100,13 @@ pub enum Priority {
 #[derive(Clone, PartialEq, Debug)]
 pub enum RemittanceTextsRequest {
     /// Stores a chunk. The response is empty.
-    Store(wire::TextsPiece),
-    /// Returns [`wire::TextsPiece`].
-    Read(wire::TextsQuery),
+    Store(wire::RemittanceTextChunk),
+    /// Returns [`wire::RemittanceTextChunk`].
+    Read(wire::RemittanceTextQuery),
     /// Returns [`wire::Ids`].
-    List(wire::TextsQuery),
+    List(wire::RemittanceTextQuery),
     /// Returns an empty response.
-    Erase(wire::TextsQuery),
+    Erase(wire::RemittanceTextQuery),
     /// Lists the file names of the texts that the node stores or has erased, one per line, starting after the
     /// given name. The response is empty if the digest of all names matches. Used by a node that was offline;
     /// earlier releases reject it.
@@ -458,33 +458,39 @@ mod tests {
             ),
             PeerRequest::ChangeClusterDirectory(Bytes::from_static(b"{}")),
             PeerRequest::PaymentFileCommand(Bytes::from_static(b"abc")),
-            PeerRequest::ListPaymentFiles(wire::BatchQuery { limit: 9, ..wire::BatchQuery::default() }),
-            PeerRequest::ListStandingInstructions(wire::StandingQuery { limit: 9, ..Default::default() }),
+            PeerRequest::ListPaymentFiles(wire::PaymentFileQuery {
+                limit: 9,
+                ..wire::PaymentFileQuery::default()
+            }),
+            PeerRequest::ListStandingInstructions(wire::StandingInstructionQuery {
+                limit: 9,
+                ..Default::default()
+            }),
             PeerRequest::GetReconcilerPlan,
             PeerRequest::RebalancePlan,
             PeerRequest::GetSupportedVersions,
             PeerRequest::GetNodeReport,
             PeerRequest::Console(Bytes::from_static(b"{}")),
             PeerRequest::CustomerRecords(Bytes::from_static(b"abc")),
-            PeerRequest::RemittanceTexts(RemittanceTextsRequest::Store(wire::TextsPiece {
+            PeerRequest::RemittanceTexts(RemittanceTextsRequest::Store(wire::RemittanceTextChunk {
                 size: 7,
                 ..Default::default()
             })),
-            PeerRequest::RemittanceTexts(RemittanceTextsRequest::Read(wire::TextsQuery {
+            PeerRequest::RemittanceTexts(RemittanceTextsRequest::Read(wire::RemittanceTextQuery {
                 length: 7,
                 ..Default::default()
             })),
-            PeerRequest::RemittanceTexts(RemittanceTextsRequest::List(wire::TextsQuery {
+            PeerRequest::RemittanceTexts(RemittanceTextsRequest::List(wire::RemittanceTextQuery {
                 of_loans: true,
                 ..Default::default()
             })),
-            PeerRequest::RemittanceTexts(RemittanceTextsRequest::Erase(wire::TextsQuery::default())),
+            PeerRequest::RemittanceTexts(RemittanceTextsRequest::Erase(wire::RemittanceTextQuery::default())),
             PeerRequest::RemittanceTexts(RemittanceTextsRequest::ListFileNames(
                 [7; 32],
                 "0f.plain".to_owned(),
             )),
             PeerRequest::Read(ShardQuery::LoansOf(ids.clone())),
-            PeerRequest::BackupSnapshotStep(wire::PictureRequest { picture: 7, r#move: 3, offset: 9 }),
+            PeerRequest::BackupSnapshotStep(wire::BackupSnapshotRequest { picture: 7, r#move: 3, offset: 9 }),
             PeerRequest::ApplyPrimarySiteEntries(Bytes::from_static(b"abc")),
             PeerRequest::ReadIndex,
             PeerRequest::HostsShard,
@@ -501,11 +507,11 @@ mod tests {
             })),
             PeerRequest::Read(ShardQuery::GeneralLedger(wire::GeneralLedgerRequest { as_of: Some(0) })),
             PeerRequest::StaleRead(ShardQuery::Portfolio),
-            PeerRequest::StaleRead(ShardQuery::StateSnapshotPiece(wire::ImagePieceRequest {
+            PeerRequest::StaleRead(ShardQuery::StateSnapshotPiece(wire::SnapshotChunkRequest {
                 offset: 7,
                 ..Default::default()
             })),
-            PeerRequest::StaleRead(ShardQuery::SegmentPiece(wire::SegmentPieceRequest {
+            PeerRequest::StaleRead(ShardQuery::SegmentPiece(wire::SegmentChunkRequest {
                 number: 3,
                 offset: 7,
             })),
@@ -523,16 +529,16 @@ mod tests {
                 by_day: true,
                 ..Default::default()
             })),
-            PeerRequest::Read(ShardQuery::Export(wire::ExportPartRequest {
+            PeerRequest::Read(ShardQuery::Export(wire::ShardExportRequest {
                 from_record: 7,
                 ..Default::default()
             })),
-            PeerRequest::Read(ShardQuery::Head(wire::HeadsRequest { shard: 7, books: true })),
-            PeerRequest::Read(ShardQuery::Inclusion(wire::InclusionRequest {
+            PeerRequest::Read(ShardQuery::Head(wire::TreeHeadsRequest { shard: 7, books: true })),
+            PeerRequest::Read(ShardQuery::Inclusion(wire::InclusionProofRequest {
                 size: 7,
                 ..Default::default()
             })),
-            PeerRequest::Read(ShardQuery::Consistency(wire::ConsistencyRequest {
+            PeerRequest::Read(ShardQuery::Consistency(wire::ConsistencyProofRequest {
                 shard: 1,
                 older: 2,
                 newer: 3,

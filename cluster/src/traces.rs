@@ -7,7 +7,7 @@
 //! traced, by design: the work of a leader on another node, which is covered by metrics.
 
 use axum::http::HeaderMap;
-use fen_api::problems::name;
+use fen_api::cluster_status::group_display_name;
 use fen_raft::GroupId;
 use tracing::Span;
 use tracing::field::Empty;
@@ -32,7 +32,7 @@ pub(crate) fn record_outcome(call: &Span, outcome: &'static str) {
 
 /// Creates the span for a request to a group's leader, local or remote.
 pub(crate) fn leader_request_span(group: GroupId) -> Span {
-    tracing::info_span!(target: TRACING_TARGET, "ask", otel.name = %name(group.0), otel.kind = "client", leader = Empty)
+    tracing::info_span!(target: TRACING_TARGET, "ask", otel.name = %group_display_name(group.0), otel.kind = "client", leader = Empty)
 }
 
 /// Records which leader served the current request.

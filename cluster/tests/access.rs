@@ -176,9 +176,9 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
     // The history records both the caller and the approver.
     let mut feed = client(&test_cluster, &ca, "auditor").feed(wire::FeedRequest::default());
     let mut callers = Vec::new();
-    while let Some(page) = feed.page().await.unwrap() {
+    while let Some(page) = feed.next_page().await.unwrap() {
         for change in &page.changes {
-            if let Some(Change::Applied(memo)) = fen_api::feed::change(change).unwrap()
+            if let Some(Change::Applied(memo)) = fen_api::feed::decode_feed_change(change).unwrap()
                 && let Ok(Applied::Caller(name)) = memo.applied()
             {
                 callers.push(name);

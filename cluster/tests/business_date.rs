@@ -44,7 +44,8 @@ async fn business_date_advances_when_the_last_shard_closes_the_day() {
         cluster.configs.iter().map(|config| connect(config.client_address.to_string())).collect();
     assert_business_date(&clients, None).await;
     for through in [20_000, 20_001] {
-        while !cluster.client.loans(&day_end(through)).await.unwrap().day_end.unwrap().is_done {}
+        while !cluster.client.submit_loan_command(&day_end(through)).await.unwrap().day_end.unwrap().is_done {
+        }
         assert_business_date(&clients, Some(through + 1)).await;
     }
     for (through, shards) in [(20_002, [1, 2, 3]), (20_003, [3, 2, 1])] {

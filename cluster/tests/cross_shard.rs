@@ -296,7 +296,7 @@ async fn assert_history_has_no_duplicates(client: &Client, batch: &[Transfer]) {
     loop {
         let page = client.export(&ExportRequest::default(), &after).await.unwrap();
         for message in &page.lines {
-            let (shard, line) = fen_api::export::export_line(message).unwrap();
+            let (shard, line) = fen_api::export::decode_export_line(message).unwrap();
             assert!(rows.insert((shard, line.number.get()), line.record).is_none(), "record exported twice");
         }
         if page.next.is_empty() {
@@ -304,23 +304,24 @@ async fn assert_history_has_no_duplicates(client: &Client, batch: &[Transfer]) {
         }
         after = page.next;
     }
-    let heads = client.heads(0, true).await.unwrap();
+    let heads = client.tree_heads(0, true).await.unwrap();
     assert_eq!(heads.iter().map(|(_, head)| head.head.size).sum::<u64>(), u64::try_from(rows.len()).unwrap());
     let id = batch[0].id;
     for (shard, head) in &heads {
-        let proof = client.inclusion(*shard, id, head.head.size).await.unwrap();
+        let proof = client.inclusion_proof(*shard, id, head.head.size).await.unwrap();
         let is_on_shard =
             rows.iter().any(|((record_shard, _), record)| record_shard == shard && record.id == id);
         assert_eq!(is_on_shard, proof.is_covered);
         if is_on_shard {
-            let path = fen_api::proofs::path(&proof.path).unwrap();
+            let path = fen_api::proofs::decode_merkle_path(&proof.path).unwrap();
             let leaf = TreeHash::leaf(&proof.record);
             check_inclusion(&leaf, proof.index, head.head.size, &path, &head.head.root).unwrap();
         }
         let older = head.head.size / 2;
-        let proof = client.consistency(*shard, older, head.head.size).await.unwrap();
-        let path = fen_api::proofs::path(&proof.path).unwrap();
-        let older = TreeHead { size: older, root: fen_api::proofs::hash(&proof.older_root).unwrap() };
+        let proof = client.consistency_proof(*shard, older, head.head.size).await.unwrap();
+        let path = fen_api::proofs::decode_merkle_path(&proof.path).unwrap();
+        let older =
+            TreeHead { size: older, root: fen_api::proofs::decode_tree_hash(&proof.older_root).unwrap() };
         check_consistency(&older, &head.head, &path).unwrap();
     }
 }
@@ -564,9 +565,9 @@ async fn transfers_settle_exactly_once_despite_node_crashes() {
 async fn read_feed(mut feed: Feed, expected_count: usize) -> (BTreeMap<u128, u32>, String) {
     let (mut seen, mut position) = (BTreeMap::new(), String::new());
     while seen.len() < expected_count {
-        let Some(page) = feed.page().await.unwrap() else { break };
+        let Some(page) = feed.next_page().await.unwrap() else { break };
         for change in &page.changes {
-            if let Some(Change::Transfer(transfer)) = fen_api::feed::change(change).unwrap() {
+            if let Some(Change::Transfer(transfer)) = fen_api::feed::decode_feed_change(change).unwrap() {
                 *seen.entry(transfer.id.get()).or_default() += 1;
             }
         }
@@ -596,7 +597,7 @@ async fn feed_delivers_each_change_once_and_follows_new_ones() {
         let mut feed = client.feed(feed_request(position, false));
         // Other shards may deliver their changes before one shard rejects its cursor.
         let rejected = loop {
-            match feed.page().await {
+            match feed.next_page().await {
                 Ok(Some(_others)) => {}
                 result => break result,
             }

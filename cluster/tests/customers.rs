@@ -6,7 +6,7 @@
 use crate::test_cluster::{CLIENT_OPTIONS, TestCluster};
 
 use data_encoding::BASE64;
-use fen_api::{Client, Network, wire};
+use fen_api::{Client, ClusterConnection, wire};
 use fen_cluster::backup::{self, RestorePoint};
 use fen_cluster::{ArchiveConfig, Config, NodeResourceLimits};
 use fen_customers::backup::{BackupDirs, back_up, restore};
@@ -38,7 +38,7 @@ async fn with_customer_file<T: Send + 'static>(
     operation: impl FnOnce(&dyn CustomerFile) -> T + Send + 'static,
 ) -> T {
     let client = Client::new(&[cluster.configs[index].client_address.to_string()], CLIENT_OPTIONS).unwrap();
-    let network = Network::on(tokio::runtime::Handle::current(), client);
+    let network = ClusterConnection::from_client(tokio::runtime::Handle::current(), client);
     tokio::task::spawn_blocking(move || operation(&network)).await.unwrap()
 }
 

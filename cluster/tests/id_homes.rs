@@ -95,7 +95,7 @@ async fn wait_for_reconciler(cluster: &TestCluster, shards: usize) {
         };
         assert!(node.context().shard_router.wait_for_directory(is_done, deadline).await);
     }
-    while !cluster.client.plan().await.is_ok_and(|steps| steps.is_empty()) {
+    while !cluster.client.pending_cluster_changes().await.is_ok_and(|steps| steps.is_empty()) {
         assert!(Instant::now() < deadline, "the reconciler does not finish");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }

@@ -60,7 +60,7 @@ async fn await_split_with_crashes(test_cluster: &mut TestCluster) {
                 test_cluster.kill(round % 3);
                 test_cluster.start(round % 3).await;
             }
-            if test_cluster.client.plan().await.is_ok_and(|steps| steps.is_empty()) {
+            if test_cluster.client.pending_cluster_changes().await.is_ok_and(|steps| steps.is_empty()) {
                 return;
             }
             if round >= 3 {

@@ -144,7 +144,7 @@ async fn transfers_lost_in_failover(primary: &Client, north: &Client, from: Stri
     loop {
         let page = primary.list_lost_records(&from).await.unwrap();
         let created: Vec<_> =
-            page.transfers.iter().map(|created| records::transfer(created).unwrap().id).collect();
+            page.transfers.iter().map(|created| records::decode_transfer(created).unwrap().id).collect();
         let known = north.lookup_transfers(&created).await.unwrap();
         lost.extend(created.into_iter().zip(known).filter(|(_, known)| known.is_none()).map(|(id, _)| id));
         if page.is_end {

@@ -152,7 +152,7 @@ async fn rolling_upgrade_activates_new_behaviour() {
     })
     .await;
     wait_until("timed out waiting for the shards to activate the version", async || {
-        test_cluster.client.plan().await.is_ok_and(|plan| plan.is_empty())
+        test_cluster.client.pending_cluster_changes().await.is_ok_and(|plan| plan.is_empty())
     })
     .await;
     let target = paid.load(Ordering::Relaxed) + 20;
@@ -167,7 +167,7 @@ async fn rolling_upgrade_activates_new_behaviour() {
     assert_eq!(test_cluster.client.status().await.unwrap().behaviour, u32::from(next));
     test_cluster.client.add_shard(3, vec![2, 3, 1], 0).await.unwrap();
     wait_until("timed out waiting for the new shard", async || {
-        test_cluster.client.plan().await.is_ok_and(|plan| plan.is_empty())
+        test_cluster.client.pending_cluster_changes().await.is_ok_and(|plan| plan.is_empty())
     })
     .await;
     assert_verifies(&test_cluster.client).await;

@@ -5,7 +5,7 @@
 //! created, and the final check proves that it was applied once.
 
 use crate::error::{LoadError, LoadResult};
-use fen_api::{Client, Network, wire};
+use fen_api::{Client, ClusterConnection, wire};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_book::receivables::status::ReceivableStatus;
@@ -189,8 +189,8 @@ impl Target for Ledger {
 /// A cluster, accessed through the client protocol.
 pub struct ClusterTarget {
     /// The connections that are each reserved for one client.
-    per_client_connections: Vec<Network>,
-    shared_connections: Network,
+    per_client_connections: Vec<ClusterConnection>,
+    shared_connections: ClusterConnection,
 }
 
 impl ClusterTarget {
@@ -211,9 +211,11 @@ impl ClusterTarget {
         clients: u32,
         client: &dyn Fn() -> LoadResult<Client>,
     ) -> LoadResult<Self> {
-        let shared_connections = Network::reach(SHARED_CONNECTION_COUNT as usize, client)?;
+        let shared_connections = ClusterConnection::connect(SHARED_CONNECTION_COUNT as usize, client)?;
         let per_client_connections = shared_connections.block_on(async {
-            (0..clients).map(|_| Ok(Network::on(Handle::current(), client()?))).collect::<LoadResult<_>>()
+            (0..clients)
+                .map(|_| Ok(ClusterConnection::from_client(Handle::current(), client()?)))
+                .collect::<LoadResult<_>>()
         })?;
         Ok(Self { per_client_connections, shared_connections })
     }

@@ -55,9 +55,11 @@ async fn execute(client: &Client, operation: &str, argument: &str) -> Result<Vec
             let mut feed =
                 client.feed(wire::FeedRequest { code: Some(number(argument, 0)), ..Default::default() });
             let mut ids = Vec::new();
-            while let Some(page) = feed.page().await? {
+            while let Some(page) = feed.next_page().await? {
                 for change in &page.changes {
-                    if let Ok(Some(fen_ledger::Change::Transfer(transfer))) = fen_api::feed::change(change) {
+                    if let Ok(Some(fen_ledger::Change::Transfer(transfer))) =
+                        fen_api::feed::decode_feed_change(change)
+                    {
                         ids.push(transfer.id.get().to_string());
                     }
                 }

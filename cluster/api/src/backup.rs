@@ -23,8 +23,8 @@ impl Client {
     /// and the chunks already read remain valid.
     pub async fn read_backup(
         &self,
-        request: &wire::BackupPieceRequest,
-    ) -> Result<wire::BackupPiece, ClientError> {
+        request: &wire::BackupChunkRequest,
+    ) -> Result<wire::BackupChunk, ClientError> {
         let call = |channel| {
             let request = request.clone();
             async move {

@@ -2,7 +2,7 @@
 //! client calls.
 
 use crate::MESSAGE_BYTES_MAX;
-use crate::client::{Client, call, id_message};
+use crate::client::{Client, call, encode_ids};
 use crate::error::ClientError;
 use crate::mapping::{FieldError, MessageField, message_mappings};
 use crate::records::{u128_from_wire, u128_to_wire};
@@ -24,13 +24,13 @@ pub const ENTRIES_MAX: u32 = 1_000;
 const UNSUPPORTED_ENTRY: ClientError = ClientError::Garbled("registry entry not supported by this release");
 
 message_mappings! {
-    BatchFile as BatchFile {
+    BatchFile as PaymentFileMetadata {
         key, message_id, initiator, format, content, acceptance, items, sum, ledger, first_on, submitted_by, needs_release,
     };
-    BatchProgress as BatchProgress { position, taken, taken_sum, refused };
-    BatchEntry as BatchEntry {
+    BatchProgress as PaymentFileProgress { position, taken, taken_sum, refused };
+    BatchEntry as PaymentFileEntry {
         file, state, next_on, released_by, cancelled_by, progress, submitted_at, changed_at, goes_since, goes_from,
-    }, ..wire::BatchEntry::default();
+    }, ..wire::PaymentFileEntry::default();
 }
 
 /// The acceptance modes of a file, indexed by wire number.
@@ -63,13 +63,13 @@ impl MessageField<u32> for BatchState {
 }
 
 /// Encodes a registry entry.
-pub fn entry_message(entry: &BatchEntry) -> wire::BatchEntry {
-    wire::BatchEntry { state_name: entry.state.name().to_owned(), ..entry.to_wire() }
+pub fn encode_payment_file_entry(entry: &BatchEntry) -> wire::PaymentFileEntry {
+    wire::PaymentFileEntry { state_name: entry.state.name().to_owned(), ..entry.to_wire() }
 }
 
 /// Decodes a registry entry. Returns `None` if this release does not support it.
 #[allow(clippy::needless_pass_by_value, reason = "callers written for released versions pass it by value")]
-pub fn entry(message: wire::BatchEntry) -> Option<BatchEntry> {
+pub fn decode_payment_file_entry(message: wire::PaymentFileEntry) -> Option<BatchEntry> {
     BatchEntry::from_wire(&message).ok()
 }
 
@@ -77,7 +77,7 @@ pub fn entry(message: wire::BatchEntry) -> Option<BatchEntry> {
 const PERIOD_UNITS: [PeriodUnit; 3] = [PeriodUnit::Day, PeriodUnit::Week, PeriodUnit::Month];
 
 /// Encodes a standing instruction.
-pub fn instruction_message(instruction: &Instruction) -> wire::StandingInstruction {
+pub fn encode_standing_instruction(instruction: &Instruction) -> wire::StandingInstruction {
     let unit = PERIOD_UNITS.iter().position(|unit| *unit == instruction.every.unit);
     wire::StandingInstruction {
         name: instruction.name.clone(),
@@ -96,7 +96,7 @@ pub fn instruction_message(instruction: &Instruction) -> wire::StandingInstructi
 }
 
 /// Decodes a standing instruction. Returns `None` if this release does not support it.
-pub fn instruction(message: wire::StandingInstruction) -> Option<Instruction> {
+pub fn decode_standing_instruction(message: wire::StandingInstruction) -> Option<Instruction> {
     Some(Instruction {
         name: message.name,
         debit_account_id: AccountId::new(u128_from_wire(message.debit_account_id)),
@@ -116,13 +116,14 @@ pub fn instruction(message: wire::StandingInstruction) -> Option<Instruction> {
 }
 
 /// Encodes a registry command.
-pub fn encode_batch_command(order: &BatchOrder) -> wire::BatchOrder {
-    let action = |key: &u128, by: &String| wire::BatchWord { key: u128_to_wire(*key), by: by.clone() };
+pub fn encode_batch_command(order: &BatchOrder) -> wire::PaymentFileCommand {
+    let action =
+        |key: &u128, by: &String| wire::PaymentFileUserRequest { key: u128_to_wire(*key), by: by.clone() };
     let order = match order {
         BatchOrder::Enter(file) => Order::Enter(file.to_wire()),
         BatchOrder::Release { key, by } => Order::Release(action(key, by)),
         BatchOrder::Cancel { key, by } => Order::Cancel(action(key, by)),
-        BatchOrder::Report { key, progress, next } => Order::Report(wire::BatchReport {
+        BatchOrder::Report { key, progress, next } => Order::Report(wire::PaymentFileProgressUpdate {
             key: u128_to_wire(*key),
             progress: progress.to_wire(),
             next: match next {
@@ -131,20 +132,21 @@ pub fn encode_batch_command(order: &BatchOrder) -> wire::BatchOrder {
                 BatchNextStep::Done => Some(batch_report::Next::IsDone(true)),
             },
         }),
-        BatchOrder::Decide { key, decision } => {
-            Order::Decide(wire::BatchDecision { key: u128_to_wire(*key), posts: *decision == Decision::Post })
-        }
-        BatchOrder::Instruct(instruction) => Order::Instruct(instruction_message(instruction)),
+        BatchOrder::Decide { key, decision } => Order::Decide(wire::PaymentFileCommitDecision {
+            key: u128_to_wire(*key),
+            posts: *decision == Decision::Post,
+        }),
+        BatchOrder::Instruct(instruction) => Order::Instruct(encode_standing_instruction(instruction)),
         BatchOrder::Withdraw { name, by } => {
-            Order::Withdraw(wire::StandingWord { name: name.clone(), by: by.clone() })
+            Order::Withdraw(wire::StandingInstructionCancellation { name: name.clone(), by: by.clone() })
         }
         BatchOrder::Begin { day } => Order::Begin(day.get()),
     };
-    wire::BatchOrder { order: Some(order) }
+    wire::PaymentFileCommand { order: Some(order) }
 }
 
 /// Decodes a registry command. Returns `None` if the message is invalid.
-pub fn decode_batch_command(message: wire::BatchOrder) -> Option<BatchOrder> {
+pub fn decode_batch_command(message: wire::PaymentFileCommand) -> Option<BatchOrder> {
     Some(match message.order? {
         Order::Enter(file) => BatchOrder::Enter(Box::new(BatchFile::from_wire(&file).ok()?)),
         Order::Release(action) => BatchOrder::Release { key: u128_from_wire(action.key), by: action.by },
@@ -162,33 +164,35 @@ pub fn decode_batch_command(message: wire::BatchOrder) -> Option<BatchOrder> {
             key: u128_from_wire(decision.key),
             decision: if decision.posts { Decision::Post } else { Decision::Void },
         },
-        Order::Instruct(instruction_msg) => BatchOrder::Instruct(Box::new(instruction(instruction_msg)?)),
+        Order::Instruct(instruction_msg) => {
+            BatchOrder::Instruct(Box::new(decode_standing_instruction(instruction_msg)?))
+        }
         Order::Withdraw(action) => BatchOrder::Withdraw { name: action.name, by: action.by },
         Order::Begin(day) => BatchOrder::Begin { day: BusinessDate::new(day) },
     })
 }
 
 /// Encodes a registry reply.
-pub fn reply_message(reply: &BatchReply) -> wire::BatchReply {
+pub fn encode_payment_file_reply(reply: &BatchReply) -> wire::PaymentFileReply {
     let status = reply.outcome.status;
-    wire::BatchReply {
+    wire::PaymentFileReply {
         result: Some(wire::Result {
             timestamp: reply.outcome.timestamp.get(),
             status: u32::from(status.number()),
             name: status.name().to_owned(),
         }),
-        entry: reply.entry.as_deref().map(entry_message),
+        entry: reply.entry.as_deref().map(encode_payment_file_entry),
     }
 }
 
 /// Decodes a registry reply. Returns `None` if this release does not support it.
-pub fn reply(message: wire::BatchReply) -> Option<BatchReply> {
+pub fn decode_payment_file_reply(message: wire::PaymentFileReply) -> Option<BatchReply> {
     let result = message.result?;
     let status = BatchStatus::from_number(u16::try_from(result.status).ok()?)?;
     Some(BatchReply {
         outcome: Outcome { timestamp: Timestamp::new(result.timestamp), status },
         entry: match message.entry {
-            Some(entry_msg) => Some(Box::new(entry(entry_msg)?)),
+            Some(entry_msg) => Some(Box::new(decode_payment_file_entry(entry_msg)?)),
             None => None,
         },
     })
@@ -201,24 +205,25 @@ pub(crate) fn new_batches_client(channel: AuthChannel) -> BatchesClient<AuthChan
 impl Client {
     /// Sends a command to the payment file registry. A retry after a lost response returns `exists` or the
     /// file's current state.
-    pub async fn batch(&self, order: &BatchOrder) -> Result<BatchReply, ClientError> {
+    pub async fn submit_payment_file_command(&self, order: &BatchOrder) -> Result<BatchReply, ClientError> {
         let message = encode_batch_command(order);
-        reply(call!(self.call_with_retry, new_batches_client.order(message)).await?).ok_or(UNSUPPORTED_ENTRY)
+        decode_payment_file_reply(call!(self.call_with_retry, new_batches_client.order(message)).await?)
+            .ok_or(UNSUPPORTED_ENTRY)
     }
 
     /// Returns at most [`ENTRIES_MAX`] registry entries after the given key, and the business date.
-    pub async fn batches(
+    pub async fn list_payment_files(
         &self,
         after: u128,
         message_id: &str,
     ) -> Result<(Vec<BatchEntry>, Option<BusinessDate>), ClientError> {
-        let message = wire::BatchQuery {
+        let message = wire::PaymentFileQuery {
             after: u128_to_wire(after),
             message_id: message_id.to_owned(),
             limit: ENTRIES_MAX,
         };
         let list = call!(self.call_with_retry, new_batches_client.list(message)).await?;
-        let entries: Option<_> = list.entries.into_iter().map(entry).collect();
+        let entries: Option<_> = list.entries.into_iter().map(decode_payment_file_entry).collect();
         Ok((entries.ok_or(UNSUPPORTED_ENTRY)?, list.business_date.map(BusinessDate::new)))
     }
 
@@ -228,8 +233,11 @@ impl Client {
         loop {
             let after = all.found.last().map(|last| last.name.clone()).unwrap_or_default();
             let is_first = after.is_empty();
-            let message =
-                wire::StandingQuery { after, of_day: which == InstructionFilter::OfDay, limit: ENTRIES_MAX };
+            let message = wire::StandingInstructionQuery {
+                after,
+                of_day: which == InstructionFilter::OfDay,
+                limit: ENTRIES_MAX,
+            };
             let list = call!(self.call_with_retry, new_batches_client.standing(message)).await?;
             if is_first {
                 all.begun = BusinessDate::new(list.begun);
@@ -238,16 +246,21 @@ impl Client {
             if list.instructions.is_empty() {
                 return Ok(all);
             }
-            let page: Option<Vec<Instruction>> = list.instructions.into_iter().map(instruction).collect();
+            let page: Option<Vec<Instruction>> =
+                list.instructions.into_iter().map(decode_standing_instruction).collect();
             all.found.extend(page.ok_or(UNSUPPORTED_ENTRY)?);
         }
     }
 
     /// Returns the amounts moved by the given events of a loan.
-    pub async fn moved(&self, loan: LoanId, events: &[u128]) -> Result<LoanEventAmounts, ClientError> {
-        let message = wire::MovedQuery {
+    pub async fn loan_event_amounts(
+        &self,
+        loan: LoanId,
+        events: &[u128],
+    ) -> Result<LoanEventAmounts, ClientError> {
+        let message = wire::LoanEventAmountsRequest {
             loan: u128_to_wire(loan),
-            events: events.iter().map(|event| id_message(*event)).collect(),
+            events: events.iter().map(|event| encode_ids(*event)).collect(),
         };
         let response = call!(self.call_with_retry, new_batches_client.moved(message)).await?;
         if response.amounts.len() != events.len() {
@@ -268,7 +281,10 @@ impl Client {
 // Deprecated names from earlier releases.
 #[doc(hidden)]
 pub use self::{
-    LoanEventAmounts as Moved, decode_batch_command as order, encode_batch_command as order_message,
+    LoanEventAmounts as Moved, decode_batch_command as order, decode_payment_file_entry as entry,
+    decode_payment_file_reply as reply, decode_standing_instruction as instruction,
+    encode_batch_command as order_message, encode_payment_file_entry as entry_message,
+    encode_payment_file_reply as reply_message, encode_standing_instruction as instruction_message,
 };
 
 #[cfg(test)]
@@ -318,7 +334,7 @@ mod tests {
         ] {
             assert_eq!(decode_batch_command(encode_batch_command(&command)), Some(command));
         }
-        assert_eq!(decode_batch_command(wire::BatchOrder { order: None }), None);
+        assert_eq!(decode_batch_command(wire::PaymentFileCommand { order: None }), None);
         let stored_entry = BatchEntry {
             file,
             state: BatchState::Voids,
@@ -334,9 +350,16 @@ mod tests {
         let outcome = Outcome { timestamp: Timestamp::new(9), status: BatchStatus::AlreadyDecided };
         for entry in [None, Some(Box::new(stored_entry))] {
             let expected_reply = BatchReply { outcome, entry };
-            assert_eq!(reply(reply_message(&expected_reply)), Some(expected_reply));
+            assert_eq!(
+                decode_payment_file_reply(encode_payment_file_reply(&expected_reply)),
+                Some(expected_reply)
+            );
         }
-        let invalid = wire::BatchFile { content: vec![1; 31], ..wire::BatchFile::default() };
-        assert_eq!(decode_batch_command(wire::BatchOrder { order: Some(Order::Enter(invalid)) }), None);
+        let invalid =
+            wire::PaymentFileMetadata { content: vec![1; 31], ..wire::PaymentFileMetadata::default() };
+        assert_eq!(
+            decode_batch_command(wire::PaymentFileCommand { order: Some(Order::Enter(invalid)) }),
+            None
+        );
     }
 }

@@ -1,7 +1,7 @@
 //! The remaining client calls: limits, account openings, receipts, chains, positions, queries, loans, and
 //! arbitrary JSON commands.
 
-use crate::client::{Client, call, decode_transfers, id_message};
+use crate::client::{Client, call, decode_transfers, encode_ids};
 use crate::error::ClientError;
 use crate::mapping::MessageField as _;
 use crate::services::{new_cluster_client, new_ledger_client};
@@ -31,7 +31,7 @@ impl Client {
         &self,
         before: BusinessDate,
         to: &str,
-    ) -> Result<Vec<wire::MemberArchived>, ClientError> {
+    ) -> Result<Vec<wire::ReplicaArchiveResult>, ClientError> {
         let message = wire::ArchiveToRequest { before: before.get(), to: to.to_owned() };
         Ok(call!(self.call_with_long_timeout, new_cluster_client.archive_to(message)).await?.members)
     }
@@ -41,7 +41,7 @@ impl Client {
         &self,
         transfers: &[Transfer],
     ) -> Result<Vec<Receipt>, ClientError> {
-        let transfers: Vec<_> = transfers.iter().map(records::transfer_message).collect();
+        let transfers: Vec<_> = transfers.iter().map(records::encode_transfer).collect();
         let count = transfers.len();
         let message = wire::CreateTransfersRequest { transfers };
         validate_results(
@@ -49,7 +49,7 @@ impl Client {
                 .await?
                 .receipts
                 .iter()
-                .map(replies::receipt)
+                .map(replies::decode_transfer_receipt)
                 .collect(),
             count,
         )
@@ -60,14 +60,15 @@ impl Client {
         &self,
         openings: &[AccountOpening],
     ) -> Result<Vec<Outcome<OpeningStatus>>, ClientError> {
-        let message =
-            wire::OpenAccountsRequest { openings: openings.iter().map(records::opening_message).collect() };
+        let message = wire::OpenAccountsRequest {
+            openings: openings.iter().map(records::encode_account_opening).collect(),
+        };
         validate_results(
             call!(self.call_with_retry, new_ledger_client.open_accounts(message))
                 .await?
                 .openings
                 .iter()
-                .map(replies::opening)
+                .map(replies::decode_account_opening_result)
                 .collect(),
             openings.len(),
         )
@@ -84,7 +85,7 @@ impl Client {
                 .await?
                 .results
                 .iter()
-                .map(replies::limit)
+                .map(replies::decode_limit_change_result)
                 .collect(),
             changes.len(),
         )
@@ -92,13 +93,14 @@ impl Client {
 
     /// Posts or voids entire chains of pending transfers.
     pub async fn end_chains(&self, ends: &[ChainEnd]) -> Result<Vec<ChainOutcome>, ClientError> {
-        let message = wire::EndChainsRequest { ends: ends.iter().map(records::chain_end_message).collect() };
+        let message =
+            wire::EndChainsRequest { ends: ends.iter().map(records::encode_chain_resolution).collect() };
         validate_results(
             call!(self.call_with_retry, new_ledger_client.end_chains(message))
                 .await?
                 .results
                 .iter()
-                .map(replies::chain)
+                .map(replies::decode_chain_result)
                 .collect(),
             ends.len(),
         )
@@ -106,34 +108,34 @@ impl Client {
 
     /// Returns accounts with all their pending transfers. Each account is read atomically.
     pub async fn lookup_positions(&self, ids: &[AccountId]) -> Result<Vec<Option<Position>>, ClientError> {
-        let message = wire::Ids { ids: ids.iter().map(|id| id_message(id.get())).collect() };
+        let message = wire::Ids { ids: ids.iter().map(|id| encode_ids(id.get())).collect() };
         let found: Result<_, String> =
             call!(self.call_with_retry, new_ledger_client.lookup_positions(message))
                 .await?
                 .found
                 .iter()
-                .map(records::position)
+                .map(records::decode_account_position)
                 .collect();
         found.map_err(|_| ClientError::Garbled("invalid account record"))
     }
 
     /// Returns the accounts that match a filter, across all shards.
     pub async fn query_accounts(&self, filter: &QueryFilter) -> Result<Vec<Account>, ClientError> {
-        let message = records::query_filter_message(filter);
+        let message = records::encode_query_filter(filter);
         let accounts: Result<_, String> =
             call!(self.call_with_retry, new_ledger_client.query_accounts(message))
                 .await?
                 .found
                 .iter()
                 .filter_map(|found| found.account.as_ref())
-                .map(records::account)
+                .map(records::decode_account)
                 .collect();
         accounts.map_err(|_| ClientError::Garbled("invalid account record"))
     }
 
     /// Returns the transfers that match a filter, across all shards.
     pub async fn query_transfers(&self, filter: &QueryFilter) -> Result<Vec<Transfer>, ClientError> {
-        let message = records::query_filter_message(filter);
+        let message = records::encode_query_filter(filter);
         Ok(decode_transfers(&call!(self.call_with_retry, new_ledger_client.query_transfers(message)).await?)?
             .into_iter()
             .flatten()
@@ -142,13 +144,13 @@ impl Client {
 
     /// Submits a loan product, loan events or an end-of-day step. An event that was already accepted returns
     /// `exists`.
-    pub async fn loans(&self, command: &LoanCommand) -> Result<wire::LoanReply, ClientError> {
+    pub async fn submit_loan_command(&self, command: &LoanCommand) -> Result<wire::LoanReply, ClientError> {
         let message = wire::LoanBatch { command: command.encode() };
         call!(self.call_with_retry, new_ledger_client.loans(message)).await
     }
 
     /// Submits a deposit product, or opens or closes deposits on accounts. Returns one outcome for each.
-    pub async fn deposits(
+    pub async fn submit_agreement_command(
         &self,
         command: &AgreementCommand,
     ) -> Result<Vec<Outcome<AgreementStatus>>, ClientError> {
@@ -157,14 +159,14 @@ impl Client {
             .await?
             .results
             .iter()
-            .map(replies::deposit)
+            .map(replies::decode_agreement_result)
             .collect::<Option<_>>();
         outcomes.ok_or(ClientError::Garbled("status not supported by this release"))
     }
 
     /// Runs a report and returns each result in the JSON format of `fen exec`, or `None` for an id that does
     /// not exist.
-    pub async fn report(&self, report: &Report) -> Result<Vec<Option<String>>, ClientError> {
+    pub async fn lookup_report_items(&self, report: &Report) -> Result<Vec<Option<String>>, ClientError> {
         let found = report.parse_responses(&[self.execute(&report.to_request_line()).await?]);
         let found = found.map_err(|_| ClientError::Garbled("malformed report"))?;
         Ok(found.into_documents().into_iter().map(|found| found.map(ReportDocument::into_json)).collect())
@@ -172,7 +174,7 @@ impl Client {
 
     /// Returns loans as of the business date, in the JSON format of `fen exec`.
     pub async fn lookup_loans(&self, ids: &[LoanId]) -> Result<Vec<Option<String>>, ClientError> {
-        let message = wire::Ids { ids: ids.iter().map(|id| id_message(*id)).collect() };
+        let message = wire::Ids { ids: ids.iter().map(|id| encode_ids(*id)).collect() };
         Ok(call!(self.call_with_retry, new_ledger_client.lookup_loans(message))
             .await?
             .found
@@ -182,8 +184,8 @@ impl Client {
     }
 
     /// Returns the loans and credit lines of an account, including those not yet drawn.
-    pub async fn loans_of(&self, account: AccountId) -> Result<Vec<LoanId>, ClientError> {
-        let message = wire::Ids { ids: vec![id_message(account.get())] };
+    pub async fn account_loan_ids(&self, account: AccountId) -> Result<Vec<LoanId>, ClientError> {
+        let message = wire::Ids { ids: vec![encode_ids(account.get())] };
         Ok(call!(self.call_with_retry, new_ledger_client.loans_of(message))
             .await?
             .ids

@@ -8,7 +8,7 @@ mod admin;
 mod ledger_calls;
 mod retry;
 
-pub(crate) use ledger_calls::{decode_transfers, id_message};
+pub(crate) use ledger_calls::{decode_transfers, encode_ids};
 pub(crate) use retry::is_retryable;
 
 use crate::batching::Batcher;
@@ -127,7 +127,7 @@ impl Client {
     }
 
     /// Creates a client over an existing connection to a node that forwards requests to their leaders.
-    pub fn over(channel: Channel, options: ClientOptions) -> Self {
+    pub fn from_channel(channel: Channel, options: ClientOptions) -> Self {
         Self::from_parts(NodePool::from_channel(channel), options, None, false)
     }
 

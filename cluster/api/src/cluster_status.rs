@@ -22,7 +22,7 @@ pub struct ClusterStatus {
     /// The remaining steps to reach the desired configuration.
     pub plan: Vec<String>,
     /// The versions that each node supports.
-    pub releases: Vec<wire::NodeRelease>,
+    pub releases: Vec<wire::NodeVersionInfo>,
     /// Unresponsive nodes, with the error for each.
     pub silent: Vec<(u64, String)>,
     /// The health of the responding nodes.
@@ -33,7 +33,7 @@ pub struct ClusterStatus {
 }
 
 /// Returns a group's display name.
-pub fn name(group: u32) -> String {
+pub fn group_display_name(group: u32) -> String {
     if group == 0 { "directory".to_owned() } else { format!("shard {group}") }
 }
 
@@ -50,7 +50,7 @@ pub fn stop_reason(health: &wire::HealthReply, group: u32) -> Option<&String> {
 impl ClusterStatus {
     /// Combines one node's view of the cluster with each node's own status. `plan` and `releases` are left
     /// empty.
-    pub fn of(
+    pub fn from_node_responses(
         mut reply: wire::StatusReply,
         response: Vec<(u64, Result<NodeStatusResponse, String>)>,
     ) -> Self {
@@ -161,7 +161,7 @@ impl ClusterStatus {
     }
 
     /// Returns a note about behaviour versions, or `None` if all nodes run the same version and it is active.
-    pub fn versions(&self) -> Option<String> {
+    pub fn version_notice(&self) -> Option<String> {
         let known = self.releases.iter().filter(|node| node.fault.is_empty());
         let (oldest, newest) = known.fold((u32::MAX, 0), |(oldest, newest), node| {
             (oldest.min(node.behaviour), newest.max(node.behaviour))
@@ -181,7 +181,8 @@ impl ClusterStatus {
 // Deprecated names from earlier releases.
 #[doc(hidden)]
 pub use self::{
-    ClusterStatus as Standing, NodeStatusResponse as StatusAnswer, replica_stopped_prefix as has_stopped,
+    ClusterStatus as Standing, NodeStatusResponse as StatusAnswer, group_display_name as name,
+    replica_stopped_prefix as has_stopped,
 };
 
 #[doc(hidden)]
@@ -198,7 +199,10 @@ mod tests {
             leader,
             term: 3,
             voters: vec![1, 2, 3],
-            lags: lags.iter().map(|node| wire::Lag { node: *node, ..wire::Lag::default() }).collect(),
+            lags: lags
+                .iter()
+                .map(|node| wire::ReplicationLag { node: *node, ..wire::ReplicationLag::default() })
+                .collect(),
             ..wire::GroupStatus::default()
         };
         let response = |node, groups| wire::StatusReply { node, groups, ..wire::StatusReply::default() };
@@ -206,7 +210,7 @@ mod tests {
         let second = response(2, vec![group(1, 2, &[1, 3])]);
         let status_with = |third| {
             let response = vec![(1, Ok((first.clone(), None))), (2, Ok((second.clone(), None))), (3, third)];
-            ClusterStatus::of(first.clone(), response)
+            ClusterStatus::from_node_responses(first.clone(), response)
         };
         let healthy = status_with(Ok((response(3, vec![group(1, 2, &[])]), None)));
         assert_eq!((healthy.groups[0].lags.len(), healthy.tolerated_node_failures()), (2, Some(1)));
@@ -222,7 +226,7 @@ mod tests {
                 wire::GroupHealth { group: 1, fault: fault.to_owned(), ..wire::GroupHealth::default() };
             let health = wire::HealthReply { groups: vec![probe], ..wire::HealthReply::default() };
             let response = vec![(1, Ok((reply.clone(), Some(health)))), (5, Err("refused".to_owned()))];
-            ClusterStatus::of(reply, response).groups[0].leader
+            ClusterStatus::from_node_responses(reply, response).groups[0].leader
         };
         assert_eq!((leader_with("no quorum"), leader_with("")), (0, 5));
     }
@@ -236,7 +240,7 @@ mod tests {
         };
         let status_with = |known: &[u64]| {
             let others = [2, 3, 4].map(|node| (node, Ok((response(node, known), None))));
-            ClusterStatus::of(response(1, &[1, 2, 3, 4]), others.to_vec()).problems()
+            ClusterStatus::from_node_responses(response(1, &[1, 2, 3, 4]), others.to_vec()).problems()
         };
         assert_eq!(status_with(&[1, 2, 3, 4]), []);
         assert!(status_with(&[2, 3, 4])[0].what.starts_with("node 1 has left the cluster"));

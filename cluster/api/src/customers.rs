@@ -1,6 +1,6 @@
 //! Access to a cluster's customer file, through the same interface as that of a standalone ledger.
 
-use crate::network::Network;
+use crate::connection::ClusterConnection;
 use fen_connection::ConnectionError;
 use fen_customers::{
     ClusterCustomerRequest, CustomerFile, CustomerMatches, CustomerReply, CustomerRequest, EntryPage,
@@ -16,7 +16,7 @@ fn malformed_json_error(error: serde_json::Error) -> ConnectionError {
     ConnectionError::Unreachable(error.to_string())
 }
 
-impl Network {
+impl ClusterConnection {
     fn send_customer_file_request(&self, request: &Value) -> Result<Value, ConnectionError> {
         let command = json!({ "customers": request }).to_string();
         let reply = self.block_on(crate::with_code(self.client().send_access_command(&command)))?;
@@ -25,7 +25,7 @@ impl Network {
     }
 }
 
-impl CustomerFile for Network {
+impl CustomerFile for ClusterConnection {
     fn execute(&self, request: CustomerRequest) -> Result<CustomerReply, ConnectionError> {
         serde_json::from_value(self.send_customer_file_request(&json!(request))?)
             .map_err(malformed_json_error)

@@ -15,7 +15,7 @@ impl Client {
 
     /// Returns the placement of accounts: `[{"account_id": "7", "slot": 12, "shard": 1, "nodes": [1, 2, 3]}]`. The last
     /// three fields are null for an account of the bank that all shards share.
-    pub async fn locate(&self, accounts: &[u128]) -> Result<Value, ClientError> {
+    pub async fn locate_accounts(&self, accounts: &[u128]) -> Result<Value, ClientError> {
         let accounts: Vec<String> = accounts.iter().map(u128::to_string).collect();
         let reply = self.send_access_command(&json!({"locate": {"accounts": accounts}}).to_string()).await?;
         serde_json::from_str(&reply).map_err(|_| ClientError::Garbled("expected JSON"))

@@ -1,7 +1,7 @@
 //! Transfers leadership away from a node before it is stopped. Used by `fen cluster drain` and the console.
 
 use crate::client::{ClientFuture, call};
-use crate::problems::name;
+use crate::cluster_status::group_display_name;
 use crate::services::new_cluster_client;
 use crate::{Client, ClientError, wire};
 use std::time::Duration;
@@ -42,7 +42,7 @@ impl Client {
         let group_id = group.group;
         let candidates = group.lags.iter().filter(|lag| group.voters.contains(&lag.node) && !lag.is_unheard);
         let to = candidates.min_by_key(|lag| lag.entries).map(|lag| lag.node).ok_or_else(|| {
-            let name = name(group_id);
+            let name = group_display_name(group_id);
             ClientError::Refused(format!(
                 "{name}: no other replica can become leader, so it will be unavailable once node {node} stops"
             ))
@@ -58,7 +58,7 @@ impl Client {
             if Instant::now() > deadline {
                 return Err(ClientError::Refused(format!(
                     "{} has not changed its leader: retry the command",
-                    name(group_id)
+                    group_display_name(group_id)
                 )));
             }
             tokio::time::sleep(POLL_INTERVAL).await;

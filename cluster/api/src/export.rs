@@ -4,7 +4,7 @@ use crate::client::{Client, call};
 use crate::error::ClientError;
 use crate::mapping::{MessageField as _, message_mappings};
 use crate::services::new_history_client;
-use crate::statements::{period, period_message};
+use crate::statements::{decode_period, encode_period};
 use crate::{records, wire};
 use fen_book::{AccountId, LedgerCode, RecordNumber};
 use fen_ledger::export::{ExportLine, ExportPage, ExportPageRequest, ExportRequest, LINES_MAX};
@@ -14,9 +14,9 @@ message_mappings! {
 }
 
 /// Encodes an export request.
-pub fn export_message(request: &ExportRequest) -> wire::ExportRequest {
+pub fn encode_export_request(request: &ExportRequest) -> wire::ExportRequest {
     wire::ExportRequest {
-        period: period_message(&request.period),
+        period: encode_period(&request.period),
         ledgers: request.ledgers.iter().map(|ledger| ledger.get()).collect(),
         account_ids: request.accounts.iter().filter_map(|id| records::u128_to_wire(id.get())).collect(),
         after: String::new(),
@@ -25,13 +25,13 @@ pub fn export_message(request: &ExportRequest) -> wire::ExportRequest {
 }
 
 /// Decodes the export request for one shard.
-pub fn export_request(message: &wire::ExportPartRequest) -> (ExportRequest, ExportPageRequest) {
+pub fn decode_shard_export_request(message: &wire::ShardExportRequest) -> (ExportRequest, ExportPageRequest) {
     let request = message.asked.as_ref();
     let ids = request.map(|request| &request.account_ids[..]).unwrap_or_default();
     let ledgers = request.map(|request| &request.ledgers[..]).unwrap_or_default();
     let limit = request.map_or(0, |request| request.limit);
     let export = ExportRequest {
-        period: period(request.and_then(|request| request.period.as_ref())),
+        period: decode_period(request.and_then(|request| request.period.as_ref())),
         ledgers: ledgers.iter().map(|ledger| LedgerCode::new(*ledger)).collect(),
         accounts: ids.iter().map(|id| AccountId::new(records::u128_from_wire(Some(*id)))).collect(),
     };
@@ -44,9 +44,9 @@ pub fn export_request(message: &wire::ExportPartRequest) -> (ExportRequest, Expo
 }
 
 /// Encodes one shard's page.
-pub fn export_part_message(shard: u32, page: &ExportPage) -> wire::ExportPart {
+pub fn encode_shard_export_page(shard: u32, page: &ExportPage) -> wire::ShardExportPage {
     let line = |line: &ExportLine| wire::ExportLine { shard, ..line.to_wire() };
-    wire::ExportPart {
+    wire::ShardExportPage {
         lines: page.lines.iter().map(line).collect(),
         next_record: page.next.map(RecordNumber::get),
         below_record: page.below.get(),
@@ -55,7 +55,7 @@ pub fn export_part_message(shard: u32, page: &ExportPage) -> wire::ExportPart {
 }
 
 /// Decodes an export line and the shard that booked it.
-pub fn export_line(message: &wire::ExportLine) -> Result<(u32, ExportLine), String> {
+pub fn decode_export_line(message: &wire::ExportLine) -> Result<(u32, ExportLine), String> {
     Ok((message.shard, ExportLine::from_wire(message).map_err(|error| error.to_string())?))
 }
 
@@ -66,14 +66,17 @@ impl Client {
         request: &ExportRequest,
         after: &str,
     ) -> Result<wire::ExportPage, ClientError> {
-        let message = wire::ExportRequest { after: after.to_owned(), ..export_message(request) };
+        let message = wire::ExportRequest { after: after.to_owned(), ..encode_export_request(request) };
         call!(self.call_with_retry, new_history_client.export(message)).await
     }
 }
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::export_request as export_asked;
+pub use self::{
+    decode_export_line as export_line, decode_shard_export_request as export_asked,
+    encode_export_request as export_message, encode_shard_export_page as export_part_message,
+};
 
 #[cfg(test)]
 mod tests {
@@ -89,8 +92,8 @@ mod tests {
             ledgers: vec![LedgerCode::new(156)],
             accounts: vec![AccountId::new(7 << 64)],
         };
-        let part = wire::ExportPartRequest {
-            asked: Some(export_message(&request)),
+        let part = wire::ShardExportRequest {
+            asked: Some(encode_export_request(&request)),
             from_record: 9,
             below_record: Some(12),
         };
@@ -99,7 +102,7 @@ mod tests {
             below: Some(RecordNumber::new(12)),
             lines_max: LINES_MAX,
         };
-        assert_eq!(export_request(&part), (request, page_request));
+        assert_eq!(decode_shard_export_request(&part), (request, page_request));
         let record = Transfer { id: TransferId::new(5), ..Transfer::default() };
         let line = ExportLine { number: RecordNumber::new(9), record, booked_on: day(3), value_on: day(4) };
         let page = ExportPage {
@@ -108,8 +111,8 @@ mod tests {
             below: RecordNumber::new(12),
             faults: vec!["gone".into()],
         };
-        let message = export_part_message(3, &page);
+        let message = encode_shard_export_page(3, &page);
         assert_eq!((message.next_record, message.below_record, message.faults.len()), (Some(10), 12, 1));
-        assert_eq!(export_line(&message.lines[0]), Ok((3, line)));
+        assert_eq!(decode_export_line(&message.lines[0]), Ok((3, line)));
     }
 }

@@ -15,11 +15,11 @@ use tonic::Streaming;
 const PAGE_SIZE: u32 = 1_024;
 
 message_mappings! {
-    NonMoneyRecord as Applied { code, ledger, about, product_id, day } and { stamp: timestamp, body: command };
+    NonMoneyRecord as AppliedCommand { code, ledger, about, product_id, day } and { stamp: timestamp, body: command };
 }
 
 /// Decodes the feed request for one shard. The position is local to that shard.
-pub fn feed_request(message: &wire::FeedRequest) -> Result<FeedRequest, String> {
+pub fn decode_feed_request(message: &wire::FeedRequest) -> Result<FeedRequest, String> {
     let from = if message.from.is_empty() { Ok(FeedPosition::BEGIN) } else { message.from.parse() };
     let code = message.code.map(u16::try_from).transpose();
     Ok(FeedRequest {
@@ -32,20 +32,20 @@ pub fn feed_request(message: &wire::FeedRequest) -> Result<FeedRequest, String> 
 }
 
 /// Encodes one shard's page. The positions are local to that shard.
-pub fn feed_page_message(shard: u32, page: &FeedPage) -> wire::FeedPage {
+pub fn encode_feed_page(shard: u32, page: &FeedPage) -> wire::FeedPage {
     use wire::change::What;
-    let change = |(position, change): &(FeedPosition, Change)| wire::Change {
+    let change = |(position, change): &(FeedPosition, Change)| wire::FeedChange {
         position: position.to_string(),
         shard,
         what: Some(match change {
-            Change::Opened(account) => What::Opened(records::account_message(account)),
-            Change::Transfer(record) => What::Transfer(records::transfer_message(record)),
-            Change::Expired(record) => What::Expired(records::transfer_message(record)),
-            Change::Burned(record) => What::Burned(records::transfer_message(record)),
+            Change::Opened(account) => What::Opened(records::encode_account(account)),
+            Change::Transfer(record) => What::Transfer(records::encode_transfer(record)),
+            Change::Expired(record) => What::Expired(records::encode_transfer(record)),
+            Change::Burned(record) => What::Burned(records::encode_transfer(record)),
             Change::Applied(record) => What::Applied(record.to_wire()),
         }),
     };
-    let gap = |gap: &Gap| wire::Gap {
+    let gap = |gap: &Gap| wire::HistoryGap {
         shard,
         first_record: gap.records.start.get(),
         last_record: gap.records.end.get().saturating_sub(1),
@@ -60,14 +60,14 @@ pub fn feed_page_message(shard: u32, page: &FeedPage) -> wire::FeedPage {
 }
 
 /// Decodes a change. Returns `None` for a kind of change added in a newer release.
-pub fn change(message: &wire::Change) -> Result<Option<Change>, String> {
+pub fn decode_feed_change(message: &wire::FeedChange) -> Result<Option<Change>, String> {
     use wire::change::What;
     let Some(kind) = &message.what else { return Ok(None) };
     Ok(Some(match kind {
-        What::Opened(account) => Change::Opened(records::account(account)?),
-        What::Transfer(record) => Change::Transfer(records::transfer(record)?),
-        What::Expired(record) => Change::Expired(records::transfer(record)?),
-        What::Burned(record) => Change::Burned(records::transfer(record)?),
+        What::Opened(account) => Change::Opened(records::decode_account(account)?),
+        What::Transfer(record) => Change::Transfer(records::decode_transfer(record)?),
+        What::Expired(record) => Change::Expired(records::decode_transfer(record)?),
+        What::Burned(record) => Change::Burned(records::decode_transfer(record)?),
         What::Applied(record) => {
             Change::Applied(NonMoneyRecord::from_wire(record).map_err(|error| error.to_string())?)
         }
@@ -91,7 +91,7 @@ impl Client {
 
 impl Feed {
     /// Returns the next page, or `None` at the end of the feed. A feed in follow mode never ends.
-    pub async fn page(&mut self) -> Result<Option<wire::FeedPage>, ClientError> {
+    pub async fn next_page(&mut self) -> Result<Option<wire::FeedPage>, ClientError> {
         loop {
             let stream = match &mut self.stream {
                 Some(stream) => stream,
@@ -119,7 +119,9 @@ impl Feed {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::feed_request as feed_asked;
+pub use self::{
+    decode_feed_change as change, decode_feed_request as feed_asked, encode_feed_page as feed_page_message,
+};
 
 #[cfg(test)]
 mod tests {
@@ -155,19 +157,19 @@ mod tests {
             is_end: true,
             gaps: vec![gap],
         };
-        let message = feed_page_message(3, &page);
+        let message = encode_feed_page(3, &page);
         assert_eq!((message.position.as_str(), message.gaps[0].last_record), ("3.2.1", 5));
         for (encoded, expected) in message.changes.iter().zip(changes) {
-            assert_eq!((change(encoded), encoded.shard), (Ok(Some(expected)), 3));
+            assert_eq!((decode_feed_change(encoded), encoded.shard), (Ok(Some(expected)), 3));
         }
-        assert_eq!(change(&wire::Change::default()), Ok(None));
+        assert_eq!(decode_feed_change(&wire::FeedChange::default()), Ok(None));
         let request = |from: &str, code| wire::FeedRequest {
             from: from.to_owned(),
             code: Some(code),
             ..wire::FeedRequest::default()
         };
-        assert_eq!(feed_request(&request("3.2.1", 7)).unwrap().from, position);
-        assert!(feed_request(&request("3.2", 7)).unwrap_err().contains("position"));
-        assert!(feed_request(&request("", 70_000)).unwrap_err().contains("code"));
+        assert_eq!(decode_feed_request(&request("3.2.1", 7)).unwrap().from, position);
+        assert!(decode_feed_request(&request("3.2", 7)).unwrap_err().contains("position"));
+        assert!(decode_feed_request(&request("", 70_000)).unwrap_err().contains("code"));
     }
 }

@@ -135,25 +135,25 @@ fn read_findings_metadata(metadata: &MetadataMap) -> Option<&str> {
 }
 
 /// Builds the response for a reply whose entries are the messages of `findings`.
-pub fn response<T>(reply: T, findings: &[Finding]) -> Response<T> {
+pub fn response_with_findings<T>(reply: T, findings: &[Finding]) -> Response<T> {
     let mut response = Response::new(reply);
     write_findings_metadata(response.metadata_mut(), findings);
     response
 }
 
 /// Adds to an error status the finding that caused it.
-pub fn with_cause(mut status: Status, cause: &Finding) -> Status {
+pub fn status_with_finding(mut status: Status, cause: &Finding) -> Status {
     write_findings_metadata(status.metadata_mut(), std::slice::from_ref(cause));
     status
 }
 
 /// Returns the finding that caused an error status, if the node sent one.
-pub fn cause_of(status: &Status) -> Option<Finding> {
+pub fn finding_from_status(status: &Status) -> Option<Finding> {
     read_findings_metadata(status.metadata()).map(|item| Finding::from_metadata_item(item, status.message()))
 }
 
 /// Returns the findings in the response to a verification.
-pub fn of_verify_response(response: &Response<wire::VerifyReply>) -> Vec<Finding> {
+pub fn findings_from_verify_response(response: &Response<wire::VerifyReply>) -> Vec<Finding> {
     from_verify_reply(response.get_ref(), read_findings_metadata(response.metadata()).unwrap_or_default())
 }
 
@@ -215,8 +215,8 @@ mod tests {
     fn cause_of_an_error_does_not_depend_on_the_message() {
         let cause = Finding::new(FindingCode::NodeUnresponsive, "any wording".to_owned()).on_node(4);
         let status = Status::invalid_argument("any wording");
-        assert_eq!(cause_of(&status), None);
-        assert_eq!(cause_of(&with_cause(status, &cause)), Some(cause));
+        assert_eq!(finding_from_status(&status), None);
+        assert_eq!(finding_from_status(&status_with_finding(status, &cause)), Some(cause));
     }
 
     #[test]
@@ -227,7 +227,7 @@ mod tests {
             sent[2] = sent[2].clone().on_node(3).in_shard(0);
             let reply =
                 wire::VerifyReply { faults: vec![message.to_owned(); sent.len()], ..Default::default() };
-            let (reply, items) = attach_metadata_items(response(reply, &sent)).into_inner();
+            let (reply, items) = attach_metadata_items(response_with_findings(reply, &sent)).into_inner();
             assert_eq!(from_verify_reply(&reply, &items), sent);
         }
     }

@@ -15,6 +15,7 @@ mod client;
 pub mod cluster_status;
 #[doc(hidden)]
 pub mod compat_0_2_0_3;
+mod connection;
 mod customers;
 mod deprecated;
 mod diagnostics;
@@ -25,7 +26,6 @@ pub mod feed;
 pub mod findings;
 mod liveness;
 mod mapping;
-mod network;
 mod nodes;
 pub mod problems;
 pub mod proofs;
@@ -84,11 +84,11 @@ pub const DESCRIPTORS: &[u8] = include_bytes!("descriptors.bin");
 pub use batching_delay::{BATCHING_DELAY_TIMEOUT, BatchingDelay};
 pub use client::{Client, ClientFuture, ClientOptions};
 pub use cluster_status::ClusterStatus;
+pub use connection::ClusterConnection;
 #[allow(deprecated, reason = "programs written for earlier releases use these names")]
 pub use deprecated::{Asked, COMPANY_PATIENCE, Company};
 pub use error::{ClientError, CodedError, ErrorCause, ErrorCode, with_code};
 pub use feed::Feed;
-pub use network::Network;
 pub use security::{ClientSecurity, ReadFileError};
 pub use sites::{accepts_data_loss, promote_request};
 pub use token::{TOKEN_VARIABLE, Token};
@@ -148,8 +148,8 @@ pub const RESPONSE_AGE_METADATA_KEY: &str = "fen-age-ms";
 #[doc(hidden)]
 pub use self::{
     APPROVAL_REASON_METADATA_KEY as REASON_KEY, BATCHING_DELAY_TIMEOUT as BATCHING_DELAY_PATIENCE,
-    ClientError as ClientFault, ClusterStatus as Standing, LEADER_ADDRESS_METADATA_KEY as LEADER_KEY,
-    READ_CONSISTENCY_METADATA_KEY as READ_KEY, RESPONSE_AGE_METADATA_KEY as AGE_KEY,
-    RETRY_DELAY_METADATA_KEY as RETRY_KEY, cluster_status as standing, error as fault, problems as troubles,
-    replies as answers,
+    ClientError as ClientFault, ClusterConnection as Network, ClusterStatus as Standing,
+    LEADER_ADDRESS_METADATA_KEY as LEADER_KEY, READ_CONSISTENCY_METADATA_KEY as READ_KEY,
+    RESPONSE_AGE_METADATA_KEY as AGE_KEY, RETRY_DELAY_METADATA_KEY as RETRY_KEY, cluster_status as standing,
+    error as fault, problems as troubles, replies as answers,
 };

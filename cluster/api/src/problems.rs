@@ -6,7 +6,10 @@
 #[allow(deprecated, reason = "programs written for release 0.2.0 use this name")]
 pub use crate::deprecated::Trouble;
 
-pub use crate::cluster_status::name;
+#[doc(hidden)]
+pub use crate::cluster_status::group_display_name as name;
+
+use crate::cluster_status::group_display_name;
 
 use crate::cluster_status::ClusterStatus;
 use crate::compat_0_2_0_3::rejected_node;
@@ -126,8 +129,8 @@ fn blocking_split_problem(status: &ClusterStatus) -> Option<Diagnosis> {
         "split_blocks_customers",
         format!(
             "customers that move from {} to {} cannot pay until the split completes",
-            name(split.parent),
-            name(split.shard)
+            group_display_name(split.parent),
+            group_display_name(split.shard)
         ),
         "this normally takes seconds; if it persists, start the new shard's nodes or run fen cluster cancel-split",
     ))
@@ -222,7 +225,11 @@ fn future_timestamp_problems(status: &ClusterStatus) -> Vec<Diagnosis> {
     let problem = |(group, ms): (u32, u64)| {
         Diagnosis::new(
             "timestamps_ahead",
-            format!("{}: payment timestamps are {} s ahead of the clock", name(group), count(ms / 1_000)),
+            format!(
+                "{}: payment timestamps are {} s ahead of the clock",
+                group_display_name(group),
+                count(ms / 1_000)
+            ),
             "a leader's clock was wrong; check that all clocks are correct now (chronyc tracking). \
              Timestamps advance at half speed until the clock catches up",
         )
@@ -234,7 +241,7 @@ fn future_timestamp_problems(status: &ClusterStatus) -> Vec<Diagnosis> {
 fn commit_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> Option<Diagnosis> {
     let probes = status.healths.iter().flat_map(|health| &health.groups);
     let probes: Vec<&wire::GroupHealth> = probes.filter(|probes| probes.group == group.group).collect();
-    let name = name(group.group);
+    let name = group_display_name(group.group);
     let impact = if group.group == 0 {
         "the cluster configuration cannot be changed"
     } else {
@@ -262,7 +269,7 @@ fn partition_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> Optio
         status.healths.iter().filter_map(probe).partition(|(_, error)| !error.is_empty());
     let (_, reason) = failed.first().filter(|_| !committed.is_empty())?;
     let nodes: Vec<String> = failed.iter().map(|(node, _)| node.to_string()).collect();
-    let (nodes, name) = (nodes.join(", "), name(group.group));
+    let (nodes, name) = (nodes.join(", "), group_display_name(group.group));
     Some(Diagnosis::new(
         "partial_partition",
         format!("{name} can commit, but not requests sent through node {nodes}: {reason}"),
@@ -286,7 +293,7 @@ fn archive_problems(status: &ClusterStatus, problems: &mut Vec<Diagnosis>) {
         if archive.is_diverged {
             problems.push(Diagnosis::new(
                 "archive_diverged",
-                format!("{}: its log is not archived: {}", name(archive.group), archive.fault),
+                format!("{}: its log is not archived: {}", group_display_name(archive.group), archive.fault),
                 "acknowledged payments may be missing from this cluster: ops/runbooks/FenArchiveBehind.md",
             ));
             continue;
@@ -296,7 +303,7 @@ fn archive_problems(status: &ClusterStatus, problems: &mut Vec<Diagnosis>) {
             "archive_behind",
             format!(
                 "{}: its log archive is {} s behind{cause}",
-                name(archive.group),
+                group_display_name(archive.group),
                 archive.behind_ms / 1_000
             ),
             "payments are not affected; check that the [archive] directory exists and has free \
@@ -307,7 +314,7 @@ fn archive_problems(status: &ClusterStatus, problems: &mut Vec<Diagnosis>) {
 
 /// Reports lost and lagging replicas.
 fn replica_problems(status: &ClusterStatus, group: &wire::GroupStatus) -> Vec<Diagnosis> {
-    let name = name(group.group);
+    let name = group_display_name(group.group);
     let (lost, voters) = (status.lost_voters(group), group.voters.len());
     let mut problems = Vec::new();
     // Not reported for a group that has already stopped, or that was never meant to survive a node failure.
@@ -515,7 +522,7 @@ mod tests {
 
     #[test]
     fn node_unreachable_from_leader_counts_as_lost() {
-        let lags = vec![wire::Lag { node: 3, entries: 24, is_unheard: false, is_silent: true }];
+        let lags = vec![wire::ReplicationLag { node: 3, entries: 24, is_unheard: false, is_silent: true }];
         let groups = [wire::GroupStatus { lags, ..sample_group_status(1, 1) }];
         let at_risk = "shard 1: one more node failure will stop it";
         let found = each_problem_has_the_expected_description(

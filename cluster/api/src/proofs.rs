@@ -3,7 +3,7 @@
 //! Each shard has its own tree and therefore its own digest. The signer holds the key; the cluster never
 //! does.
 
-use crate::client::{Client, call, id_message};
+use crate::client::{Client, call, encode_ids};
 use crate::error::ClientError;
 use crate::mapping::{MessageField as _, message_mappings};
 use crate::services::new_history_client;
@@ -22,7 +22,7 @@ message_mappings! {
 
 /// Encodes a ledger's totals. The number of the bank's own accounts is filled in separately, where it is
 /// requested.
-pub fn totals_message(ledger: u32, totals: &LedgerTotals) -> wire::LedgerTotals {
+pub fn encode_ledger_totals(ledger: u32, totals: &LedgerTotals) -> wire::LedgerTotals {
     wire::LedgerTotals { ledger, ..totals.to_wire() }
 }
 
@@ -31,8 +31,8 @@ fn decode_ledger_totals(message: &wire::LedgerTotals) -> Option<(u32, LedgerTota
 }
 
 /// Encodes a shard's head.
-pub fn head_message(shard: u32, head: &HistoryHead) -> wire::Head {
-    wire::Head {
+pub fn encode_tree_head(shard: u32, head: &HistoryHead) -> wire::MerkleTreeHead {
+    wire::MerkleTreeHead {
         shard,
         size: head.head.size,
         root: head.head.root.bytes().to_vec(),
@@ -40,15 +40,15 @@ pub fn head_message(shard: u32, head: &HistoryHead) -> wire::Head {
         business_date: head.business_date.map(BusinessDate::get),
         clock: head.clock.get(),
         books: head.books.map(Vec::from).unwrap_or_default(),
-        ledgers: head.ledgers.iter().map(|(ledger, totals)| totals_message(*ledger, totals)).collect(),
+        ledgers: head.ledgers.iter().map(|(ledger, totals)| encode_ledger_totals(*ledger, totals)).collect(),
     }
 }
 
 /// Decodes a shard's head. Returns `None` if the message is invalid.
-pub fn head(message: &wire::Head) -> Option<HistoryHead> {
+pub fn decode_tree_head(message: &wire::MerkleTreeHead) -> Option<HistoryHead> {
     let books = Some(&message.books[..]).filter(|books| !books.is_empty());
     Some(HistoryHead {
-        head: TreeHead { size: message.size, root: hash(&message.root)? },
+        head: TreeHead { size: message.size, root: decode_tree_hash(&message.root)? },
         identity: message.identity,
         business_date: message.business_date.map(BusinessDate::new),
         clock: Timestamp::new(message.clock),
@@ -58,44 +58,45 @@ pub fn head(message: &wire::Head) -> Option<HistoryHead> {
 }
 
 /// Decodes a hash.
-pub fn hash(bytes: &[u8]) -> Option<TreeHash> {
+pub fn decode_tree_hash(bytes: &[u8]) -> Option<TreeHash> {
     bytes.try_into().ok().map(TreeHash::new)
 }
 
 /// Decodes a Merkle path.
-pub fn path(hashes: &[Vec<u8>]) -> Option<Vec<TreeHash>> {
-    hashes.iter().map(|bytes| hash(bytes)).collect()
+pub fn decode_merkle_path(hashes: &[Vec<u8>]) -> Option<Vec<TreeHash>> {
+    hashes.iter().map(|bytes| decode_tree_hash(bytes)).collect()
 }
 
 const MALFORMED_PROOF_ERROR: ClientError = ClientError::Garbled("invalid hash, total or record");
 
 impl Client {
     /// Returns the head that a digest records for one shard, or for all shards if `shard` is `0`.
-    pub async fn heads(&self, shard: u32, books: bool) -> Result<Vec<(u32, HistoryHead)>, ClientError> {
-        let message = wire::HeadsRequest { shard, books };
+    pub async fn tree_heads(&self, shard: u32, books: bool) -> Result<Vec<(u32, HistoryHead)>, ClientError> {
+        let message = wire::TreeHeadsRequest { shard, books };
         let heads = call!(self.call_with_retry, new_history_client.get_heads(message)).await?.heads;
-        let decode = |message: &wire::Head| Some((message.shard, head(message)?));
+        let decode = |message: &wire::MerkleTreeHead| Some((message.shard, decode_tree_head(message)?));
         heads.iter().map(decode).collect::<Option<_>>().ok_or(MALFORMED_PROOF_ERROR)
     }
 
     /// Returns a proof that a transfer is among the first `size` records of a shard.
-    pub async fn inclusion(
+    pub async fn inclusion_proof(
         &self,
         shard: u32,
         transfer: TransferId,
         size: u64,
-    ) -> Result<wire::InclusionReply, ClientError> {
-        self.prove_inclusion(shard, transfer.get(), size, wire::InclusionRequest::default()).await
+    ) -> Result<wire::InclusionProofReply, ClientError> {
+        self.prove_inclusion(shard, transfer.get(), size, wire::InclusionProofRequest::default()).await
     }
 
     /// Returns an inclusion proof together with the preceding records that identify the transfer's caller.
-    pub async fn inclusion_with_caller(
+    pub async fn inclusion_proof_with_caller(
         &self,
         shard: u32,
         transfer: TransferId,
         size: u64,
-    ) -> Result<wire::InclusionReply, ClientError> {
-        let request = wire::InclusionRequest { with_caller: true, ..wire::InclusionRequest::default() };
+    ) -> Result<wire::InclusionProofReply, ClientError> {
+        let request =
+            wire::InclusionProofRequest { with_caller: true, ..wire::InclusionProofRequest::default() };
         self.prove_inclusion(shard, transfer.get(), size, request).await
     }
 
@@ -107,9 +108,12 @@ impl Client {
         order: u128,
         size: u64,
         with_caller: bool,
-    ) -> Result<wire::InclusionReply, ClientError> {
-        let request =
-            wire::InclusionRequest { is_order: true, with_caller, ..wire::InclusionRequest::default() };
+    ) -> Result<wire::InclusionProofReply, ClientError> {
+        let request = wire::InclusionProofRequest {
+            is_order: true,
+            with_caller,
+            ..wire::InclusionProofRequest::default()
+        };
         self.prove_inclusion(shard, order, size, request).await
     }
 
@@ -118,23 +122,30 @@ impl Client {
         shard: u32,
         id: u128,
         size: u64,
-        request: wire::InclusionRequest,
-    ) -> Result<wire::InclusionReply, ClientError> {
-        let message = wire::InclusionRequest { shard, transfer_id: Some(id_message(id)), size, ..request };
+        request: wire::InclusionProofRequest,
+    ) -> Result<wire::InclusionProofReply, ClientError> {
+        let message =
+            wire::InclusionProofRequest { shard, transfer_id: Some(encode_ids(id)), size, ..request };
         call!(self.call_with_retry, new_history_client.prove_inclusion(message)).await
     }
 
     /// Returns a proof that the first `older` records of a shard are a prefix of its first `newer` records.
-    pub async fn consistency(
+    pub async fn consistency_proof(
         &self,
         shard: u32,
         older: u64,
         newer: u64,
-    ) -> Result<wire::ConsistencyReply, ClientError> {
-        let message = wire::ConsistencyRequest { shard, older, newer };
+    ) -> Result<wire::ConsistencyProofReply, ClientError> {
+        let message = wire::ConsistencyProofRequest { shard, older, newer };
         call!(self.call_with_retry, new_history_client.prove_consistency(message)).await
     }
 }
+
+#[doc(hidden)]
+pub use self::{
+    decode_merkle_path as path, decode_tree_hash as hash, decode_tree_head as head,
+    encode_ledger_totals as totals_message, encode_tree_head as head_message,
+};
 
 #[cfg(test)]
 mod tests {
@@ -155,11 +166,14 @@ mod tests {
         };
         for books in [None, original.books] {
             let original = HistoryHead { books, ..original.clone() };
-            let decoded = head(&head_message(2, &original)).unwrap();
+            let decoded = decode_tree_head(&encode_tree_head(2, &original)).unwrap();
             assert_eq!(format!("{decoded:?}"), format!("{original:?}"));
         }
-        let invalid = wire::Head { books: vec![1], ..head_message(2, &original) };
-        assert!(head(&invalid).is_none() && head(&wire::Head::default()).is_none());
-        assert!(path(&[vec![0; 32], vec![0; 31]]).is_none());
+        let invalid = wire::MerkleTreeHead { books: vec![1], ..encode_tree_head(2, &original) };
+        assert!(
+            decode_tree_head(&invalid).is_none()
+                && decode_tree_head(&wire::MerkleTreeHead::default()).is_none()
+        );
+        assert!(decode_merkle_path(&[vec![0; 32], vec![0; 31]]).is_none());
     }
 }

@@ -13,7 +13,7 @@ impl Client {
         )
     }
 
-    /// Runs, pauses or resumes the balancer. [`Client::plan`] reports the progress of a run.
+    /// Runs, pauses or resumes the balancer. [`Client::pending_cluster_changes`] reports the progress of a run.
     pub fn rebalance(&self, action: wire::RebalanceAction) -> ClientFuture<'_, ()> {
         let message = wire::RebalanceRequest { action: action.into() };
         Box::pin(

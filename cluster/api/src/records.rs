@@ -20,54 +20,54 @@ pub const RESULT_BYTES: usize = 16;
 
 message_mappings! {
     /// Decodes an account.
-    pub account,
+    pub decode_account,
     /// Encodes an account.
-    account_message: Account as Account {
+    encode_account: Account as Account {
         id, debits_pending, debits_posted, credits_pending, credits_posted, user_data_128, user_data_64, user_data_32, ledger, code,
         flags, timestamp,
     } ..Account::default();
 
     /// Decodes a transfer.
-    pub transfer,
+    pub decode_transfer,
     /// Encodes a transfer.
-    transfer_message: Transfer as Transfer {
+    encode_transfer: Transfer as Transfer {
         id, debit_account_id, credit_account_id, amount, pending_id, user_data_128, user_data_64, user_data_32, timeout, ledger, code,
         flags, timestamp,
     };
 
     /// Decodes an account filter.
-    pub account_filter,
+    pub decode_account_filter,
     /// Encodes an account filter.
-    account_filter_message: AccountFilter as AccountFilter {
+    encode_account_filter: AccountFilter as AccountFilter {
         account_id, user_data_128, user_data_64, user_data_32, code, timestamp_min, timestamp_max, limit, debits, credits, reversed,
     };
 
     /// Decodes a query filter.
-    pub query_filter,
+    pub decode_query_filter,
     /// Encodes a query filter.
-    query_filter_message: QueryFilter as QueryFilter {
+    encode_query_filter: QueryFilter as QueryFilter {
         user_data_128, user_data_64, user_data_32, ledger, code, timestamp_min, timestamp_max, limit, reversed,
     };
 
     /// Decodes an account opening.
-    pub opening,
+    pub decode_account_opening,
     /// Encodes an account opening.
-    opening_message: AccountOpening as AccountOpening {
+    encode_account_opening: AccountOpening as AccountOpening {
         account, limit, opening_debit, opening_credit, contra_account_id, transfer_id,
     } ..AccountOpening::default();
 
     /// Decodes a request to post or void a chain.
-    pub chain_end,
+    pub decode_chain_resolution,
     /// Encodes a request to post or void a chain.
-    chain_end_message: ChainEnd as ChainEnd { id, pending_id, flags } ..ChainEnd::default();
+    encode_chain_resolution: ChainEnd as PendingChainResolution { id, pending_id, flags } ..ChainEnd::default();
 
     LimitChange as LimitChange { account_id, limit };
     Balances as Balances { debits_pending, debits_posted, credits_pending, credits_posted };
 }
 
 /// Encodes a balance line.
-pub fn balance_message(line: &BalanceLine) -> wire::BalanceLine {
-    wire::BalanceLine {
+pub fn encode_balance_history_entry(line: &BalanceLine) -> wire::BalanceHistoryEntry {
+    wire::BalanceHistoryEntry {
         timestamp: line.timestamp.get(),
         debits_pending: u128_to_wire(line.balances.debits_pending.get()),
         debits_posted: u128_to_wire(line.balances.debits_posted.get()),
@@ -77,7 +77,7 @@ pub fn balance_message(line: &BalanceLine) -> wire::BalanceLine {
 }
 
 /// Decodes a balance line.
-pub fn balance_line(message: &wire::BalanceLine) -> BalanceLine {
+pub fn decode_balance_history_entry(message: &wire::BalanceHistoryEntry) -> BalanceLine {
     BalanceLine {
         timestamp: Timestamp::new(message.timestamp),
         balances: Balances {
@@ -90,8 +90,8 @@ pub fn balance_line(message: &wire::BalanceLine) -> BalanceLine {
 }
 
 /// Encodes an open pending transfer.
-pub fn pending_message(pending: &OpenPending) -> wire::OpenPending {
-    wire::OpenPending {
+pub fn encode_open_pending_transfer(pending: &OpenPending) -> wire::OpenPendingTransfer {
+    wire::OpenPendingTransfer {
         id: u128_to_wire(pending.id.get()),
         amount: u128_to_wire(pending.amount.get()),
         expires_at: pending.expires_at.get(),
@@ -99,7 +99,7 @@ pub fn pending_message(pending: &OpenPending) -> wire::OpenPending {
 }
 
 /// Decodes an open pending transfer.
-pub fn open_pending(message: &wire::OpenPending) -> OpenPending {
+pub fn decode_open_pending_transfer(message: &wire::OpenPendingTransfer) -> OpenPending {
     OpenPending {
         id: TransferId::new(u128_from_wire(message.id)),
         amount: Amount::new(u128_from_wire(message.amount)),
@@ -108,27 +108,27 @@ pub fn open_pending(message: &wire::OpenPending) -> OpenPending {
 }
 
 /// Encodes a position.
-pub fn position_message(position: &Position) -> wire::Position {
-    wire::Position {
-        account: Some(account_message(&position.account)),
-        pendings: position.pendings.iter().map(pending_message).collect(),
+pub fn encode_account_position(position: &Position) -> wire::AccountPosition {
+    wire::AccountPosition {
+        account: Some(encode_account(&position.account)),
+        pendings: position.pendings.iter().map(encode_open_pending_transfer).collect(),
         limit: u128_to_wire(position.limit.get()),
     }
 }
 
 /// Decodes a position. Returns `None` if the account does not exist.
-pub fn position(message: &wire::Position) -> Result<Option<Position>, String> {
+pub fn decode_account_position(message: &wire::AccountPosition) -> Result<Option<Position>, String> {
     let Some(found) = &message.account else { return Ok(None) };
-    let pendings = message.pendings.iter().map(open_pending).collect();
+    let pendings = message.pendings.iter().map(decode_open_pending_transfer).collect();
     Ok(Some(Position {
-        account: account(found)?,
+        account: decode_account(found)?,
         limit: Amount::new(u128_from_wire(message.limit)),
         pendings,
     }))
 }
 
 /// Decodes a limit change.
-pub fn limit_change(message: &wire::LimitChange) -> LimitChange {
+pub fn decode_limit_change(message: &wire::LimitChange) -> LimitChange {
     LimitChange::from_wire(message).unwrap_or_default()
 }
 
@@ -189,13 +189,13 @@ pub fn unpack_results(bytes: &[u8]) -> Option<Vec<PackedResult>> {
 }
 
 /// Converts packed account results to a message.
-pub fn account_results(results: &[PackedResult]) -> wire::Results {
+pub fn encode_account_results(results: &[PackedResult]) -> wire::Results {
     let name = |status| CreateAccountStatus::from_number(status).map(CreateAccountStatus::name);
     wire::Results { results: results.iter().map(|result| result_message(*result, name)).collect() }
 }
 
 /// Converts packed transfer results to a message.
-pub fn transfer_results(results: &[PackedResult]) -> wire::Results {
+pub fn encode_transfer_results(results: &[PackedResult]) -> wire::Results {
     let name = |status| CreateTransferStatus::from_number(status).map(CreateTransferStatus::name);
     wire::Results { results: results.iter().map(|result| result_message(*result, name)).collect() }
 }
@@ -210,4 +210,16 @@ fn result_message(result: PackedResult, name: impl Fn(u16) -> Option<&'static st
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{u128_from_wire as wide, u128_to_wire as halves};
+pub use self::{
+    decode_account as account, decode_account_filter as account_filter, decode_account_opening as opening,
+    decode_account_position as position, decode_balance_history_entry as balance_line,
+    decode_chain_resolution as chain_end, decode_limit_change as limit_change,
+    decode_open_pending_transfer as open_pending, decode_query_filter as query_filter,
+    decode_transfer as transfer, encode_account as account_message,
+    encode_account_filter as account_filter_message, encode_account_opening as opening_message,
+    encode_account_position as position_message, encode_account_results as account_results,
+    encode_balance_history_entry as balance_message, encode_chain_resolution as chain_end_message,
+    encode_open_pending_transfer as pending_message, encode_query_filter as query_filter_message,
+    encode_transfer as transfer_message, encode_transfer_results as transfer_results, u128_from_wire as wide,
+    u128_to_wire as halves,
+};

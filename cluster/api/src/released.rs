@@ -2,18 +2,105 @@
 
 #![allow(missing_docs, reason = "compatibility aliases are documented under their current names")]
 
+use crate::cluster_status::NodeStatusResponse;
 use crate::problems::Problem;
 use crate::{
     BatchingDelay, Client, ClientError, ClientFuture, ClientOptions, ClientSecurity, ClusterStatus, Token,
     wire,
 };
-use fen_book::TransferId;
-use fen_book::payment_files::{InstructionFilter, Instructions};
+use fen_book::agreement::command::AgreementCommand;
+use fen_book::agreement::status::AgreementStatus;
+use fen_book::loan::command::LoanCommand;
+use fen_book::loan::order::LoanId;
+use fen_book::payment_files::{BatchEntry, BatchOrder, BatchReply, InstructionFilter, Instructions};
+use fen_book::{AccountId, BusinessDate, Outcome, TransferId};
+use fen_connection::{LoanEventAmounts, Report};
+use fen_ledger::proof::HistoryHead;
 use std::path::Path;
 use std::time::Duration;
+use tokio::runtime::Handle;
+use tonic::transport::Channel;
 
 #[doc(hidden)]
 impl Client {
+    pub async fn plan(&self) -> Result<Vec<String>, ClientError> {
+        self.pending_cluster_changes().await
+    }
+
+    pub async fn releases(&self) -> Result<Vec<wire::NodeVersionInfo>, ClientError> {
+        self.node_versions().await
+    }
+
+    pub async fn heads(&self, shard: u32, books: bool) -> Result<Vec<(u32, HistoryHead)>, ClientError> {
+        self.tree_heads(shard, books).await
+    }
+
+    pub async fn inclusion(
+        &self,
+        shard: u32,
+        transfer: TransferId,
+        size: u64,
+    ) -> Result<wire::InclusionProofReply, ClientError> {
+        self.inclusion_proof(shard, transfer, size).await
+    }
+
+    pub async fn inclusion_with_caller(
+        &self,
+        shard: u32,
+        transfer: TransferId,
+        size: u64,
+    ) -> Result<wire::InclusionProofReply, ClientError> {
+        self.inclusion_proof_with_caller(shard, transfer, size).await
+    }
+
+    pub async fn consistency(
+        &self,
+        shard: u32,
+        older: u64,
+        newer: u64,
+    ) -> Result<wire::ConsistencyProofReply, ClientError> {
+        self.consistency_proof(shard, older, newer).await
+    }
+
+    pub async fn loans(&self, command: &LoanCommand) -> Result<wire::LoanReply, ClientError> {
+        self.submit_loan_command(command).await
+    }
+
+    pub async fn deposits(
+        &self,
+        command: &AgreementCommand,
+    ) -> Result<Vec<Outcome<AgreementStatus>>, ClientError> {
+        self.submit_agreement_command(command).await
+    }
+
+    pub async fn report(&self, report: &Report) -> Result<Vec<Option<String>>, ClientError> {
+        self.lookup_report_items(report).await
+    }
+
+    pub async fn loans_of(&self, account: AccountId) -> Result<Vec<LoanId>, ClientError> {
+        self.account_loan_ids(account).await
+    }
+
+    pub fn over(channel: Channel, options: ClientOptions) -> Self {
+        Self::from_channel(channel, options)
+    }
+
+    pub async fn batch(&self, order: &BatchOrder) -> Result<BatchReply, ClientError> {
+        self.submit_payment_file_command(order).await
+    }
+
+    pub async fn batches(
+        &self,
+        after: u128,
+        message_id: &str,
+    ) -> Result<(Vec<BatchEntry>, Option<BusinessDate>), ClientError> {
+        self.list_payment_files(after, message_id).await
+    }
+
+    pub async fn moved(&self, loan: LoanId, events: &[u128]) -> Result<LoanEventAmounts, ClientError> {
+        self.loan_event_amounts(loan, events).await
+    }
+
     pub fn access<'a>(&'a self, command: &'a str) -> ClientFuture<'a, String> {
         self.send_access_command(command)
     }
@@ -22,7 +109,7 @@ impl Client {
         self.requested_by(ids).await
     }
 
-    pub async fn lost(&self, from: &str) -> Result<wire::LostReply, ClientError> {
+    pub async fn lost(&self, from: &str) -> Result<wire::LostRecordsPage, ClientError> {
         self.list_lost_records(from).await
     }
 
@@ -54,7 +141,10 @@ impl Client {
         self.report_backup(at_ms, is_checked)
     }
 
-    pub async fn keep_texts(&self, chunk: &wire::TextsPiece) -> Result<wire::TextsNodes, ClientError> {
+    pub async fn keep_texts(
+        &self,
+        chunk: &wire::RemittanceTextChunk,
+    ) -> Result<wire::RemittanceTextWriteResult, ClientError> {
         self.store_texts(chunk).await
     }
 
@@ -64,13 +154,24 @@ impl Client {
         order: u128,
         size: u64,
         with_caller: bool,
-    ) -> Result<wire::InclusionReply, ClientError> {
+    ) -> Result<wire::InclusionProofReply, ClientError> {
         self.command_inclusion_proof(shard, order, size, with_caller).await
     }
 }
 
 #[doc(hidden)]
-impl crate::Network {
+impl crate::ClusterConnection {
+    pub fn reach<E: From<ClientError>>(
+        connections: usize,
+        connect: impl Fn() -> Result<Client, E>,
+    ) -> Result<Self, E> {
+        Self::connect(connections, connect)
+    }
+
+    pub fn on(runtime: Handle, client: Client) -> Self {
+        Self::from_client(runtime, client)
+    }
+
     #[must_use]
     pub fn in_order(self) -> Self {
         self.with_sequential_commands()
@@ -86,6 +187,14 @@ impl BatchingDelay {
 
 #[doc(hidden)]
 impl ClusterStatus {
+    pub fn of(reply: wire::StatusReply, response: Vec<(u64, Result<NodeStatusResponse, String>)>) -> Self {
+        Self::from_node_responses(reply, response)
+    }
+
+    pub fn versions(&self) -> Option<String> {
+        self.version_notice()
+    }
+
     pub fn troubles(&self) -> Vec<Problem> {
         self.problems()
     }
@@ -107,5 +216,12 @@ impl ClusterStatus {
 impl ClientSecurity {
     pub fn in_folder(directory: &Path, server_name: &str) -> Result<Self, String> {
         Self::from_directory(directory, server_name).map_err(|error| error.to_string())
+    }
+}
+
+#[doc(hidden)]
+impl crate::Feed {
+    pub async fn page(&mut self) -> Result<Option<wire::FeedPage>, ClientError> {
+        self.next_page().await
     }
 }

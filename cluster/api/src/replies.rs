@@ -24,21 +24,21 @@ const RESULTS_PROTOBUF_TAG: u8 = 1 << 3 | 2;
 const WIRE_RESULT_BYTES: usize = 24;
 
 /// Encodes a reply.
-pub fn pack(reply: &Reply) -> Bytes {
+pub fn encode_reply(reply: &Reply) -> Bytes {
     match reply {
         Reply::Accounts(outcomes) => pack_outcomes(outcomes, CreateAccountStatus::number),
         Reply::Transfers(outcomes) => pack_outcomes(outcomes, CreateTransferStatus::number),
-        Reply::Receipts(receipts) => {
-            encode_message(&wire::Receipts { receipts: receipts.iter().map(receipt_message).collect() })
-        }
-        Reply::Openings(outcomes) => encode_message(&wire::Openings {
-            openings: outcomes.iter().map(opening_outcome_message).collect(),
+        Reply::Receipts(receipts) => encode_message(&wire::TransferReceipts {
+            receipts: receipts.iter().map(encode_transfer_receipt).collect(),
+        }),
+        Reply::Openings(outcomes) => encode_message(&wire::AccountOpeningResults {
+            openings: outcomes.iter().map(encode_account_opening_result).collect(),
         }),
         Reply::Limits(outcomes) => {
             encode_results(outcomes, |status: &SetLimitStatus| (status.number(), status.name()))
         }
         Reply::ChainEnds(outcomes) => encode_message(&wire::ChainResults {
-            results: outcomes.iter().map(chain_outcome_message).collect(),
+            results: outcomes.iter().map(encode_chain_result).collect(),
         }),
         Reply::Loans(reply) => encode_loan_reply(reply),
         Reply::Agreements(outcomes) => {
@@ -83,30 +83,30 @@ fn to_wire_result(timestamp: Timestamp, status: u16, name: &str) -> wire::Result
     wire::Result { timestamp: timestamp.get(), status: u32::from(status), name: name.to_owned() }
 }
 
-fn receipt_message(receipt: &Receipt) -> wire::Receipt {
+fn encode_transfer_receipt(receipt: &Receipt) -> wire::TransferReceipt {
     let Outcome { timestamp, status } = receipt.outcome;
-    wire::Receipt {
+    wire::TransferReceipt {
         timestamp: timestamp.get(),
         status: u32::from(status.number()),
         name: status.name().to_owned(),
-        debit: receipt.debit.as_ref().map(balances_message),
-        credit: receipt.credit.as_ref().map(balances_message),
+        debit: receipt.debit.as_ref().map(encode_balances),
+        credit: receipt.credit.as_ref().map(encode_balances),
     }
 }
 
 /// Converts balances to their wire message.
-pub fn balances_message(balances: &Balances) -> wire::Balances {
+pub fn encode_balances(balances: &Balances) -> wire::Balances {
     balances.to_wire()
 }
 
 /// Converts a wire message to balances.
-pub fn balances(message: wire::Balances) -> Balances {
+pub fn decode_balances(message: wire::Balances) -> Balances {
     Balances::from_wire(&message).unwrap_or_default()
 }
 
-fn opening_outcome_message(outcome: &Outcome<OpeningStatus>) -> wire::Opening {
+fn encode_account_opening_result(outcome: &Outcome<OpeningStatus>) -> wire::AccountOpeningResult {
     let OpeningStatus { account, transfer } = outcome.status;
-    wire::Opening {
+    wire::AccountOpeningResult {
         timestamp: outcome.timestamp.get(),
         status: u32::from(account.number()),
         name: account.name().to_owned(),
@@ -115,7 +115,7 @@ fn opening_outcome_message(outcome: &Outcome<OpeningStatus>) -> wire::Opening {
     }
 }
 
-fn chain_outcome_message(chain_outcome: &ChainOutcome) -> wire::ChainResult {
+fn encode_chain_result(chain_outcome: &ChainOutcome) -> wire::ChainResult {
     let Outcome { timestamp, status } = chain_outcome.outcome;
     wire::ChainResult {
         timestamp: timestamp.get(),
@@ -165,13 +165,17 @@ fn decode_outcome<S>(
 }
 
 /// Decodes a receipt. Returns `None` if this release does not know its status.
-pub fn receipt(message: &wire::Receipt) -> Option<Receipt> {
+pub fn decode_transfer_receipt(message: &wire::TransferReceipt) -> Option<Receipt> {
     let outcome = decode_outcome(message.timestamp, message.status, CreateTransferStatus::from_number)?;
-    Some(Receipt { outcome, debit: message.debit.map(balances), credit: message.credit.map(balances) })
+    Some(Receipt {
+        outcome,
+        debit: message.debit.map(decode_balances),
+        credit: message.credit.map(decode_balances),
+    })
 }
 
 /// Decodes the result of an account opening. Returns `None` if this release does not know its statuses.
-pub fn opening(message: &wire::Opening) -> Option<Outcome<OpeningStatus>> {
+pub fn decode_account_opening_result(message: &wire::AccountOpeningResult) -> Option<Outcome<OpeningStatus>> {
     let account = decode_status(message.status, CreateAccountStatus::from_number)?;
     let transfer = match message.transfer_status {
         Some(number) => Some(decode_status(number, CreateTransferStatus::from_number)?),
@@ -182,13 +186,13 @@ pub fn opening(message: &wire::Opening) -> Option<Outcome<OpeningStatus>> {
 }
 
 /// Decodes the result of a limit change. Returns `None` if this release does not know its status.
-pub fn limit(message: &wire::Result) -> Option<Outcome<SetLimitStatus>> {
+pub fn decode_limit_change_result(message: &wire::Result) -> Option<Outcome<SetLimitStatus>> {
     decode_outcome(message.timestamp, message.status, SetLimitStatus::from_number)
 }
 
 /// Decodes the reply to a loan command. Returns `None` if it does not match the command or has a status that
 /// this release does not know.
-pub fn loan_reply(command: &LoanCommand, reply: &wire::LoanReply) -> Option<LoanReply> {
+pub fn decode_loan_reply(command: &LoanCommand, reply: &wire::LoanReply) -> Option<LoanReply> {
     match command {
         LoanCommand::PutProduct(_) => {
             reply.results.first().and_then(decode_product_outcome).map(LoanReply::Product)
@@ -197,7 +201,9 @@ pub fn loan_reply(command: &LoanCommand, reply: &wire::LoanReply) -> Option<Loan
             reply.results.iter().map(decode_loan_outcome).collect::<Option<_>>().map(LoanReply::Orders)
         }
         LoanCommand::Orders(_) => None,
-        LoanCommand::DayEnd { .. } => reply.day_end.as_ref().and_then(day_end).map(LoanReply::DayEnd),
+        LoanCommand::DayEnd { .. } => {
+            reply.day_end.as_ref().and_then(decode_day_end_reply).map(LoanReply::DayEnd)
+        }
     }
 }
 
@@ -213,7 +219,7 @@ fn decode_product_outcome(message: &wire::Result) -> Option<Outcome<ProductStatu
 }
 
 /// Decodes the result of a day-end step.
-fn day_end(message: &wire::DayEnd) -> Option<DayEndReply> {
+fn decode_day_end_reply(message: &wire::DayEnd) -> Option<DayEndReply> {
     Some(DayEndReply {
         outcome: decode_loan_outcome(message.result.as_ref()?)?,
         is_done: message.is_done,
@@ -224,15 +230,23 @@ fn day_end(message: &wire::DayEnd) -> Option<DayEndReply> {
 
 /// Decodes the result of a deposit product or deposit command. Returns `None` if this release does not know
 /// its status.
-pub fn deposit(message: &wire::Result) -> Option<Outcome<AgreementStatus>> {
+pub fn decode_agreement_result(message: &wire::Result) -> Option<Outcome<AgreementStatus>> {
     decode_outcome(message.timestamp, message.status, AgreementStatus::from_number)
 }
 
 /// Decodes the result of a chain. Returns `None` if this release does not know its status.
-pub fn chain(message: &wire::ChainResult) -> Option<ChainOutcome> {
+pub fn decode_chain_result(message: &wire::ChainResult) -> Option<ChainOutcome> {
     let outcome = decode_outcome(message.timestamp, message.status, CreateTransferStatus::from_number)?;
     Some(ChainOutcome { outcome, members: message.members })
 }
+
+#[doc(hidden)]
+pub use self::{
+    decode_account_opening_result as opening, decode_agreement_result as deposit,
+    decode_balances as balances, decode_chain_result as chain, decode_limit_change_result as limit,
+    decode_loan_reply as loan_reply, decode_transfer_receipt as receipt, encode_balances as balances_message,
+    encode_reply as pack,
+};
 
 #[cfg(test)]
 mod tests {
@@ -251,23 +265,31 @@ mod tests {
             },
             Receipt { outcome: outcome(CreateTransferStatus::ExceedsCredits), debit: None, credit: None },
         ];
-        let bytes = pack(&Reply::Receipts(receipts.clone()));
-        let decoded = wire::Receipts::decode(bytes).unwrap();
-        assert_eq!(decoded.receipts.iter().map(receipt).collect::<Option<Vec<_>>>(), Some(receipts));
+        let bytes = encode_reply(&Reply::Receipts(receipts.clone()));
+        let decoded = wire::TransferReceipts::decode(bytes).unwrap();
+        assert_eq!(
+            decoded.receipts.iter().map(decode_transfer_receipt).collect::<Option<Vec<_>>>(),
+            Some(receipts)
+        );
 
         let rejected = OpeningStatus {
             account: CreateAccountStatus::OpeningBalanceRefused,
             transfer: Some(CreateTransferStatus::ExceedsCredits),
         };
         let openings = vec![Outcome { timestamp: Timestamp::new(9), status: rejected }];
-        let decoded = wire::Openings::decode(pack(&Reply::Openings(openings.clone()))).unwrap();
-        assert_eq!(decoded.openings.iter().map(opening).collect::<Option<Vec<_>>>(), Some(openings));
+        let decoded =
+            wire::AccountOpeningResults::decode(encode_reply(&Reply::Openings(openings.clone()))).unwrap();
+        assert_eq!(
+            decoded.openings.iter().map(decode_account_opening_result).collect::<Option<Vec<_>>>(),
+            Some(openings)
+        );
 
         let loan_outcomes = [LoanStatus::Created, LoanStatus::ExceedsCredits];
         let loan_outcomes =
             loan_outcomes.map(|status| Outcome { timestamp: Timestamp::new(8), status }).to_vec();
         let decoded =
-            wire::LoanReply::decode(pack(&Reply::Loans(LoanReply::Orders(loan_outcomes.clone())))).unwrap();
+            wire::LoanReply::decode(encode_reply(&Reply::Loans(LoanReply::Orders(loan_outcomes.clone()))))
+                .unwrap();
         assert_eq!(
             decoded.results.iter().map(decode_loan_outcome).collect::<Option<Vec<_>>>(),
             Some(loan_outcomes)
@@ -279,8 +301,18 @@ mod tests {
 
         let chain_outcomes =
             vec![ChainOutcome { outcome: outcome(CreateTransferStatus::Created), members: 3 }];
-        let decoded = wire::ChainResults::decode(pack(&Reply::ChainEnds(chain_outcomes.clone()))).unwrap();
-        assert_eq!(decoded.results.iter().map(chain).collect::<Option<Vec<_>>>(), Some(chain_outcomes));
-        assert_eq!(receipt(&wire::Receipt { status: 60_000, ..wire::Receipt::default() }), None);
+        let decoded =
+            wire::ChainResults::decode(encode_reply(&Reply::ChainEnds(chain_outcomes.clone()))).unwrap();
+        assert_eq!(
+            decoded.results.iter().map(decode_chain_result).collect::<Option<Vec<_>>>(),
+            Some(chain_outcomes)
+        );
+        assert_eq!(
+            decode_transfer_receipt(&wire::TransferReceipt {
+                status: 60_000,
+                ..wire::TransferReceipt::default()
+            }),
+            None
+        );
     }
 }

@@ -16,13 +16,13 @@ use std::collections::BTreeMap;
 
 message_mappings! {
     /// Converts a message to a general ledger line.
-    pub read_line,
+    pub try_decode_general_ledger_line,
     /// Converts a general ledger line to its message.
-    line_message: TrialBalanceLine as GeneralLedgerLine {
+    encode_general_ledger_line: TrialBalanceLine as GeneralLedgerLine {
         ledger, code, role, accounts, debits, credits, debit_balances, credit_balances,
     };
 
-    Slice as Slice { loans, principal, provision };
+    Slice as PortfolioSegment { loans, principal, provision };
     Vintage as Vintage {
         loans, drawn, principal, principal_past_due_30, principal_past_due_90, written_off,
     }, ..wire::Vintage::default();
@@ -34,8 +34,8 @@ message_mappings! {
 }
 
 /// Converts a message to a general ledger line, or returns `None` if it is invalid.
-pub fn line(message: &wire::GeneralLedgerLine) -> Option<TrialBalanceLine> {
-    read_line(message).ok()
+pub fn decode_general_ledger_line(message: &wire::GeneralLedgerLine) -> Option<TrialBalanceLine> {
+    try_decode_general_ledger_line(message).ok()
 }
 
 impl MessageField<Option<String>> for Option<&'static str> {
@@ -51,12 +51,12 @@ impl MessageField<Option<String>> for Option<&'static str> {
     }
 }
 
-impl<const N: usize> MessageField<Vec<wire::Slice>> for [Slice; N] {
-    fn to_wire(&self) -> Vec<wire::Slice> {
+impl<const N: usize> MessageField<Vec<wire::PortfolioSegment>> for [Slice; N] {
+    fn to_wire(&self) -> Vec<wire::PortfolioSegment> {
         self.iter().map(Slice::to_wire).collect()
     }
 
-    fn from_wire(message: &Vec<wire::Slice>) -> Result<Self, FieldError> {
+    fn from_wire(message: &Vec<wire::PortfolioSegment>) -> Result<Self, FieldError> {
         let slices = Vec::<Slice>::from_wire(message)?;
         slices.try_into().map_err(|_| FieldError::WrongLength { expected: N })
     }
@@ -91,17 +91,17 @@ impl MessageField<Vec<wire::Vintage>> for BTreeMap<(i32, u32), Vintage> {
 }
 
 /// Converts a portfolio to its message.
-pub fn portfolio_message(portfolio: &Portfolio) -> wire::Portfolio {
+pub fn encode_portfolio(portfolio: &Portfolio) -> wire::Portfolio {
     portfolio.to_wire()
 }
 
 /// Converts a message to a portfolio, or returns `None` if it is invalid.
-pub fn portfolio(message: &wire::Portfolio) -> Option<Portfolio> {
+pub fn decode_portfolio(message: &wire::Portfolio) -> Option<Portfolio> {
     Portfolio::from_wire(message).ok()
 }
 
 /// Converts a day-end status to its message.
-pub fn day_end_message(status: &DayEndStatus) -> wire::DayEndStatus {
+pub fn encode_day_end_status(status: &DayEndStatus) -> wire::DayEndStatus {
     wire::DayEndStatus {
         business_date: status.business_date.map(BusinessDate::get),
         last_closed: status.last_closed.map(|(day, _)| day.get()),
@@ -110,7 +110,7 @@ pub fn day_end_message(status: &DayEndStatus) -> wire::DayEndStatus {
 }
 
 /// Converts a message to a day-end status.
-pub fn day_end(message: &wire::DayEndStatus) -> DayEndStatus {
+pub fn decode_day_end_status(message: &wire::DayEndStatus) -> DayEndStatus {
     let at = Timestamp::new(message.last_closed_at);
     DayEndStatus {
         business_date: message.business_date.map(BusinessDate::new),
@@ -200,14 +200,14 @@ impl Client {
             .await?
             .lines
             .iter()
-            .map(line)
+            .map(decode_general_ledger_line)
             .collect();
         lines.ok_or(ClientError::Garbled("a total is not a valid number"))
     }
 
     /// Returns the loan portfolio.
     pub async fn portfolio(&self) -> Result<Portfolio, ClientError> {
-        portfolio(
+        decode_portfolio(
             &call!(self.call_with_retry, new_ledger_client.get_portfolio(wire::PortfolioRequest {})).await?,
         )
         .ok_or(ClientError::Garbled("the portfolio is in the format of a different release"))
@@ -218,13 +218,18 @@ impl Client {
         let request = |channel| async move {
             new_ledger_client(channel).get_day_end_status(wire::DayEndStatusRequest {}).await
         };
-        Ok(day_end(&self.call_with_retry(request).await?))
+        Ok(decode_day_end_status(&self.call_with_retry(request).await?))
     }
 }
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{merge_day_end_status as include_day_end, merge_portfolio as include_portfolio};
+pub use self::{
+    decode_day_end_status as day_end, decode_general_ledger_line as line, decode_portfolio as portfolio,
+    encode_day_end_status as day_end_message, encode_general_ledger_line as line_message,
+    encode_portfolio as portfolio_message, merge_day_end_status as include_day_end,
+    merge_portfolio as include_portfolio, try_decode_general_ledger_line as read_line,
+};
 
 #[cfg(test)]
 mod tests {
@@ -248,7 +253,7 @@ mod tests {
     fn portfolio_round_trips_and_merges_across_shards() {
         let portfolio_of = |as_of, products| Portfolio { as_of: Some(BusinessDate::new(as_of)), products };
         let one = portfolio_of(9, vec![sample_product_portfolio(1, 100), sample_product_portfolio(2, 5)]);
-        assert_eq!(portfolio(&portfolio_message(&one)), Some(one.clone()));
+        assert_eq!(decode_portfolio(&encode_portfolio(&one)), Some(one.clone()));
         let mut sum = one;
         merge_portfolio(
             &mut sum,
@@ -262,8 +267,11 @@ mod tests {
         assert_eq!(first.vintages[&(2018, 9)].drawn.get(), 140);
         assert_eq!(first.funders, [(7, Money::new(-140))]);
         assert!(
-            portfolio(&wire::Portfolio { products: vec![wire::ProductPortfolio::default()], as_of: None })
-                .is_none()
+            decode_portfolio(&wire::Portfolio {
+                products: vec![wire::ProductPortfolio::default()],
+                as_of: None
+            })
+            .is_none()
         );
     }
 

@@ -4,7 +4,7 @@ use crate::client::{Client, call};
 use crate::error::ClientError;
 use crate::mapping::{FieldError, MessageField, decode_field, message_mappings};
 use crate::services::new_history_client;
-use crate::statements::{period, period_message};
+use crate::statements::{decode_period, encode_period};
 use crate::{records, wire};
 use fen_book::{Account, Code, LedgerCode, TimeoutSeconds};
 use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};
@@ -29,16 +29,16 @@ message_mappings! {
     Turnovers as Turnovers { lines, faults };
 }
 
-impl<T: MessageField<Option<wire::Uint128>> + PartialOrd + Copy> MessageField<Option<wire::WideRange>>
+impl<T: MessageField<Option<wire::Uint128>> + PartialOrd + Copy> MessageField<Option<wire::Uint128Range>>
     for Bounds<T>
 {
-    fn to_wire(&self) -> Option<wire::WideRange> {
+    fn to_wire(&self) -> Option<wire::Uint128Range> {
         let (min, max) = self.ends()?;
-        Some(wire::WideRange { min: min.to_wire(), max: max.to_wire() })
+        Some(wire::Uint128Range { min: min.to_wire(), max: max.to_wire() })
     }
 
-    fn from_wire(message: &Option<wire::WideRange>) -> Result<Self, FieldError> {
-        let Some(wire::WideRange { min, max }) = message else { return Ok(Self::default()) };
+    fn from_wire(message: &Option<wire::Uint128Range>) -> Result<Self, FieldError> {
+        let Some(wire::Uint128Range { min, max }) = message else { return Ok(Self::default()) };
         Ok((T::from_wire(min)?..=T::from_wire(max)?).into())
     }
 }
@@ -78,15 +78,15 @@ range_numbers! {
     Code as u16: |number| Self::new(number), |code| code.get();
 }
 
-impl<T: RangeFilterInteger> MessageField<Option<wire::Range>> for Bounds<T> {
-    fn to_wire(&self) -> Option<wire::Range> {
+impl<T: RangeFilterInteger> MessageField<Option<wire::Uint64Range>> for Bounds<T> {
+    fn to_wire(&self) -> Option<wire::Uint64Range> {
         let (min, max) = self.ends()?;
-        Some(wire::Range { min: min.to_u64(), max: max.to_u64() })
+        Some(wire::Uint64Range { min: min.to_u64(), max: max.to_u64() })
     }
 
     /// Clamps the upper bound to the field's maximum. A lower bound above the maximum gives an empty range.
-    fn from_wire(message: &Option<wire::Range>) -> Result<Self, FieldError> {
-        let Some(wire::Range { min, max }) = message else { return Ok(Self::default()) };
+    fn from_wire(message: &Option<wire::Uint64Range>) -> Result<Self, FieldError> {
+        let Some(wire::Uint64Range { min, max }) = message else { return Ok(Self::default()) };
         let bounds = T::from_u64(*min).map(|min| (min, T::from_u64(*max).unwrap_or(T::HIGHEST)));
         let (min, max) = bounds.or(T::from_u64(1).zip(T::from_u64(0))).unwrap_or((T::HIGHEST, T::HIGHEST));
         Ok((min..=max).into())
@@ -102,13 +102,9 @@ fn effective_limit(limit: u32) -> u32 {
 }
 
 /// Converts a transfer search and its period to a message. The period supplies the timestamp bounds.
-pub fn transfer_search_message(
-    search: &TransferSearch,
-    period: &Period,
-    after: &str,
-) -> wire::TransferSearch {
+pub fn encode_transfer_search(search: &TransferSearch, period: &Period, after: &str) -> wire::TransferSearch {
     wire::TransferSearch {
-        period: period_message(period),
+        period: encode_period(period),
         newest_first: search.direction.is_reversed(),
         limit: search.limit,
         after: after.to_owned(),
@@ -117,16 +113,16 @@ pub fn transfer_search_message(
 }
 
 /// Converts a message to a transfer search and, separately, its period.
-pub fn transfer_search(message: &wire::TransferSearch) -> Result<(TransferSearch, Period), String> {
+pub fn decode_transfer_search(message: &wire::TransferSearch) -> Result<(TransferSearch, Period), String> {
     let (direction, limit) = (sort_direction(message.newest_first), effective_limit(message.limit));
     let search = TransferSearch::from_wire(message).map_err(|error| error.to_string())?;
-    Ok((TransferSearch { direction, limit, ..search }, period(message.period.as_ref())))
+    Ok((TransferSearch { direction, limit, ..search }, decode_period(message.period.as_ref())))
 }
 
 /// Converts an account search and its period to a message.
-pub fn account_search_message(search: &AccountSearch, period: &Period, after: &str) -> wire::AccountSearch {
+pub fn encode_account_search(search: &AccountSearch, period: &Period, after: &str) -> wire::AccountSearch {
     wire::AccountSearch {
-        period: period_message(period),
+        period: encode_period(period),
         newest_first: search.direction.is_reversed(),
         limit: search.limit,
         after: after.to_owned(),
@@ -135,19 +131,19 @@ pub fn account_search_message(search: &AccountSearch, period: &Period, after: &s
 }
 
 /// Converts a message to an account search and, separately, its period.
-pub fn account_search(message: &wire::AccountSearch) -> Result<(AccountSearch, Period), String> {
+pub fn decode_account_search(message: &wire::AccountSearch) -> Result<(AccountSearch, Period), String> {
     let (direction, limit) = (sort_direction(message.newest_first), effective_limit(message.limit));
     let search = AccountSearch::from_wire(message).map_err(|error| error.to_string())?;
-    Ok((AccountSearch { direction, limit, ..search }, period(message.period.as_ref())))
+    Ok((AccountSearch { direction, limit, ..search }, decode_period(message.period.as_ref())))
 }
 
 /// Converts a turnover request to its message.
-pub fn turnover_message(request: &TurnoverQuery) -> wire::TurnoverRequest {
+pub fn encode_turnover_request(request: &TurnoverQuery) -> wire::TurnoverRequest {
     wire::TurnoverRequest {
         account_id: request.account_id.to_wire(),
         ledger: request.ledger,
         code: request.code.to_wire(),
-        period: period_message(&request.period),
+        period: encode_period(&request.period),
         by_day: request.split == TurnoverGranularity::Days,
     }
 }
@@ -158,22 +154,22 @@ pub fn read_turnover_request(message: &wire::TurnoverRequest) -> Result<Turnover
         account_id: decode_field("account_id", &message.account_id).map_err(|error| error.to_string())?,
         ledger: message.ledger,
         code: decode_field("code", &message.code).map_err(|error| error.to_string())?,
-        period: period(message.period.as_ref()),
+        period: decode_period(message.period.as_ref()),
         split: if message.by_day { TurnoverGranularity::Days } else { TurnoverGranularity::Whole },
     })
 }
 
 /// Converts turnover results to their message.
-pub fn turnovers_message(found: &Turnovers) -> wire::Turnovers {
+pub fn encode_turnover_totals(found: &Turnovers) -> wire::Turnovers {
     found.to_wire()
 }
 
 /// Converts a message to turnover results, or returns `None` if it is invalid.
-pub fn turnovers(message: &wire::Turnovers) -> Option<Turnovers> {
+pub fn decode_turnover_totals(message: &wire::Turnovers) -> Option<Turnovers> {
     Turnovers::from_wire(message).ok()
 }
 
-fn next(next: String) -> Option<String> {
+fn next_page_cursor(next: String) -> Option<String> {
     Some(next).filter(|next| !next.is_empty())
 }
 
@@ -186,12 +182,12 @@ impl Client {
         period: &Period,
         after: &str,
     ) -> Result<(FoundTransfers, Option<String>), ClientError> {
-        let message = transfer_search_message(search, period, after);
+        let message = encode_transfer_search(search, period, after);
         let found = call!(self.call_with_retry, new_history_client.search_transfers(message)).await?;
-        let transfers: Result<_, String> = found.transfers.iter().map(records::transfer).collect();
+        let transfers: Result<_, String> = found.transfers.iter().map(records::decode_transfer).collect();
         let transfers = transfers.map_err(|_| ClientError::Garbled("a transfer record is invalid"))?;
         let errors = found.faults.into_iter().map(Arc::from).collect();
-        Ok((FoundTransfers { transfers, faults: errors }, next(found.next)))
+        Ok((FoundTransfers { transfers, faults: errors }, next_page_cursor(found.next)))
     }
 
     /// Returns a page of matching accounts and the cursor of the next page.
@@ -201,24 +197,29 @@ impl Client {
         period: &Period,
         after: &str,
     ) -> Result<(Vec<Account>, Option<String>), ClientError> {
-        let message = account_search_message(search, period, after);
+        let message = encode_account_search(search, period, after);
         let found = call!(self.call_with_retry, new_history_client.search_accounts(message)).await?;
-        let accounts: Result<_, String> = found.accounts.iter().map(records::account).collect();
+        let accounts: Result<_, String> = found.accounts.iter().map(records::decode_account).collect();
         let accounts = accounts.map_err(|_| ClientError::Garbled("an account record is invalid"))?;
-        Ok((accounts, next(found.next)))
+        Ok((accounts, next_page_cursor(found.next)))
     }
 
     /// Returns totals and counts over all shards, by ledger and code.
     pub async fn turnover(&self, request: &TurnoverQuery) -> Result<Turnovers, ClientError> {
-        let message = turnover_message(request);
-        turnovers(&call!(self.call_with_retry, new_history_client.get_turnover(message)).await?)
+        let message = encode_turnover_request(request);
+        decode_turnover_totals(&call!(self.call_with_retry, new_history_client.get_turnover(message)).await?)
             .ok_or(ClientError::Garbled("a total is not a valid number"))
     }
 }
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::read_turnover_request as turnover_asked;
+pub use self::{
+    decode_account_search as account_search, decode_transfer_search as transfer_search,
+    decode_turnover_totals as turnovers, encode_account_search as account_search_message,
+    encode_transfer_search as transfer_search_message, encode_turnover_request as turnover_message,
+    encode_turnover_totals as turnovers_message, read_turnover_request as turnover_asked,
+};
 
 #[cfg(test)]
 mod tests {
@@ -247,8 +248,8 @@ mod tests {
             direction: Direction::NewestFirst,
             limit: 20,
         };
-        let message = transfer_search_message(&search, &period, "x");
-        assert_eq!(transfer_search(&message), Ok((search, period)));
+        let message = encode_transfer_search(&search, &period, "x");
+        assert_eq!(decode_transfer_search(&message), Ok((search, period)));
         let search = AccountSearch {
             customer: Some(77),
             credits_posted: (Amount::new(1)..=Amount::new(9)).into(),
@@ -256,15 +257,15 @@ mod tests {
             limit: SEARCH_LIMIT_MAX,
             ..AccountSearch::default()
         };
-        let message = account_search_message(&search, &Period::All, "");
-        assert_eq!(account_search(&message), Ok((search, Period::All)));
-        let all = transfer_search(&wire::TransferSearch::default()).unwrap().0;
+        let message = encode_account_search(&search, &Period::All, "");
+        assert_eq!(decode_account_search(&message), Ok((search, Period::All)));
+        let all = decode_transfer_search(&wire::TransferSearch::default()).unwrap().0;
         assert_eq!(all, TransferSearch { limit: SEARCH_LIMIT_MAX, ..TransferSearch::default() });
-        let out_of_range = wire::Range { min: 70_000, max: u64::MAX };
+        let out_of_range = wire::Uint64Range { min: 70_000, max: u64::MAX };
         let none = wire::TransferSearch { code: Some(out_of_range), ..wire::TransferSearch::default() };
-        let (min, max) = transfer_search(&none).unwrap().0.code.ends().unwrap();
+        let (min, max) = decode_transfer_search(&none).unwrap().0.code.ends().unwrap();
         assert!(min > max, "the range must be empty");
-        assert!(transfer_search(&wire::TransferSearch { flags: 1 << 16, ..none }).is_err());
+        assert!(decode_transfer_search(&wire::TransferSearch { flags: 1 << 16, ..none }).is_err());
     }
 
     #[test]
@@ -276,11 +277,11 @@ mod tests {
             period: Period::All,
             split: TurnoverGranularity::Days,
         };
-        assert_eq!(read_turnover_request(&turnover_message(&request)), Ok(request));
+        assert_eq!(read_turnover_request(&encode_turnover_request(&request)), Ok(request));
         let mut line = Turnover { date: Some(BusinessDate::new(-1)), code: 9, ..Turnover::default() };
         line.posted.add(Amount::new(u128::MAX));
         line.posted.add(Amount::new(u128::MAX));
         let found = Turnovers { lines: vec![line], faults: vec!["gone".into()] };
-        assert_eq!(turnovers(&turnovers_message(&found)), Some(found));
+        assert_eq!(decode_turnover_totals(&encode_turnover_totals(&found)), Some(found));
     }
 }

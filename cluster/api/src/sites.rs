@@ -63,9 +63,9 @@ impl Client {
     }
 
     /// Returns a page of what a fenced cluster committed after this feed position.
-    pub async fn list_lost_records(&self, from: &str) -> Result<wire::LostReply, ClientError> {
+    pub async fn list_lost_records(&self, from: &str) -> Result<wire::LostRecordsPage, ClientError> {
         let request = |channel| {
-            let message = wire::LostRequest { from: from.to_owned() };
+            let message = wire::LostRecordsRequest { from: from.to_owned() };
             async move {
                 new_cluster_client(channel)
                     .max_decoding_message_size(MESSAGE_BYTES_MAX)

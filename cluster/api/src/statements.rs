@@ -1,6 +1,6 @@
 //! Wire conversions and client calls for statements.
 
-use crate::client::{Client, call, id_message};
+use crate::client::{Client, call, encode_ids};
 use crate::error::ClientError;
 use crate::mapping::{MessageField as _, decode_field, message_mappings};
 use crate::services::new_ledger_client;
@@ -14,12 +14,13 @@ message_mappings! {
 }
 
 /// Converts a period to its message.
-pub fn period_message(period: &Period) -> Option<wire::Period> {
+pub fn encode_period(period: &Period) -> Option<wire::Period> {
     use wire::period::Of;
-    let days = |first: BusinessDate, last: BusinessDate| wire::Days { first: first.get(), last: last.get() };
+    let days =
+        |first: BusinessDate, last: BusinessDate| wire::DateRange { first: first.get(), last: last.get() };
     let kind = match *period {
         Period::All => return None,
-        Period::Stamps { min, max } => Of::Stamps(wire::Stamps { min: min.get(), max: max.get() }),
+        Period::Stamps { min, max } => Of::Stamps(wire::TimestampRange { min: min.get(), max: max.get() }),
         Period::Booked { first, last } => Of::Booked(days(first, last)),
         Period::Valued { first, last } => Of::Valued(days(first, last)),
     };
@@ -27,9 +28,9 @@ pub fn period_message(period: &Period) -> Option<wire::Period> {
 }
 
 /// Converts a message to a period.
-pub fn period(message: Option<&wire::Period>) -> Period {
+pub fn decode_period(message: Option<&wire::Period>) -> Period {
     use wire::period::Of;
-    let days = |days: &wire::Days| (BusinessDate::new(days.first), BusinessDate::new(days.last));
+    let days = |days: &wire::DateRange| (BusinessDate::new(days.first), BusinessDate::new(days.last));
     match message.and_then(|period| period.of.as_ref()) {
         None => Period::All,
         Some(Of::Stamps(timestamps)) => {
@@ -60,7 +61,7 @@ fn line_limit(limit: u32) -> u32 {
 pub fn read_statement_request(message: &wire::StatementRequest) -> StatementQuery {
     StatementQuery {
         account_id: AccountId::new(records::u128_from_wire(message.account_id)),
-        period: period(message.period.as_ref()),
+        period: decode_period(message.period.as_ref()),
         direction: sort_direction(message.newest_first),
         after: None,
         limit: line_limit(message.limit),
@@ -68,10 +69,10 @@ pub fn read_statement_request(message: &wire::StatementRequest) -> StatementQuer
 }
 
 /// Converts a statement request to its message.
-pub fn statement_request(request: &StatementQuery, after: &str) -> wire::StatementRequest {
+pub fn encode_statement_request(request: &StatementQuery, after: &str) -> wire::StatementRequest {
     wire::StatementRequest {
         account_id: records::u128_to_wire(request.account_id.get()),
-        period: period_message(&request.period),
+        period: encode_period(&request.period),
         newest_first: request.direction.is_reversed(),
         after: after.to_owned(),
         limit: request.limit,
@@ -79,10 +80,10 @@ pub fn statement_request(request: &StatementQuery, after: &str) -> wire::Stateme
 }
 
 /// Converts one shard's statement page to its message.
-pub fn statement_message(shard: u32, statement: &Statement) -> wire::Statement {
+pub fn encode_statement(shard: u32, statement: &Statement) -> wire::Statement {
     let line = |line: &StatementLine| wire::StatementLine { shard, ..line.to_wire() };
     wire::Statement {
-        account: Some(records::account_message(&statement.account)),
+        account: Some(records::encode_account(&statement.account)),
         opening: statement.opening.to_wire(),
         closing: statement.closing.to_wire(),
         lines: statement.lines.iter().map(line).collect(),
@@ -92,18 +93,18 @@ pub fn statement_message(shard: u32, statement: &Statement) -> wire::Statement {
 }
 
 /// Converts a message to a statement line.
-pub fn statement_line(message: &wire::StatementLine) -> Result<StatementLine, String> {
+pub fn decode_statement_line(message: &wire::StatementLine) -> Result<StatementLine, String> {
     StatementLine::from_wire(message).map_err(|error| error.to_string())
 }
 
 /// Converts a message to a statement page and the cursor of the next page. Returns `None` if the account does
 /// not exist.
-pub fn statement(message: &wire::Statement) -> Result<Option<(Statement, Option<String>)>, String> {
+pub fn decode_statement(message: &wire::Statement) -> Result<Option<(Statement, Option<String>)>, String> {
     let Some(account) = &message.account else { return Ok(None) };
     let statement = Statement {
-        account: records::account(account)?,
-        opening: message.opening.map(replies::balances),
-        closing: message.closing.map(replies::balances),
+        account: records::decode_account(account)?,
+        opening: message.opening.map(replies::decode_balances),
+        closing: message.closing.map(replies::decode_balances),
         lines: decode_field("lines", &message.lines).map_err(|error| error.to_string())?,
         // A cluster's cursor may cover several shards, so it is opaque text outside the gateway.
         next: None,
@@ -122,8 +123,9 @@ pub fn read_loan_statement_request(message: &wire::LoanStatementRequest) -> (Loa
 }
 
 /// Converts a message to a loan's postings.
-pub fn loan_postings(message: &wire::LoanStatement) -> Result<Vec<Transfer>, String> {
-    let record = |posting: &wire::LoanPosting| records::transfer(&posting.transfer.unwrap_or_default());
+pub fn decode_loan_postings(message: &wire::LoanStatement) -> Result<Vec<Transfer>, String> {
+    let record =
+        |posting: &wire::LoanPosting| records::decode_transfer(&posting.transfer.unwrap_or_default());
     message.postings.iter().map(record).collect()
 }
 
@@ -135,8 +137,8 @@ impl Client {
         request: &StatementQuery,
         after: &str,
     ) -> Result<Option<(Statement, Option<String>)>, ClientError> {
-        let message = statement_request(request, after);
-        statement(&call!(self.call_with_retry, new_ledger_client.get_statement(message)).await?)
+        let message = encode_statement_request(request, after);
+        decode_statement(&call!(self.call_with_retry, new_ledger_client.get_statement(message)).await?)
             .map_err(|_| ClientError::Garbled("a statement entry is invalid"))
     }
 
@@ -148,18 +150,23 @@ impl Client {
         limit: u32,
     ) -> Result<Vec<Transfer>, ClientError> {
         let message = wire::LoanStatementRequest {
-            loan_id: Some(id_message(loan)),
+            loan_id: Some(encode_ids(loan)),
             newest_first: direction.is_reversed(),
             limit,
         };
-        loan_postings(&call!(self.call_with_retry, new_ledger_client.get_loan_statement(message)).await?)
-            .map_err(|_| ClientError::Garbled("a transfer record is invalid"))
+        decode_loan_postings(
+            &call!(self.call_with_retry, new_ledger_client.get_loan_statement(message)).await?,
+        )
+        .map_err(|_| ClientError::Garbled("a transfer record is invalid"))
     }
 }
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
 pub use self::{
+    decode_loan_postings as loan_postings, decode_period as period, decode_statement as statement,
+    decode_statement_line as statement_line, encode_period as period_message,
+    encode_statement as statement_message, encode_statement_request as statement_request,
     read_loan_statement_request as loan_statement_asked, read_statement_request as statement_asked,
 };
 
@@ -184,10 +191,10 @@ mod tests {
                 after: None,
                 limit: 20,
             };
-            assert_eq!(read_statement_request(&statement_request(&request, "")), request);
+            assert_eq!(read_statement_request(&encode_statement_request(&request, "")), request);
         }
         let all = wire::StatementRequest::default();
         assert_eq!(read_statement_request(&all).limit, LINES_MAX);
-        assert_eq!(statement(&wire::Statement::default()), Ok(None));
+        assert_eq!(decode_statement(&wire::Statement::default()), Ok(None));
     }
 }

@@ -15,7 +15,10 @@ pub const TEXTS_CHUNK_BYTES_MAX: usize = 256 << 10;
 
 impl Client {
     /// Stores a chunk on every node. The response lists each node that failed, with the reason.
-    pub async fn store_texts(&self, chunk: &wire::TextsPiece) -> Result<wire::TextsNodes, ClientError> {
+    pub async fn store_texts(
+        &self,
+        chunk: &wire::RemittanceTextChunk,
+    ) -> Result<wire::RemittanceTextWriteResult, ClientError> {
         call!(self.call_with_retry, new_batches_client.keep_texts(*chunk)).await
     }
 
@@ -27,7 +30,7 @@ impl Client {
         offset: u64,
         length: u64,
     ) -> Result<(Vec<u8>, u64), ClientError> {
-        let query = wire::TextsQuery { key: u128_to_wire(key), of_loans: false, offset, length };
+        let query = wire::RemittanceTextQuery { key: u128_to_wire(key), of_loans: false, offset, length };
         let chunk = call!(self.call_with_retry, new_batches_client.read_texts(query)).await?;
         Ok((chunk.content, chunk.size))
     }
@@ -37,8 +40,12 @@ impl Client {
         let mut keys = Vec::new();
         loop {
             let after = keys.last().copied().unwrap_or_default();
-            let query =
-                wire::TextsQuery { key: u128_to_wire(after), of_loans: loans_only, offset: 0, length: 0 };
+            let query = wire::RemittanceTextQuery {
+                key: u128_to_wire(after),
+                of_loans: loans_only,
+                offset: 0,
+                length: 0,
+            };
             let page = call!(self.call_with_retry, new_batches_client.list_texts(query)).await?;
             if page.ids.is_empty() {
                 return Ok(keys);
@@ -52,8 +59,8 @@ impl Client {
         &self,
         key: u128,
         (offset, length): (u64, u64),
-    ) -> Result<wire::TextsNodes, ClientError> {
-        let query = wire::TextsQuery { key: u128_to_wire(key), of_loans: false, offset, length };
+    ) -> Result<wire::RemittanceTextWriteResult, ClientError> {
+        let query = wire::RemittanceTextQuery { key: u128_to_wire(key), of_loans: false, offset, length };
         call!(self.call_with_retry, new_batches_client.erase_texts(query)).await
     }
 }
@@ -80,8 +87,13 @@ impl RemittanceNodes for BlockingTextStoreClient {
         );
         let RemittanceChunk { payment_file_key, is_loan_file: has_loans, offset, content, total_bytes: size } =
             chunk;
-        let chunk =
-            wire::TextsPiece { key: u128_to_wire(payment_file_key), has_loans, offset, content, size };
+        let chunk = wire::RemittanceTextChunk {
+            key: u128_to_wire(payment_file_key),
+            has_loans,
+            offset,
+            content,
+            size,
+        };
         Ok(self.runtime.block_on(crate::with_code(self.client.store_texts(&chunk)))?.missing)
     }
 

@@ -183,7 +183,7 @@ where
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::LostRequest;
+    use crate::wire::LostRecordsRequest;
     use std::task::{Context, Poll};
     use tonic::Code;
     use tonic::client::Grpc;
@@ -209,7 +209,7 @@ mod tests {
                 request_bytes_max: Some(100),
                 response_bytes_max: None,
             };
-            serve(settings, request, &Arc::new(()), |(), request: Request<LostRequest>| {
+            serve(settings, request, &Arc::new(()), |(), request: Request<LostRecordsRequest>| {
                 let (metadata, extensions, message) = request.into_parts();
                 Box::pin(async { Ok(Response::from_parts(metadata, message, extensions)) })
             })
@@ -224,11 +224,11 @@ mod tests {
     #[tokio::test]
     async fn tonics_own_client_gets_its_message_and_metadata_back() {
         for from in ["", "position"] {
-            let message = LostRequest { from: from.to_owned() };
+            let message = LostRecordsRequest { from: from.to_owned() };
             let mut request = Request::new(message.clone());
             request.metadata_mut().insert("key", "value".parse().unwrap());
             let (path, codec) = (PathAndQuery::from_static(PATH), tonic_prost::ProstCodec::default());
-            let response: Response<LostRequest> =
+            let response: Response<LostRecordsRequest> =
                 Grpc::new(EchoServer).unary(request, path, codec).await.unwrap();
             assert_eq!(response.metadata().get("key").unwrap(), "value");
             assert_eq!(response.into_inner(), message);

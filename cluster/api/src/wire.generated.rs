@@ -119,7 +119,10 @@ pub struct AccountOpening {
     pub transfer_id: ::core::option::Option<Uint128>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Opening {
+///
+/// In `fen.proto`, this is `Opening`.
+#[doc(alias = "Opening")]
+pub struct AccountOpeningResult {
     #[prost(uint64, tag = "1")]
     pub timestamp: u64,
     /// The status of creating the account.
@@ -134,9 +137,12 @@ pub struct Opening {
     pub transfer_name: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct Openings {
+///
+/// In `fen.proto`, this is `Openings`.
+#[doc(alias = "Openings")]
+pub struct AccountOpeningResults {
     #[prost(message, repeated, tag = "1")]
-    pub openings: ::prost::alloc::vec::Vec<Opening>,
+    pub openings: ::prost::alloc::vec::Vec<AccountOpeningResult>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SetLimitsRequest {
@@ -154,10 +160,13 @@ pub struct LimitChange {
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct EndChainsRequest {
     #[prost(message, repeated, tag = "1")]
-    pub ends: ::prost::alloc::vec::Vec<ChainEnd>,
+    pub ends: ::prost::alloc::vec::Vec<PendingChainResolution>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ChainEnd {
+///
+/// In `fen.proto`, this is `ChainEnd`.
+#[doc(alias = "ChainEnd")]
+pub struct PendingChainResolution {
     /// The transfers that end the chain get the ids `id`, `id + 1`, ...
     #[prost(message, optional, tag = "1")]
     pub id: ::core::option::Option<Uint128>,
@@ -197,7 +206,10 @@ pub struct Balances {
     pub credits_posted: ::core::option::Option<Uint128>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Receipt {
+///
+/// In `fen.proto`, this is `Receipt`.
+#[doc(alias = "Receipt")]
+pub struct TransferReceipt {
     #[prost(uint64, tag = "1")]
     pub timestamp: u64,
     #[prost(uint32, tag = "2")]
@@ -211,9 +223,12 @@ pub struct Receipt {
     pub credit: ::core::option::Option<Balances>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct Receipts {
+///
+/// In `fen.proto`, this is `Receipts`.
+#[doc(alias = "Receipts")]
+pub struct TransferReceipts {
     #[prost(message, repeated, tag = "1")]
-    pub receipts: ::prost::alloc::vec::Vec<Receipt>,
+    pub receipts: ::prost::alloc::vec::Vec<TransferReceipt>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LoanBatch {
@@ -244,7 +259,10 @@ pub struct DayEnd {
     pub is_done: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct LoanDocuments {
+///
+/// In `fen.proto`, this is `LoanDocuments`.
+#[doc(alias = "LoanDocuments")]
+pub struct FoundLoans {
     #[prost(message, repeated, tag = "1")]
     pub found: ::prost::alloc::vec::Vec<FoundLoan>,
 }
@@ -304,18 +322,21 @@ pub mod period {
     #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Oneof)]
     pub enum Of {
         #[prost(message, tag = "1")]
-        Stamps(super::Stamps),
+        Stamps(super::TimestampRange),
         /// By the business date of booking.
         #[prost(message, tag = "2")]
-        Booked(super::Days),
+        Booked(super::DateRange),
         /// By value date, regardless of the booking date.
         #[prost(message, tag = "3")]
-        Valued(super::Days),
+        Valued(super::DateRange),
     }
 }
 /// Both inclusive; 0 means unbounded.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Stamps {
+///
+/// In `fen.proto`, this is `Stamps`.
+#[doc(alias = "Stamps")]
+pub struct TimestampRange {
     #[prost(uint64, tag = "1")]
     pub min: u64,
     #[prost(uint64, tag = "2")]
@@ -323,7 +344,10 @@ pub struct Stamps {
 }
 /// Both inclusive.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Days {
+///
+/// In `fen.proto`, this is `Days`.
+#[doc(alias = "Days")]
+pub struct DateRange {
     #[prost(sint32, tag = "1")]
     pub first: i32,
     #[prost(sint32, tag = "2")]
@@ -439,7 +463,10 @@ pub struct GeneralLedgerLine {
 }
 /// One shard's contribution: totals for its customer accounts, and its parts of bank-owned accounts individually.
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct GeneralLedgerPart {
+///
+/// In `fen.proto`, this is `GeneralLedgerPart`.
+#[doc(alias = "GeneralLedgerPart")]
+pub struct ShardGeneralLedger {
     #[prost(message, repeated, tag = "1")]
     pub lines: ::prost::alloc::vec::Vec<GeneralLedgerLine>,
     #[prost(message, repeated, tag = "2")]
@@ -457,7 +484,10 @@ pub struct Portfolio {
 }
 /// Amounts are decimal strings in minor units.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Slice {
+///
+/// In `fen.proto`, this is `Slice`.
+#[doc(alias = "Slice")]
+pub struct PortfolioSegment {
     #[prost(uint64, tag = "1")]
     pub loans: u64,
     #[prost(string, tag = "2")]
@@ -475,17 +505,17 @@ pub struct ProductPortfolio {
     #[prost(uint64, tag = "3")]
     pub approved: u64,
     #[prost(message, optional, tag = "4")]
-    pub open: ::core::option::Option<Slice>,
+    pub open: ::core::option::Option<PortfolioSegment>,
     #[prost(uint64, tag = "5")]
     pub borrowers: u64,
     #[prost(uint64, tag = "6")]
     pub closed: u64,
     #[prost(message, optional, tag = "7")]
-    pub given_up: ::core::option::Option<Slice>,
+    pub given_up: ::core::option::Option<PortfolioSegment>,
     #[prost(string, tag = "8")]
     pub recovered: ::prost::alloc::string::String,
     #[prost(message, optional, tag = "9")]
-    pub sold: ::core::option::Option<Slice>,
+    pub sold: ::core::option::Option<PortfolioSegment>,
     #[prost(uint64, tag = "10")]
     pub drawn_loans: u64,
     #[prost(string, tag = "11")]
@@ -496,15 +526,15 @@ pub struct ProductPortfolio {
     pub first_time_drawn: ::prost::alloc::string::String,
     /// Normal, special mention, substandard, doubtful, loss.
     #[prost(message, repeated, tag = "14")]
-    pub classes: ::prost::alloc::vec::Vec<Slice>,
+    pub classes: ::prost::alloc::vec::Vec<PortfolioSegment>,
     /// Stages 1 to 3.
     #[prost(message, repeated, tag = "15")]
-    pub stages: ::prost::alloc::vec::Vec<Slice>,
+    pub stages: ::prost::alloc::vec::Vec<PortfolioSegment>,
     /// Days past due: none, 1-30, 31-60, 61-90, 91-180, 181-270, 271-360, more.
     #[prost(message, repeated, tag = "16")]
-    pub ageing: ::prost::alloc::vec::Vec<Slice>,
+    pub ageing: ::prost::alloc::vec::Vec<PortfolioSegment>,
     #[prost(message, optional, tag = "17")]
-    pub non_accrual: ::core::option::Option<Slice>,
+    pub non_accrual: ::core::option::Option<PortfolioSegment>,
     #[prost(message, repeated, tag = "18")]
     pub vintages: ::prost::alloc::vec::Vec<Vintage>,
     #[prost(message, repeated, tag = "19")]
@@ -567,19 +597,22 @@ pub struct FeedRequest {
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct FeedPage {
     #[prost(message, repeated, tag = "1")]
-    pub changes: ::prost::alloc::vec::Vec<Change>,
+    pub changes: ::prost::alloc::vec::Vec<FeedChange>,
     /// The position after this page. It also advances past changes that were filtered out.
     #[prost(string, tag = "2")]
     pub position: ::prost::alloc::string::String,
     /// The parts of this page's range of history that could not be read.
     #[prost(message, repeated, tag = "3")]
-    pub gaps: ::prost::alloc::vec::Vec<Gap>,
+    pub gaps: ::prost::alloc::vec::Vec<HistoryGap>,
     /// Whether the stream has caught up with all changes.
     #[prost(bool, tag = "4")]
     pub is_end: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Change {
+///
+/// In `fen.proto`, this is `Change`.
+#[doc(alias = "Change")]
+pub struct FeedChange {
     /// The position after this change.
     #[prost(string, tag = "1")]
     pub position: ::prost::alloc::string::String,
@@ -606,13 +639,16 @@ pub mod change {
         Burned(super::Transfer),
         /// A command that moves no money was applied.
         #[prost(message, tag = "7")]
-        Applied(super::Applied),
+        Applied(super::AppliedCommand),
     }
 }
 /// A limit change (code 9302), a product version (9301), the start of a business date (9300), a payment file registry
 /// command (9303), or a loan event other than a disbursement or repayment (9100 plus its number, as for its transfers).
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Applied {
+///
+/// In `fen.proto`, this is `Applied`.
+#[doc(alias = "Applied")]
+pub struct AppliedCommand {
     #[prost(uint32, tag = "1")]
     pub code: u32,
     #[prost(uint32, tag = "2")]
@@ -632,7 +668,10 @@ pub struct Applied {
     pub command: ::prost::alloc::vec::Vec<u8>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Gap {
+///
+/// In `fen.proto`, this is `Gap`.
+#[doc(alias = "Gap")]
+pub struct HistoryGap {
     #[prost(uint32, tag = "1")]
     pub shard: u32,
     #[prost(uint64, tag = "2")]
@@ -644,14 +683,20 @@ pub struct Gap {
 }
 /// Ranges include both ends.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct WideRange {
+///
+/// In `fen.proto`, this is `WideRange`.
+#[doc(alias = "WideRange")]
+pub struct Uint128Range {
     #[prost(message, optional, tag = "1")]
     pub min: ::core::option::Option<Uint128>,
     #[prost(message, optional, tag = "2")]
     pub max: ::core::option::Option<Uint128>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Range {
+///
+/// In `fen.proto`, this is `Range`.
+#[doc(alias = "Range")]
+pub struct Uint64Range {
     #[prost(uint64, tag = "1")]
     pub min: u64,
     #[prost(uint64, tag = "2")]
@@ -661,7 +706,7 @@ pub struct Range {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TransferSearch {
     #[prost(message, optional, tag = "1")]
-    pub id: ::core::option::Option<WideRange>,
+    pub id: ::core::option::Option<Uint128Range>,
     #[prost(message, optional, tag = "2")]
     pub debit_account_id: ::core::option::Option<Uint128>,
     #[prost(message, optional, tag = "3")]
@@ -670,21 +715,21 @@ pub struct TransferSearch {
     #[prost(message, optional, tag = "4")]
     pub account_id: ::core::option::Option<Uint128>,
     #[prost(message, optional, tag = "5")]
-    pub amount: ::core::option::Option<WideRange>,
+    pub amount: ::core::option::Option<Uint128Range>,
     #[prost(message, optional, tag = "6")]
-    pub pending_id: ::core::option::Option<WideRange>,
+    pub pending_id: ::core::option::Option<Uint128Range>,
     #[prost(message, optional, tag = "7")]
-    pub user_data_128: ::core::option::Option<WideRange>,
+    pub user_data_128: ::core::option::Option<Uint128Range>,
     #[prost(message, optional, tag = "8")]
-    pub user_data_64: ::core::option::Option<Range>,
+    pub user_data_64: ::core::option::Option<Uint64Range>,
     #[prost(message, optional, tag = "9")]
-    pub user_data_32: ::core::option::Option<Range>,
+    pub user_data_32: ::core::option::Option<Uint64Range>,
     #[prost(message, optional, tag = "10")]
-    pub timeout: ::core::option::Option<Range>,
+    pub timeout: ::core::option::Option<Uint64Range>,
     #[prost(message, optional, tag = "11")]
-    pub ledger: ::core::option::Option<Range>,
+    pub ledger: ::core::option::Option<Uint64Range>,
     #[prost(message, optional, tag = "12")]
-    pub code: ::core::option::Option<Range>,
+    pub code: ::core::option::Option<Uint64Range>,
     /// The flags that must be set, and those that must not be.
     #[prost(uint32, tag = "13")]
     pub flags: u32,
@@ -716,28 +761,28 @@ pub struct FoundTransfers {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AccountSearch {
     #[prost(message, optional, tag = "1")]
-    pub id: ::core::option::Option<WideRange>,
+    pub id: ::core::option::Option<Uint128Range>,
     /// The upper half of an account's id, or the whole id if the upper half is zero.
     #[prost(uint64, optional, tag = "2")]
     pub customer: ::core::option::Option<u64>,
     #[prost(message, optional, tag = "3")]
-    pub debits_pending: ::core::option::Option<WideRange>,
+    pub debits_pending: ::core::option::Option<Uint128Range>,
     #[prost(message, optional, tag = "4")]
-    pub debits_posted: ::core::option::Option<WideRange>,
+    pub debits_posted: ::core::option::Option<Uint128Range>,
     #[prost(message, optional, tag = "5")]
-    pub credits_pending: ::core::option::Option<WideRange>,
+    pub credits_pending: ::core::option::Option<Uint128Range>,
     #[prost(message, optional, tag = "6")]
-    pub credits_posted: ::core::option::Option<WideRange>,
+    pub credits_posted: ::core::option::Option<Uint128Range>,
     #[prost(message, optional, tag = "7")]
-    pub user_data_128: ::core::option::Option<WideRange>,
+    pub user_data_128: ::core::option::Option<Uint128Range>,
     #[prost(message, optional, tag = "8")]
-    pub user_data_64: ::core::option::Option<Range>,
+    pub user_data_64: ::core::option::Option<Uint64Range>,
     #[prost(message, optional, tag = "9")]
-    pub user_data_32: ::core::option::Option<Range>,
+    pub user_data_32: ::core::option::Option<Uint64Range>,
     #[prost(message, optional, tag = "10")]
-    pub ledger: ::core::option::Option<Range>,
+    pub ledger: ::core::option::Option<Uint64Range>,
     #[prost(message, optional, tag = "11")]
-    pub code: ::core::option::Option<Range>,
+    pub code: ::core::option::Option<Uint64Range>,
     #[prost(uint32, tag = "12")]
     pub flags: u32,
     #[prost(uint32, tag = "13")]
@@ -761,14 +806,20 @@ pub struct FoundAccounts {
 }
 /// One shard's contribution: its customer accounts, and all its parts of bank-owned accounts that may match.
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct AccountsPart {
+///
+/// In `fen.proto`, this is `AccountsPart`.
+#[doc(alias = "AccountsPart")]
+pub struct ShardAccounts {
     #[prost(message, repeated, tag = "1")]
     pub accounts: ::prost::alloc::vec::Vec<Account>,
     #[prost(message, repeated, tag = "2")]
-    pub own: ::prost::alloc::vec::Vec<OwnPart>,
+    pub own: ::prost::alloc::vec::Vec<BankAccountPart>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct OwnPart {
+///
+/// In `fen.proto`, this is `OwnPart`.
+#[doc(alias = "OwnPart")]
+pub struct BankAccountPart {
     #[prost(message, optional, tag = "1")]
     pub account: ::core::option::Option<Account>,
     /// Whether this part was opened in the period.
@@ -859,7 +910,10 @@ pub struct ExportLine {
 }
 /// The export request for one shard.
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct ExportPartRequest {
+///
+/// In `fen.proto`, this is `ExportPartRequest`.
+#[doc(alias = "ExportPartRequest")]
+pub struct ShardExportRequest {
     #[prost(message, optional, tag = "1")]
     pub asked: ::core::option::Option<ExportRequest>,
     #[prost(uint64, tag = "2")]
@@ -869,7 +923,10 @@ pub struct ExportPartRequest {
     pub below_record: ::core::option::Option<u64>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct ExportPart {
+///
+/// In `fen.proto`, this is `ExportPart`.
+#[doc(alias = "ExportPart")]
+pub struct ShardExportPage {
     #[prost(message, repeated, tag = "1")]
     pub lines: ::prost::alloc::vec::Vec<ExportLine>,
     #[prost(uint64, optional, tag = "2")]
@@ -880,7 +937,10 @@ pub struct ExportPart {
     pub faults: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct HeadsRequest {
+///
+/// In `fen.proto`, this is `HeadsRequest`.
+#[doc(alias = "HeadsRequest")]
+pub struct TreeHeadsRequest {
     /// 0 means all shards.
     #[prost(uint32, tag = "1")]
     pub shard: u32,
@@ -889,13 +949,19 @@ pub struct HeadsRequest {
     pub books: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct Heads {
+///
+/// In `fen.proto`, this is `Heads`.
+#[doc(alias = "Heads")]
+pub struct MerkleTreeHeads {
     #[prost(message, repeated, tag = "1")]
-    pub heads: ::prost::alloc::vec::Vec<Head>,
+    pub heads: ::prost::alloc::vec::Vec<MerkleTreeHead>,
 }
 /// The head of a shard's Merkle tree.
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct Head {
+///
+/// In `fen.proto`, this is `Head`.
+#[doc(alias = "Head")]
+pub struct MerkleTreeHead {
     #[prost(uint32, tag = "1")]
     pub shard: u32,
     /// The size and root of the Merkle tree over the shard's records.
@@ -919,7 +985,10 @@ pub struct Head {
     pub ledgers: ::prost::alloc::vec::Vec<LedgerTotals>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct InclusionRequest {
+///
+/// In `fen.proto`, this is `InclusionRequest`.
+#[doc(alias = "InclusionRequest")]
+pub struct InclusionProofRequest {
     #[prost(uint32, tag = "1")]
     pub shard: u32,
     #[prost(message, optional, tag = "2")]
@@ -936,7 +1005,10 @@ pub struct InclusionRequest {
     pub is_order: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct InclusionReply {
+///
+/// In `fen.proto`, this is `InclusionReply`.
+#[doc(alias = "InclusionReply")]
+pub struct InclusionProofReply {
     /// The shard's current number of records.
     #[prost(uint64, tag = "1")]
     pub records: u64,
@@ -955,11 +1027,14 @@ pub struct InclusionReply {
     pub path: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
     /// Absent if not requested, or if the history records no caller.
     #[prost(message, optional, tag = "7")]
-    pub excerpt: ::core::option::Option<Excerpt>,
+    pub excerpt: ::core::option::Option<RecordRangeProof>,
 }
 /// Consecutive records, from the one that identifies a caller to the one that the caller requested.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Excerpt {
+///
+/// In `fen.proto`, this is `Excerpt`.
+#[doc(alias = "Excerpt")]
+pub struct RecordRangeProof {
     /// The position of the first record.
     #[prost(uint64, tag = "1")]
     pub first: u64,
@@ -971,7 +1046,10 @@ pub struct Excerpt {
     pub path: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ConsistencyRequest {
+///
+/// In `fen.proto`, this is `ConsistencyRequest`.
+#[doc(alias = "ConsistencyRequest")]
+pub struct ConsistencyProofRequest {
     #[prost(uint32, tag = "1")]
     pub shard: u32,
     #[prost(uint64, tag = "2")]
@@ -980,7 +1058,10 @@ pub struct ConsistencyRequest {
     pub newer: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ConsistencyReply {
+///
+/// In `fen.proto`, this is `ConsistencyReply`.
+#[doc(alias = "ConsistencyReply")]
+pub struct ConsistencyProofReply {
     #[prost(uint64, tag = "1")]
     pub records: u64,
     /// The roots over the first `older` and `newer` records; empty if the shard has fewer.
@@ -1009,10 +1090,13 @@ pub struct ArchiveToRequest {
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ArchiveReply {
     #[prost(message, repeated, tag = "1")]
-    pub members: ::prost::alloc::vec::Vec<MemberArchived>,
+    pub members: ::prost::alloc::vec::Vec<ReplicaArchiveResult>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct MemberArchived {
+///
+/// In `fen.proto`, this is `MemberArchived`.
+#[doc(alias = "MemberArchived")]
+pub struct ReplicaArchiveResult {
     #[prost(uint32, tag = "1")]
     pub group: u32,
     #[prost(uint64, tag = "2")]
@@ -1106,7 +1190,10 @@ pub struct AccountFilter {
 }
 /// An account's balances after one transfer.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct BalanceLine {
+///
+/// In `fen.proto`, this is `BalanceLine`.
+#[doc(alias = "BalanceLine")]
+pub struct BalanceHistoryEntry {
     #[prost(uint64, tag = "1")]
     pub timestamp: u64,
     #[prost(message, optional, tag = "2")]
@@ -1119,17 +1206,26 @@ pub struct BalanceLine {
     pub credits_posted: ::core::option::Option<Uint128>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct BalanceLines {
+///
+/// In `fen.proto`, this is `BalanceLines`.
+#[doc(alias = "BalanceLines")]
+pub struct BalanceHistory {
     #[prost(message, repeated, tag = "1")]
-    pub lines: ::prost::alloc::vec::Vec<BalanceLine>,
+    pub lines: ::prost::alloc::vec::Vec<BalanceHistoryEntry>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct PositionRequest {
+///
+/// In `fen.proto`, this is `PositionRequest`.
+#[doc(alias = "PositionRequest")]
+pub struct AccountPositionRequest {
     #[prost(message, optional, tag = "1")]
     pub account_id: ::core::option::Option<Uint128>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct OpenPending {
+///
+/// In `fen.proto`, this is `OpenPending`.
+#[doc(alias = "OpenPending")]
+pub struct OpenPendingTransfer {
     #[prost(message, optional, tag = "1")]
     pub id: ::core::option::Option<Uint128>,
     #[prost(message, optional, tag = "2")]
@@ -1139,21 +1235,27 @@ pub struct OpenPending {
     pub expires_at: u64,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct Position {
+///
+/// In `fen.proto`, this is `Position`.
+#[doc(alias = "Position")]
+pub struct AccountPosition {
     /// Absent if the account does not exist.
     #[prost(message, optional, tag = "1")]
     pub account: ::core::option::Option<Account>,
     #[prost(message, repeated, tag = "2")]
-    pub pendings: ::prost::alloc::vec::Vec<OpenPending>,
+    pub pendings: ::prost::alloc::vec::Vec<OpenPendingTransfer>,
     /// The amount by which the account may exceed the balance restriction of its flag.
     #[prost(message, optional, tag = "3")]
     pub limit: ::core::option::Option<Uint128>,
 }
 /// `found` has one entry for each requested id.
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct Positions {
+///
+/// In `fen.proto`, this is `Positions`.
+#[doc(alias = "Positions")]
+pub struct AccountPositions {
     #[prost(message, repeated, tag = "1")]
-    pub found: ::prost::alloc::vec::Vec<Position>,
+    pub found: ::prost::alloc::vec::Vec<AccountPosition>,
 }
 /// A zero field does not filter. All filters must match.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1300,13 +1402,19 @@ pub struct TakeoverStatus {
     pub is_lossless: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct LostRequest {
+///
+/// In `fen.proto`, this is `LostRequest`.
+#[doc(alias = "LostRequest")]
+pub struct LostRecordsRequest {
     /// The feed position from TakeoverStatus, or the end of the previous page.
     #[prost(string, tag = "1")]
     pub from: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct LostReply {
+///
+/// In `fen.proto`, this is `LostReply`.
+#[doc(alias = "LostReply")]
+pub struct LostRecordsPage {
     /// Payments as their clients submitted them, each listed once.
     #[prost(message, repeated, tag = "1")]
     pub transfers: ::prost::alloc::vec::Vec<Transfer>,
@@ -1406,14 +1514,23 @@ pub struct GroupHealth {
     pub time_ahead_ms: u64,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ReleasesRequest {}
+///
+/// In `fen.proto`, this is `ReleasesRequest`.
+#[doc(alias = "ReleasesRequest")]
+pub struct NodeVersionsRequest {}
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct ReleasesReply {
+///
+/// In `fen.proto`, this is `ReleasesReply`.
+#[doc(alias = "ReleasesReply")]
+pub struct NodeVersionsReply {
     #[prost(message, repeated, tag = "1")]
-    pub nodes: ::prost::alloc::vec::Vec<NodeRelease>,
+    pub nodes: ::prost::alloc::vec::Vec<NodeVersionInfo>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct NodeRelease {
+///
+/// In `fen.proto`, this is `NodeRelease`.
+#[doc(alias = "NodeRelease")]
+pub struct NodeVersionInfo {
     #[prost(uint64, tag = "1")]
     pub node: u64,
     /// The node's release, such as 0.1.0.
@@ -1470,7 +1587,7 @@ pub struct GroupStatus {
     pub learners: ::prost::alloc::vec::Vec<u64>,
     /// On the leader: the replication lag of the other replicas.
     #[prost(message, repeated, tag = "8")]
-    pub lags: ::prost::alloc::vec::Vec<Lag>,
+    pub lags: ::prost::alloc::vec::Vec<ReplicationLag>,
     /// The desired voters.
     #[prost(uint64, repeated, tag = "9")]
     pub wanted: ::prost::alloc::vec::Vec<u64>,
@@ -1482,7 +1599,10 @@ pub struct GroupStatus {
     pub purged_index: u64,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Lag {
+///
+/// In `fen.proto`, this is `Lag`.
+#[doc(alias = "Lag")]
+pub struct ReplicationLag {
     #[prost(uint64, tag = "1")]
     pub node: u64,
     #[prost(uint64, tag = "2")]
@@ -1556,7 +1676,10 @@ pub struct AddShardRequest {
     pub from: u32,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ChangeReply {}
+///
+/// In `fen.proto`, this is `ChangeReply`.
+#[doc(alias = "ChangeReply")]
+pub struct ClusterChangeReply {}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AccessRequest {
     #[prost(string, tag = "1")]
@@ -1580,7 +1703,7 @@ pub struct BackupReply {
     #[prost(bytes = "vec", tag = "3")]
     pub directory: ::prost::alloc::vec::Vec<u8>,
     #[prost(message, repeated, tag = "4")]
-    pub parts: ::prost::alloc::vec::Vec<BackupPart>,
+    pub parts: ::prost::alloc::vec::Vec<BackupShardLocation>,
     /// Whether the shards were cross-checked: everything that one shard sent, the other received.
     #[prost(bool, tag = "5")]
     pub is_checked: bool,
@@ -1590,7 +1713,10 @@ pub struct BackupReply {
     pub faults: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct BackupPart {
+///
+/// In `fen.proto`, this is `BackupPart`.
+#[doc(alias = "BackupPart")]
+pub struct BackupShardLocation {
     #[prost(uint32, tag = "1")]
     pub group: u32,
     /// The node whose replica holds the snapshot.
@@ -1598,7 +1724,10 @@ pub struct BackupPart {
     pub node: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct BackupPieceRequest {
+///
+/// In `fen.proto`, this is `BackupPieceRequest`.
+#[doc(alias = "BackupPieceRequest")]
+pub struct BackupChunkRequest {
     #[prost(uint64, tag = "1")]
     pub picture: u64,
     #[prost(uint32, tag = "2")]
@@ -1620,7 +1749,7 @@ pub mod backup_piece_request {
         Pages(super::BackupPages),
         /// A segment of the snapshot's journal.
         #[prost(message, tag = "6")]
-        Segment(super::SegmentPieceRequest),
+        Segment(super::SegmentChunkRequest),
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1630,7 +1759,10 @@ pub struct BackupPages {
     pub ids: ::prost::alloc::vec::Vec<u64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct BackupPiece {
+///
+/// In `fen.proto`, this is `BackupPiece`.
+#[doc(alias = "BackupPiece")]
+pub struct BackupChunk {
     #[prost(bytes = "vec", tag = "1")]
     pub content: ::prost::alloc::vec::Vec<u8>,
     /// The total size of the contents, pages or segment.
@@ -1638,7 +1770,10 @@ pub struct BackupPiece {
     pub size: u64,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct BackupTakenRequest {
+///
+/// In `fen.proto`, this is `BackupTakenRequest`.
+#[doc(alias = "BackupTakenRequest")]
+pub struct ReportBackupRequest {
     /// In milliseconds since 1970.
     #[prost(uint64, tag = "1")]
     pub at_ms: u64,
@@ -1647,13 +1782,19 @@ pub struct BackupTakenRequest {
     pub is_checked: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct BackupNoted {}
+///
+/// In `fen.proto`, this is `BackupNoted`.
+#[doc(alias = "BackupNoted")]
+pub struct ReportBackupReply {}
 /// A backup snapshot step for the leader of a shard or of the cluster directory.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct PictureRequest {
+///
+/// In `fen.proto`, this is `PictureRequest`.
+#[doc(alias = "PictureRequest")]
+pub struct BackupSnapshotRequest {
     #[prost(uint64, tag = "1")]
     pub picture: u64,
-    #[prost(enumeration = "PictureMove", tag = "2")]
+    #[prost(enumeration = "BackupSnapshotStep", tag = "2")]
     pub r#move: i32,
     /// For the cluster directory: the offset of the first byte.
     #[prost(uint64, tag = "3")]
@@ -1661,7 +1802,10 @@ pub struct PictureRequest {
 }
 /// The cross-shard funds in a shard's snapshot, used to cross-check snapshots.
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct PictureCut {
+///
+/// In `fen.proto`, this is `PictureCut`.
+#[doc(alias = "PictureCut")]
+pub struct ClearingSnapshot {
     /// The shard's clock. Records with later timestamps are not in the snapshot. 0 if the replica's release does not
     /// report it.
     #[prost(uint64, tag = "1")]
@@ -1670,11 +1814,14 @@ pub struct PictureCut {
     #[prost(message, repeated, tag = "2")]
     pub accounts: ::prost::alloc::vec::Vec<Account>,
     #[prost(message, repeated, tag = "3")]
-    pub steps: ::prost::alloc::vec::Vec<CutStep>,
+    pub steps: ::prost::alloc::vec::Vec<InFlightTransferStep>,
 }
 /// A cross-shard transfer whose next step the other shard may or may not have taken.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct CutStep {
+///
+/// In `fen.proto`, this is `CutStep`.
+#[doc(alias = "CutStep")]
+pub struct InFlightTransferStep {
     /// The clearing account.
     #[prost(message, optional, tag = "1")]
     pub account: ::core::option::Option<Uint128>,
@@ -1693,7 +1840,7 @@ pub struct VerifyRequest {}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct VerifyReply {
     #[prost(message, repeated, tag = "1")]
-    pub members: ::prost::alloc::vec::Vec<MemberAudit>,
+    pub members: ::prost::alloc::vec::Vec<ReplicaVerification>,
     /// Discrepancies between replicas and between shards, in addition to those that each replica found in its own ledger.
     #[prost(string, repeated, tag = "2")]
     pub faults: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
@@ -1703,10 +1850,13 @@ pub struct VerifyReply {
     /// Commands that were skipped because they failed an assertion on a quorum of a shard's replicas. There should be
     /// none.
     #[prost(message, repeated, tag = "4")]
-    pub passed_over: ::prost::alloc::vec::Vec<PassedOver>,
+    pub passed_over: ::prost::alloc::vec::Vec<SkippedCommandReport>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct PassedOver {
+///
+/// In `fen.proto`, this is `PassedOver`.
+#[doc(alias = "PassedOver")]
+pub struct SkippedCommandReport {
     #[prost(uint32, tag = "1")]
     pub group: u32,
     /// The command's entry in the shard's log.
@@ -1725,7 +1875,10 @@ pub struct PassedOver {
 /// Requests a chunk of a snapshot that one replica provides to another to repair or copy its ledger. The first request, at
 /// offset 0, reserves the snapshot.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct ImagePieceRequest {
+///
+/// In `fen.proto`, this is `ImagePieceRequest`.
+#[doc(alias = "ImagePieceRequest")]
+pub struct SnapshotChunkRequest {
     /// The snapshot must cover the log up to this position.
     #[prost(uint64, tag = "1")]
     pub at_least: u64,
@@ -1741,7 +1894,10 @@ pub struct ImagePieceRequest {
     pub bytes: u64,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct SegmentPieceRequest {
+///
+/// In `fen.proto`, this is `SegmentPieceRequest`.
+#[doc(alias = "SegmentPieceRequest")]
+pub struct SegmentChunkRequest {
     #[prost(uint32, tag = "1")]
     pub number: u32,
     #[prost(uint64, tag = "2")]
@@ -1749,7 +1905,10 @@ pub struct SegmentPieceRequest {
 }
 /// One shard's cross-shard funds.
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct ClearingPart {
+///
+/// In `fen.proto`, this is `ClearingPart`.
+#[doc(alias = "ClearingPart")]
+pub struct ShardClearingState {
     #[prost(message, repeated, tag = "1")]
     pub accounts: ::prost::alloc::vec::Vec<ClearingAccount>,
     /// In-flight transfers whose next step is due.
@@ -1757,7 +1916,7 @@ pub struct ClearingPart {
     pub under_way: u64,
     /// The complete state at this point in time; absent from replicas of an earlier release.
     #[prost(message, optional, tag = "3")]
-    pub cut: ::core::option::Option<PictureCut>,
+    pub cut: ::core::option::Option<ClearingSnapshot>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ClearingAccount {
@@ -1776,7 +1935,10 @@ pub struct ClearingAccount {
 }
 /// The verification result of one replica of a shard.
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct MemberAudit {
+///
+/// In `fen.proto`, this is `MemberAudit`.
+#[doc(alias = "MemberAudit")]
+pub struct ReplicaVerification {
     #[prost(uint32, tag = "1")]
     pub group: u32,
     #[prost(uint64, tag = "2")]
@@ -1826,9 +1988,15 @@ pub struct VerifyLoansReply {
     pub notes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct PlanRequest {}
+///
+/// In `fen.proto`, this is `PlanRequest`.
+#[doc(alias = "PlanRequest")]
+pub struct PendingClusterChangesRequest {}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct PlanReply {
+///
+/// In `fen.proto`, this is `PlanReply`.
+#[doc(alias = "PlanReply")]
+pub struct PendingClusterChanges {
     /// One description for each group or product that is not in its desired state.
     #[prost(string, repeated, tag = "1")]
     pub steps: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
@@ -1919,7 +2087,10 @@ pub struct TransferLeaderRequest {
 pub struct TransferLeaderReply {}
 /// A file, as described by its submitter.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct BatchFile {
+///
+/// In `fen.proto`, this is `BatchFile`.
+#[doc(alias = "BatchFile")]
+pub struct PaymentFileMetadata {
     /// The file's permanent identifier, derived from the initiator and message id.
     #[prost(message, optional, tag = "1")]
     pub key: ::core::option::Option<Uint128>,
@@ -1952,7 +2123,10 @@ pub struct BatchFile {
     pub needs_release: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct BatchProgress {
+///
+/// In `fen.proto`, this is `BatchProgress`.
+#[doc(alias = "BatchProgress")]
+pub struct PaymentFileProgress {
     /// The numbers of items processed in the current pass, completed and rejected, and the amount moved, in the units of
     /// the file's sum.
     #[prost(uint64, tag = "1")]
@@ -1965,9 +2139,12 @@ pub struct BatchProgress {
     pub refused: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct BatchEntry {
+///
+/// In `fen.proto`, this is `BatchEntry`.
+#[doc(alias = "BatchEntry")]
+pub struct PaymentFileEntry {
     #[prost(message, optional, tag = "1")]
-    pub file: ::core::option::Option<BatchFile>,
+    pub file: ::core::option::Option<PaymentFileMetadata>,
     /// A stable code. `state_name` is its name.
     #[prost(uint32, tag = "2")]
     pub state: u32,
@@ -1981,7 +2158,7 @@ pub struct BatchEntry {
     #[prost(string, tag = "6")]
     pub cancelled_by: ::prost::alloc::string::String,
     #[prost(message, optional, tag = "7")]
-    pub progress: ::core::option::Option<BatchProgress>,
+    pub progress: ::core::option::Option<PaymentFileProgress>,
     #[prost(uint64, tag = "8")]
     pub submitted_at: u64,
     #[prost(uint64, tag = "9")]
@@ -1993,7 +2170,10 @@ pub struct BatchEntry {
     pub goes_from: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct BatchOrder {
+///
+/// In `fen.proto`, this is `BatchOrder`.
+#[doc(alias = "BatchOrder")]
+pub struct PaymentFileCommand {
     #[prost(oneof = "batch_order::Order", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
     pub order: ::core::option::Option<batch_order::Order>,
 }
@@ -2002,19 +2182,19 @@ pub mod batch_order {
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
     pub enum Order {
         #[prost(message, tag = "1")]
-        Enter(super::BatchFile),
+        Enter(super::PaymentFileMetadata),
         #[prost(message, tag = "2")]
-        Release(super::BatchWord),
+        Release(super::PaymentFileUserRequest),
         #[prost(message, tag = "3")]
-        Cancel(super::BatchWord),
+        Cancel(super::PaymentFileUserRequest),
         #[prost(message, tag = "4")]
-        Report(super::BatchReport),
+        Report(super::PaymentFileProgressUpdate),
         #[prost(message, tag = "5")]
-        Decide(super::BatchDecision),
+        Decide(super::PaymentFileCommitDecision),
         #[prost(message, tag = "6")]
         Instruct(super::StandingInstruction),
         #[prost(message, tag = "7")]
-        Withdraw(super::StandingWord),
+        Withdraw(super::StandingInstructionCancellation),
         /// Starts this day, in days since 1970-01-01, and all earlier days. The standing instructions due on them become
         /// final.
         #[prost(int32, tag = "8")]
@@ -2057,7 +2237,10 @@ pub struct StandingInstruction {
     pub cancelled_by: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct StandingWord {
+///
+/// In `fen.proto`, this is `StandingWord`.
+#[doc(alias = "StandingWord")]
+pub struct StandingInstructionCancellation {
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
     /// The user who makes the request.
@@ -2065,7 +2248,10 @@ pub struct StandingWord {
     pub by: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct StandingQuery {
+///
+/// In `fen.proto`, this is `StandingQuery`.
+#[doc(alias = "StandingQuery")]
+pub struct StandingInstructionQuery {
     /// Return instructions after this name; empty starts from the first.
     #[prost(string, tag = "1")]
     pub after: ::prost::alloc::string::String,
@@ -2077,7 +2263,10 @@ pub struct StandingQuery {
     pub limit: u32,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct StandingList {
+///
+/// In `fen.proto`, this is `StandingList`.
+#[doc(alias = "StandingList")]
+pub struct StandingInstructionList {
     /// Sorted by name.
     #[prost(message, repeated, tag = "1")]
     pub instructions: ::prost::alloc::vec::Vec<StandingInstruction>,
@@ -2089,7 +2278,10 @@ pub struct StandingList {
     pub next_on: ::core::option::Option<i32>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct BatchWord {
+///
+/// In `fen.proto`, this is `BatchWord`.
+#[doc(alias = "BatchWord")]
+pub struct PaymentFileUserRequest {
     #[prost(message, optional, tag = "1")]
     pub key: ::core::option::Option<Uint128>,
     /// The user who makes the request.
@@ -2097,11 +2289,14 @@ pub struct BatchWord {
     pub by: ::prost::alloc::string::String,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct BatchReport {
+///
+/// In `fen.proto`, this is `BatchReport`.
+#[doc(alias = "BatchReport")]
+pub struct PaymentFileProgressUpdate {
     #[prost(message, optional, tag = "1")]
     pub key: ::core::option::Option<Uint128>,
     #[prost(message, optional, tag = "2")]
-    pub progress: ::core::option::Option<BatchProgress>,
+    pub progress: ::core::option::Option<PaymentFileProgress>,
     #[prost(oneof = "batch_report::Next", tags = "3, 4")]
     pub next: ::core::option::Option<batch_report::Next>,
 }
@@ -2118,7 +2313,10 @@ pub mod batch_report {
     }
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct BatchDecision {
+///
+/// In `fen.proto`, this is `BatchDecision`.
+#[doc(alias = "BatchDecision")]
+pub struct PaymentFileCommitDecision {
     #[prost(message, optional, tag = "1")]
     pub key: ::core::option::Option<Uint128>,
     /// Posts all reservations; otherwise voids them.
@@ -2126,16 +2324,22 @@ pub struct BatchDecision {
     pub posts: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct BatchReply {
+///
+/// In `fen.proto`, this is `BatchReply`.
+#[doc(alias = "BatchReply")]
+pub struct PaymentFileReply {
     /// The status is a stable code, where 0 means created.
     #[prost(message, optional, tag = "1")]
     pub result: ::core::option::Option<Result>,
     /// The entry after the command; absent if there is none.
     #[prost(message, optional, tag = "2")]
-    pub entry: ::core::option::Option<BatchEntry>,
+    pub entry: ::core::option::Option<PaymentFileEntry>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct BatchQuery {
+///
+/// In `fen.proto`, this is `BatchQuery`.
+#[doc(alias = "BatchQuery")]
+pub struct PaymentFileQuery {
     /// Return files after this key; absent starts from the first.
     #[prost(message, optional, tag = "1")]
     pub after: ::core::option::Option<Uint128>,
@@ -2147,43 +2351,58 @@ pub struct BatchQuery {
     pub limit: u32,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct BatchList {
+///
+/// In `fen.proto`, this is `BatchList`.
+#[doc(alias = "BatchList")]
+pub struct PaymentFileList {
     /// Sorted by key.
     #[prost(message, repeated, tag = "1")]
-    pub entries: ::prost::alloc::vec::Vec<BatchEntry>,
+    pub entries: ::prost::alloc::vec::Vec<PaymentFileEntry>,
     /// The business date, in days since 1970-01-01; absent before the first one.
     #[prost(int32, optional, tag = "2")]
     pub business_date: ::core::option::Option<i32>,
 }
 /// Requests the amounts that these events of a loan moved.
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct MovedQuery {
+///
+/// In `fen.proto`, this is `MovedQuery`.
+#[doc(alias = "MovedQuery")]
+pub struct LoanEventAmountsRequest {
     #[prost(message, optional, tag = "1")]
     pub loan: ::core::option::Option<Uint128>,
     #[prost(message, repeated, tag = "2")]
     pub events: ::prost::alloc::vec::Vec<Uint128>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
-pub struct MovedReply {
+///
+/// In `fen.proto`, this is `MovedReply`.
+#[doc(alias = "MovedReply")]
+pub struct LoanEventAmountsReply {
     /// Absent if the loan does not exist.
     #[prost(message, optional, tag = "1")]
     pub account_id: ::core::option::Option<Uint128>,
     /// One for each event, in order.
     #[prost(message, repeated, tag = "2")]
-    pub amounts: ::prost::alloc::vec::Vec<MovedAmount>,
+    pub amounts: ::prost::alloc::vec::Vec<LoanEventAmount>,
     /// Whether the loan's product requires a collection to take the full amount or nothing.
     #[prost(bool, tag = "3")]
     pub collects_in_full: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct MovedAmount {
+///
+/// In `fen.proto`, this is `MovedAmount`.
+#[doc(alias = "MovedAmount")]
+pub struct LoanEventAmount {
     /// Absent if the event was not accepted.
     #[prost(message, optional, tag = "1")]
     pub amount: ::core::option::Option<Uint128>,
 }
 /// A chunk of the payers' texts of a file.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct TextsPiece {
+///
+/// In `fen.proto`, this is `TextsPiece`.
+#[doc(alias = "TextsPiece")]
+pub struct RemittanceTextChunk {
     /// The file's key in the registry.
     #[prost(message, optional, tag = "1")]
     pub key: ::core::option::Option<Uint128>,
@@ -2202,7 +2421,10 @@ pub struct TextsPiece {
 }
 /// Selects the remittance information of a payment file.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct TextsQuery {
+///
+/// In `fen.proto`, this is `TextsQuery`.
+#[doc(alias = "TextsQuery")]
+pub struct RemittanceTextQuery {
     /// The file's key. When listing, files after this key are returned.
     #[prost(message, optional, tag = "1")]
     pub key: ::core::option::Option<Uint128>,
@@ -2217,7 +2439,10 @@ pub struct TextsQuery {
 }
 /// The nodes on which an operation was performed.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct TextsNodes {
+///
+/// In `fen.proto`, this is `TextsNodes`.
+#[doc(alias = "TextsNodes")]
+pub struct RemittanceTextWriteResult {
     /// The number of nodes that performed it.
     #[prost(uint32, tag = "1")]
     pub done: u32,
@@ -2256,7 +2481,10 @@ impl RecordKind {
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
-pub enum PictureMove {
+///
+/// In `fen.proto`, this is `PictureMove`.
+#[doc(alias = "PictureMove")]
+pub enum BackupSnapshotStep {
     /// Write a checkpoint, so that the next one completes quickly.
     Prepare = 0,
     /// Pause the steps that other shards request.
@@ -2268,7 +2496,7 @@ pub enum PictureMove {
     /// Returns when the snapshot is complete.
     Finish = 4,
 }
-impl PictureMove {
+impl BackupSnapshotStep {
     /// String value of the enum field names used in the ProtoBuf definition.
     ///
     /// The values are not transformed in any way and thus are considered stable
@@ -2467,21 +2695,21 @@ pub mod ledger_client {
         pub async fn get_account_balances(
             &mut self,
             request: impl tonic::IntoRequest<super::AccountFilter>,
-        ) -> std::result::Result<tonic::Response<super::BalanceLines>, tonic::Status> {
+        ) -> std::result::Result<tonic::Response<super::BalanceHistory>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Ledger/GetAccountBalances", request.into_request()).await
         }
         /// Returns an account's balance and its open pending transfers at one point in time.
         pub async fn get_position(
             &mut self,
-            request: impl tonic::IntoRequest<super::PositionRequest>,
-        ) -> std::result::Result<tonic::Response<super::Position>, tonic::Status> {
+            request: impl tonic::IntoRequest<super::AccountPositionRequest>,
+        ) -> std::result::Result<tonic::Response<super::AccountPosition>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Ledger/GetPosition", request.into_request()).await
         }
         /// Like GetPosition, for several accounts. `found` has one entry per id, which is empty if the id does not exist.
         pub async fn lookup_positions(
             &mut self,
             request: impl tonic::IntoRequest<super::Ids>,
-        ) -> std::result::Result<tonic::Response<super::Positions>, tonic::Status> {
+        ) -> std::result::Result<tonic::Response<super::AccountPositions>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Ledger/LookupPositions", request.into_request()).await
         }
         /// Return the accounts or transfers that match a filter, from all shards, in timestamp order.
@@ -2501,14 +2729,14 @@ pub mod ledger_client {
         pub async fn create_transfers_with_balances(
             &mut self,
             request: impl tonic::IntoRequest<super::CreateTransfersRequest>,
-        ) -> std::result::Result<tonic::Response<super::Receipts>, tonic::Status> {
+        ) -> std::result::Result<tonic::Response<super::TransferReceipts>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Ledger/CreateTransfersWithBalances", request.into_request()).await
         }
         /// Opens accounts with limits and opening balances.
         pub async fn open_accounts(
             &mut self,
             request: impl tonic::IntoRequest<super::OpenAccountsRequest>,
-        ) -> std::result::Result<tonic::Response<super::Openings>, tonic::Status> {
+        ) -> std::result::Result<tonic::Response<super::AccountOpeningResults>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Ledger/OpenAccounts", request.into_request()).await
         }
         /// Sets overdraft limits: the amount by which an account may exceed the balance restriction of its flag.
@@ -2537,7 +2765,7 @@ pub mod ledger_client {
         pub async fn lookup_loans(
             &mut self,
             request: impl tonic::IntoRequest<super::Ids>,
-        ) -> std::result::Result<tonic::Response<super::LoanDocuments>, tonic::Status> {
+        ) -> std::result::Result<tonic::Response<super::FoundLoans>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Ledger/LookupLoans", request.into_request()).await
         }
         /// Returns the loans and credit lines of these accounts, including undrawn ones.
@@ -2670,17 +2898,17 @@ pub mod ledger_server {
         async fn get_account_balances(
             &self,
             request: tonic::Request<super::AccountFilter>,
-        ) -> std::result::Result<tonic::Response<super::BalanceLines>, tonic::Status>;
+        ) -> std::result::Result<tonic::Response<super::BalanceHistory>, tonic::Status>;
         /// Returns an account's balance and its open pending transfers at one point in time.
         async fn get_position(
             &self,
-            request: tonic::Request<super::PositionRequest>,
-        ) -> std::result::Result<tonic::Response<super::Position>, tonic::Status>;
+            request: tonic::Request<super::AccountPositionRequest>,
+        ) -> std::result::Result<tonic::Response<super::AccountPosition>, tonic::Status>;
         /// Like GetPosition, for several accounts. `found` has one entry per id, which is empty if the id does not exist.
         async fn lookup_positions(
             &self,
             request: tonic::Request<super::Ids>,
-        ) -> std::result::Result<tonic::Response<super::Positions>, tonic::Status>;
+        ) -> std::result::Result<tonic::Response<super::AccountPositions>, tonic::Status>;
         /// Return the accounts or transfers that match a filter, from all shards, in timestamp order.
         async fn query_accounts(
             &self,
@@ -2694,12 +2922,12 @@ pub mod ledger_server {
         async fn create_transfers_with_balances(
             &self,
             request: tonic::Request<super::CreateTransfersRequest>,
-        ) -> std::result::Result<tonic::Response<super::Receipts>, tonic::Status>;
+        ) -> std::result::Result<tonic::Response<super::TransferReceipts>, tonic::Status>;
         /// Opens accounts with limits and opening balances.
         async fn open_accounts(
             &self,
             request: tonic::Request<super::OpenAccountsRequest>,
-        ) -> std::result::Result<tonic::Response<super::Openings>, tonic::Status>;
+        ) -> std::result::Result<tonic::Response<super::AccountOpeningResults>, tonic::Status>;
         /// Sets overdraft limits: the amount by which an account may exceed the balance restriction of its flag.
         async fn set_limits(
             &self,
@@ -2720,7 +2948,7 @@ pub mod ledger_server {
         async fn lookup_loans(
             &self,
             request: tonic::Request<super::Ids>,
-        ) -> std::result::Result<tonic::Response<super::LoanDocuments>, tonic::Status>;
+        ) -> std::result::Result<tonic::Response<super::FoundLoans>, tonic::Status>;
         /// Returns the loans and credit lines of these accounts, including undrawn ones.
         async fn loans_of(
             &self,
@@ -3145,23 +3373,23 @@ pub mod history_client {
         /// Returns each shard's entry for a digest.
         pub async fn get_heads(
             &mut self,
-            request: impl tonic::IntoRequest<super::HeadsRequest>,
-        ) -> std::result::Result<tonic::Response<super::Heads>, tonic::Status> {
+            request: impl tonic::IntoRequest<super::TreeHeadsRequest>,
+        ) -> std::result::Result<tonic::Response<super::MerkleTreeHeads>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.History/GetHeads", request.into_request()).await
         }
         /// Proves that a transfer is among a given number of a shard's first records.
         pub async fn prove_inclusion(
             &mut self,
-            request: impl tonic::IntoRequest<super::InclusionRequest>,
-        ) -> std::result::Result<tonic::Response<super::InclusionReply>, tonic::Status> {
+            request: impl tonic::IntoRequest<super::InclusionProofRequest>,
+        ) -> std::result::Result<tonic::Response<super::InclusionProofReply>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.History/ProveInclusion", request.into_request()).await
         }
         /// Proves that a shard's earlier history is a prefix of its later history.
         pub async fn prove_consistency(
             &mut self,
-            request: impl tonic::IntoRequest<super::ConsistencyRequest>,
+            request: impl tonic::IntoRequest<super::ConsistencyProofRequest>,
         ) -> std::result::Result<
-            tonic::Response<super::ConsistencyReply>,
+            tonic::Response<super::ConsistencyProofReply>,
             tonic::Status,
         > {
             crate::unary::call(&mut self.inner, "/fen.v1.History/ProveConsistency", request.into_request()).await
@@ -3204,19 +3432,19 @@ pub mod history_server {
         /// Returns each shard's entry for a digest.
         async fn get_heads(
             &self,
-            request: tonic::Request<super::HeadsRequest>,
-        ) -> std::result::Result<tonic::Response<super::Heads>, tonic::Status>;
+            request: tonic::Request<super::TreeHeadsRequest>,
+        ) -> std::result::Result<tonic::Response<super::MerkleTreeHeads>, tonic::Status>;
         /// Proves that a transfer is among a given number of a shard's first records.
         async fn prove_inclusion(
             &self,
-            request: tonic::Request<super::InclusionRequest>,
-        ) -> std::result::Result<tonic::Response<super::InclusionReply>, tonic::Status>;
+            request: tonic::Request<super::InclusionProofRequest>,
+        ) -> std::result::Result<tonic::Response<super::InclusionProofReply>, tonic::Status>;
         /// Proves that a shard's earlier history is a prefix of its later history.
         async fn prove_consistency(
             &self,
-            request: tonic::Request<super::ConsistencyRequest>,
+            request: tonic::Request<super::ConsistencyProofRequest>,
         ) -> std::result::Result<
-            tonic::Response<super::ConsistencyReply>,
+            tonic::Response<super::ConsistencyProofReply>,
             tonic::Status,
         >;
     }
@@ -3496,56 +3724,56 @@ pub mod cluster_client {
         pub async fn add_node(
             &mut self,
             request: impl tonic::IntoRequest<super::Node>,
-        ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
+        ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Cluster/AddNode", request.into_request()).await
         }
         /// Replaces a lost node with a new one. The lost node's id can never rejoin.
         pub async fn replace_node(
             &mut self,
             request: impl tonic::IntoRequest<super::ReplaceNodeRequest>,
-        ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
+        ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Cluster/ReplaceNode", request.into_request()).await
         }
         /// Moves all replicas off a running node and removes it permanently.
         pub async fn remove_node(
             &mut self,
             request: impl tonic::IntoRequest<super::RemoveNodeRequest>,
-        ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
+        ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Cluster/RemoveNode", request.into_request()).await
         }
         /// Changes a node's addresses. It must respond at the new addresses and not at the old ones.
         pub async fn move_node(
             &mut self,
             request: impl tonic::IntoRequest<super::Node>,
-        ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
+        ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Cluster/MoveNode", request.into_request()).await
         }
         /// Moves a group's replica to another node.
         pub async fn move_replica(
             &mut self,
             request: impl tonic::IntoRequest<super::MoveReplicaRequest>,
-        ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
+        ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Cluster/MoveReplica", request.into_request()).await
         }
         /// Adds a shard on the given nodes.
         pub async fn add_shard(
             &mut self,
             request: impl tonic::IntoRequest<super::AddShardRequest>,
-        ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
+        ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Cluster/AddShard", request.into_request()).await
         }
         /// Cancels a split that has not taken effect yet. This call and the next two need behaviour version 6.
         pub async fn cancel_split(
             &mut self,
             request: impl tonic::IntoRequest<super::CancelSplitRequest>,
-        ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
+        ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Cluster/CancelSplit", request.into_request()).await
         }
         /// Runs, pauses or resumes the balancer.
         pub async fn rebalance(
             &mut self,
             request: impl tonic::IntoRequest<super::RebalanceRequest>,
-        ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
+        ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Rebalance", request.into_request()).await
         }
         /// Returns the placement of replicas and leaders, and the moves that would balance it.
@@ -3558,8 +3786,8 @@ pub mod cluster_client {
         /// Returns the remaining steps. There are none once the cluster has reached its desired state.
         pub async fn get_plan(
             &mut self,
-            request: impl tonic::IntoRequest<super::PlanRequest>,
-        ) -> std::result::Result<tonic::Response<super::PlanReply>, tonic::Status> {
+            request: impl tonic::IntoRequest<super::PendingClusterChangesRequest>,
+        ) -> std::result::Result<tonic::Response<super::PendingClusterChanges>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Cluster/GetPlan", request.into_request()).await
         }
         /// Every replica of every shard recomputes its ledger, except for loan histories. A replica applies no commands
@@ -3599,8 +3827,8 @@ pub mod cluster_client {
         /// Returns the versions that each node supports.
         pub async fn releases(
             &mut self,
-            request: impl tonic::IntoRequest<super::ReleasesRequest>,
-        ) -> std::result::Result<tonic::Response<super::ReleasesReply>, tonic::Status> {
+            request: impl tonic::IntoRequest<super::NodeVersionsRequest>,
+        ) -> std::result::Result<tonic::Response<super::NodeVersionsReply>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Releases", request.into_request()).await
         }
         /// Upgrades the cluster to the given behaviour version, or to the newest that its nodes support. If any nodes do not support
@@ -3608,7 +3836,7 @@ pub mod cluster_client {
         pub async fn upgrade(
             &mut self,
             request: impl tonic::IntoRequest<super::UpgradeRequest>,
-        ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
+        ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Upgrade", request.into_request()).await
         }
         /// The receiving node responds, shuts down gracefully and restarts with the binary that is installed at that time.
@@ -3624,21 +3852,21 @@ pub mod cluster_client {
         pub async fn promote(
             &mut self,
             request: impl tonic::IntoRequest<super::PromoteRequest>,
-        ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
+        ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Promote", request.into_request()).await
         }
         /// Permanently stops this site from serving clients, because another site is taking over.
         pub async fn fence(
             &mut self,
             request: impl tonic::IntoRequest<super::FenceRequest>,
-        ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
+        ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Fence", request.into_request()).await
         }
         /// Returns pages of what a fenced site committed after a feed position, to identify the payments lost in the failover.
         pub async fn list_lost(
             &mut self,
-            request: impl tonic::IntoRequest<super::LostRequest>,
-        ) -> std::result::Result<tonic::Response<super::LostReply>, tonic::Status> {
+            request: impl tonic::IntoRequest<super::LostRecordsRequest>,
+        ) -> std::result::Result<tonic::Response<super::LostRecordsPage>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Cluster/ListLost", request.into_request()).await
         }
         /// Runs a JSON command on grants, the audit stream or pending approvals. docs/access.md lists the commands.
@@ -3659,15 +3887,15 @@ pub mod cluster_client {
         /// Returns a chunk of one shard's snapshot.
         pub async fn read_backup(
             &mut self,
-            request: impl tonic::IntoRequest<super::BackupPieceRequest>,
-        ) -> std::result::Result<tonic::Response<super::BackupPiece>, tonic::Status> {
+            request: impl tonic::IntoRequest<super::BackupChunkRequest>,
+        ) -> std::result::Result<tonic::Response<super::BackupChunk>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Cluster/ReadBackup", request.into_request()).await
         }
         /// Records that a backup is complete, so that the node's metrics report its age. The backup command calls this on every node.
         pub async fn note_backup(
             &mut self,
-            request: impl tonic::IntoRequest<super::BackupTakenRequest>,
-        ) -> std::result::Result<tonic::Response<super::BackupNoted>, tonic::Status> {
+            request: impl tonic::IntoRequest<super::ReportBackupRequest>,
+        ) -> std::result::Result<tonic::Response<super::ReportBackupReply>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Cluster/NoteBackup", request.into_request()).await
         }
     }
@@ -3715,37 +3943,37 @@ pub mod cluster_server {
         async fn add_node(
             &self,
             request: tonic::Request<super::Node>,
-        ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status>;
+        ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status>;
         /// Replaces a lost node with a new one. The lost node's id can never rejoin.
         async fn replace_node(
             &self,
             request: tonic::Request<super::ReplaceNodeRequest>,
-        ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status>;
+        ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status>;
         /// Moves all replicas off a running node and removes it permanently.
         async fn remove_node(
             &self,
             request: tonic::Request<super::RemoveNodeRequest>,
-        ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status>;
+        ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status>;
         /// Changes a node's addresses. It must respond at the new addresses and not at the old ones.
         async fn move_node(
             &self,
             request: tonic::Request<super::Node>,
-        ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status>;
+        ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status>;
         /// Moves a group's replica to another node.
         async fn move_replica(
             &self,
             request: tonic::Request<super::MoveReplicaRequest>,
-        ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status>;
+        ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status>;
         /// Adds a shard on the given nodes.
         async fn add_shard(
             &self,
             request: tonic::Request<super::AddShardRequest>,
-        ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status>;
+        ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status>;
         /// Cancels a split that has not taken effect yet. This call and the next two need behaviour version 6.
         async fn cancel_split(
             &self,
             request: tonic::Request<super::CancelSplitRequest>,
-        ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
+        ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status> {
             drop(request);
             Err(tonic::Status::unimplemented("not implemented by this server"))
         }
@@ -3753,7 +3981,7 @@ pub mod cluster_server {
         async fn rebalance(
             &self,
             request: tonic::Request<super::RebalanceRequest>,
-        ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
+        ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status> {
             drop(request);
             Err(tonic::Status::unimplemented("not implemented by this server"))
         }
@@ -3768,8 +3996,8 @@ pub mod cluster_server {
         /// Returns the remaining steps. There are none once the cluster has reached its desired state.
         async fn get_plan(
             &self,
-            request: tonic::Request<super::PlanRequest>,
-        ) -> std::result::Result<tonic::Response<super::PlanReply>, tonic::Status>;
+            request: tonic::Request<super::PendingClusterChangesRequest>,
+        ) -> std::result::Result<tonic::Response<super::PendingClusterChanges>, tonic::Status>;
         /// Every replica of every shard recomputes its ledger, except for loan histories. A replica applies no commands
         /// meanwhile.
         async fn verify(
@@ -3799,14 +4027,14 @@ pub mod cluster_server {
         /// Returns the versions that each node supports.
         async fn releases(
             &self,
-            request: tonic::Request<super::ReleasesRequest>,
-        ) -> std::result::Result<tonic::Response<super::ReleasesReply>, tonic::Status>;
+            request: tonic::Request<super::NodeVersionsRequest>,
+        ) -> std::result::Result<tonic::Response<super::NodeVersionsReply>, tonic::Status>;
         /// Upgrades the cluster to the given behaviour version, or to the newest that its nodes support. If any nodes do not support
         /// it, the call is rejected and names them. GetPlan reports the progress.
         async fn upgrade(
             &self,
             request: tonic::Request<super::UpgradeRequest>,
-        ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status>;
+        ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status>;
         /// The receiving node responds, shuts down gracefully and restarts with the binary that is installed at that time.
         async fn restart(
             &self,
@@ -3818,17 +4046,17 @@ pub mod cluster_server {
         async fn promote(
             &self,
             request: tonic::Request<super::PromoteRequest>,
-        ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status>;
+        ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status>;
         /// Permanently stops this site from serving clients, because another site is taking over.
         async fn fence(
             &self,
             request: tonic::Request<super::FenceRequest>,
-        ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status>;
+        ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status>;
         /// Returns pages of what a fenced site committed after a feed position, to identify the payments lost in the failover.
         async fn list_lost(
             &self,
-            request: tonic::Request<super::LostRequest>,
-        ) -> std::result::Result<tonic::Response<super::LostReply>, tonic::Status>;
+            request: tonic::Request<super::LostRecordsRequest>,
+        ) -> std::result::Result<tonic::Response<super::LostRecordsPage>, tonic::Status>;
         /// Runs a JSON command on grants, the audit stream or pending approvals. docs/access.md lists the commands.
         async fn access(
             &self,
@@ -3843,13 +4071,13 @@ pub mod cluster_server {
         /// Returns a chunk of one shard's snapshot.
         async fn read_backup(
             &self,
-            request: tonic::Request<super::BackupPieceRequest>,
-        ) -> std::result::Result<tonic::Response<super::BackupPiece>, tonic::Status>;
+            request: tonic::Request<super::BackupChunkRequest>,
+        ) -> std::result::Result<tonic::Response<super::BackupChunk>, tonic::Status>;
         /// Records that a backup is complete, so that the node's metrics report its age. The backup command calls this on every node.
         async fn note_backup(
             &self,
-            request: tonic::Request<super::BackupTakenRequest>,
-        ) -> std::result::Result<tonic::Response<super::BackupNoted>, tonic::Status>;
+            request: tonic::Request<super::ReportBackupRequest>,
+        ) -> std::result::Result<tonic::Response<super::ReportBackupReply>, tonic::Status>;
     }
     /// Cluster administration.
     #[derive(Debug)]
@@ -4154,58 +4382,58 @@ pub mod batches_client {
         /// Registers a file or updates its state. A retry has no effect.
         pub async fn order(
             &mut self,
-            request: impl tonic::IntoRequest<super::BatchOrder>,
-        ) -> std::result::Result<tonic::Response<super::BatchReply>, tonic::Status> {
+            request: impl tonic::IntoRequest<super::PaymentFileCommand>,
+        ) -> std::result::Result<tonic::Response<super::PaymentFileReply>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Batches/Order", request.into_request()).await
         }
         /// Returns a page of the registered files, and the business date.
         pub async fn list(
             &mut self,
-            request: impl tonic::IntoRequest<super::BatchQuery>,
-        ) -> std::result::Result<tonic::Response<super::BatchList>, tonic::Status> {
+            request: impl tonic::IntoRequest<super::PaymentFileQuery>,
+        ) -> std::result::Result<tonic::Response<super::PaymentFileList>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Batches/List", request.into_request()).await
         }
         /// Returns the amounts that some of a loan's events moved, and the loan's account.
         pub async fn moved(
             &mut self,
-            request: impl tonic::IntoRequest<super::MovedQuery>,
-        ) -> std::result::Result<tonic::Response<super::MovedReply>, tonic::Status> {
+            request: impl tonic::IntoRequest<super::LoanEventAmountsRequest>,
+        ) -> std::result::Result<tonic::Response<super::LoanEventAmountsReply>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Batches/Moved", request.into_request()).await
         }
         /// Returns a page of standing instructions, and the days on which any are due.
         pub async fn standing(
             &mut self,
-            request: impl tonic::IntoRequest<super::StandingQuery>,
-        ) -> std::result::Result<tonic::Response<super::StandingList>, tonic::Status> {
+            request: impl tonic::IntoRequest<super::StandingInstructionQuery>,
+        ) -> std::result::Result<tonic::Response<super::StandingInstructionList>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Batches/Standing", request.into_request()).await
         }
         /// Stores the payers' texts of a file: names, accounts and remittance information. They are stored on every node, outside the ledger
         /// and all logs, so that they can be erased. The file's submitter sends them in consecutive chunks.
         pub async fn keep_texts(
             &mut self,
-            request: impl tonic::IntoRequest<super::TextsPiece>,
-        ) -> std::result::Result<tonic::Response<super::TextsNodes>, tonic::Status> {
+            request: impl tonic::IntoRequest<super::RemittanceTextChunk>,
+        ) -> std::result::Result<tonic::Response<super::RemittanceTextWriteResult>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Batches/KeepTexts", request.into_request()).await
         }
         /// Reads a chunk of a file's texts from any node that has them.
         pub async fn read_texts(
             &mut self,
-            request: impl tonic::IntoRequest<super::TextsQuery>,
-        ) -> std::result::Result<tonic::Response<super::TextsPiece>, tonic::Status> {
+            request: impl tonic::IntoRequest<super::RemittanceTextQuery>,
+        ) -> std::result::Result<tonic::Response<super::RemittanceTextChunk>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Batches/ReadTexts", request.into_request()).await
         }
         /// Returns the keys of the files whose texts are stored.
         pub async fn list_texts(
             &mut self,
-            request: impl tonic::IntoRequest<super::TextsQuery>,
+            request: impl tonic::IntoRequest<super::RemittanceTextQuery>,
         ) -> std::result::Result<tonic::Response<super::Ids>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Batches/ListTexts", request.into_request()).await
         }
         /// Erases a file's texts on every node, either entirely or by overwriting a range with zeros.
         pub async fn erase_texts(
             &mut self,
-            request: impl tonic::IntoRequest<super::TextsQuery>,
-        ) -> std::result::Result<tonic::Response<super::TextsNodes>, tonic::Status> {
+            request: impl tonic::IntoRequest<super::RemittanceTextQuery>,
+        ) -> std::result::Result<tonic::Response<super::RemittanceTextWriteResult>, tonic::Status> {
             crate::unary::call(&mut self.inner, "/fen.v1.Batches/EraseTexts", request.into_request()).await
         }
     }
@@ -4226,44 +4454,44 @@ pub mod batches_server {
         /// Registers a file or updates its state. A retry has no effect.
         async fn order(
             &self,
-            request: tonic::Request<super::BatchOrder>,
-        ) -> std::result::Result<tonic::Response<super::BatchReply>, tonic::Status>;
+            request: tonic::Request<super::PaymentFileCommand>,
+        ) -> std::result::Result<tonic::Response<super::PaymentFileReply>, tonic::Status>;
         /// Returns a page of the registered files, and the business date.
         async fn list(
             &self,
-            request: tonic::Request<super::BatchQuery>,
-        ) -> std::result::Result<tonic::Response<super::BatchList>, tonic::Status>;
+            request: tonic::Request<super::PaymentFileQuery>,
+        ) -> std::result::Result<tonic::Response<super::PaymentFileList>, tonic::Status>;
         /// Returns the amounts that some of a loan's events moved, and the loan's account.
         async fn moved(
             &self,
-            request: tonic::Request<super::MovedQuery>,
-        ) -> std::result::Result<tonic::Response<super::MovedReply>, tonic::Status>;
+            request: tonic::Request<super::LoanEventAmountsRequest>,
+        ) -> std::result::Result<tonic::Response<super::LoanEventAmountsReply>, tonic::Status>;
         /// Returns a page of standing instructions, and the days on which any are due.
         async fn standing(
             &self,
-            request: tonic::Request<super::StandingQuery>,
-        ) -> std::result::Result<tonic::Response<super::StandingList>, tonic::Status>;
+            request: tonic::Request<super::StandingInstructionQuery>,
+        ) -> std::result::Result<tonic::Response<super::StandingInstructionList>, tonic::Status>;
         /// Stores the payers' texts of a file: names, accounts and remittance information. They are stored on every node, outside the ledger
         /// and all logs, so that they can be erased. The file's submitter sends them in consecutive chunks.
         async fn keep_texts(
             &self,
-            request: tonic::Request<super::TextsPiece>,
-        ) -> std::result::Result<tonic::Response<super::TextsNodes>, tonic::Status>;
+            request: tonic::Request<super::RemittanceTextChunk>,
+        ) -> std::result::Result<tonic::Response<super::RemittanceTextWriteResult>, tonic::Status>;
         /// Reads a chunk of a file's texts from any node that has them.
         async fn read_texts(
             &self,
-            request: tonic::Request<super::TextsQuery>,
-        ) -> std::result::Result<tonic::Response<super::TextsPiece>, tonic::Status>;
+            request: tonic::Request<super::RemittanceTextQuery>,
+        ) -> std::result::Result<tonic::Response<super::RemittanceTextChunk>, tonic::Status>;
         /// Returns the keys of the files whose texts are stored.
         async fn list_texts(
             &self,
-            request: tonic::Request<super::TextsQuery>,
+            request: tonic::Request<super::RemittanceTextQuery>,
         ) -> std::result::Result<tonic::Response<super::Ids>, tonic::Status>;
         /// Erases a file's texts on every node, either entirely or by overwriting a range with zeros.
         async fn erase_texts(
             &self,
-            request: tonic::Request<super::TextsQuery>,
-        ) -> std::result::Result<tonic::Response<super::TextsNodes>, tonic::Status>;
+            request: tonic::Request<super::RemittanceTextQuery>,
+        ) -> std::result::Result<tonic::Response<super::RemittanceTextWriteResult>, tonic::Status>;
     }
     /// The payment file registry: which files were accepted, whose approval they await, and their progress. It is stored in
     /// the cluster directory. The files themselves stay with the client that submits their items.
@@ -4413,3 +4641,155 @@ pub mod batches_server {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
+#[doc(hidden)]
+pub use self::ShardAccounts as AccountsPart;
+#[doc(hidden)]
+pub use self::AppliedCommand as Applied;
+#[doc(hidden)]
+pub use self::ReportBackupReply as BackupNoted;
+#[doc(hidden)]
+pub use self::BackupShardLocation as BackupPart;
+#[doc(hidden)]
+pub use self::BackupChunk as BackupPiece;
+#[doc(hidden)]
+pub use self::BackupChunkRequest as BackupPieceRequest;
+#[doc(hidden)]
+pub use self::ReportBackupRequest as BackupTakenRequest;
+#[doc(hidden)]
+pub use self::BalanceHistoryEntry as BalanceLine;
+#[doc(hidden)]
+pub use self::BalanceHistory as BalanceLines;
+#[doc(hidden)]
+pub use self::PaymentFileCommitDecision as BatchDecision;
+#[doc(hidden)]
+pub use self::PaymentFileEntry as BatchEntry;
+#[doc(hidden)]
+pub use self::PaymentFileMetadata as BatchFile;
+#[doc(hidden)]
+pub use self::PaymentFileList as BatchList;
+#[doc(hidden)]
+pub use self::PaymentFileCommand as BatchOrder;
+#[doc(hidden)]
+pub use self::PaymentFileProgress as BatchProgress;
+#[doc(hidden)]
+pub use self::PaymentFileQuery as BatchQuery;
+#[doc(hidden)]
+pub use self::PaymentFileReply as BatchReply;
+#[doc(hidden)]
+pub use self::PaymentFileProgressUpdate as BatchReport;
+#[doc(hidden)]
+pub use self::PaymentFileUserRequest as BatchWord;
+#[doc(hidden)]
+pub use self::PendingChainResolution as ChainEnd;
+#[doc(hidden)]
+pub use self::FeedChange as Change;
+#[doc(hidden)]
+pub use self::ClusterChangeReply as ChangeReply;
+#[doc(hidden)]
+pub use self::ShardClearingState as ClearingPart;
+#[doc(hidden)]
+pub use self::ConsistencyProofReply as ConsistencyReply;
+#[doc(hidden)]
+pub use self::ConsistencyProofRequest as ConsistencyRequest;
+#[doc(hidden)]
+pub use self::InFlightTransferStep as CutStep;
+#[doc(hidden)]
+pub use self::DateRange as Days;
+#[doc(hidden)]
+pub use self::RecordRangeProof as Excerpt;
+#[doc(hidden)]
+pub use self::ShardExportPage as ExportPart;
+#[doc(hidden)]
+pub use self::ShardExportRequest as ExportPartRequest;
+#[doc(hidden)]
+pub use self::HistoryGap as Gap;
+#[doc(hidden)]
+pub use self::ShardGeneralLedger as GeneralLedgerPart;
+#[doc(hidden)]
+pub use self::MerkleTreeHead as Head;
+#[doc(hidden)]
+pub use self::MerkleTreeHeads as Heads;
+#[doc(hidden)]
+pub use self::TreeHeadsRequest as HeadsRequest;
+#[doc(hidden)]
+pub use self::SnapshotChunkRequest as ImagePieceRequest;
+#[doc(hidden)]
+pub use self::InclusionProofReply as InclusionReply;
+#[doc(hidden)]
+pub use self::InclusionProofRequest as InclusionRequest;
+#[doc(hidden)]
+pub use self::ReplicationLag as Lag;
+#[doc(hidden)]
+pub use self::FoundLoans as LoanDocuments;
+#[doc(hidden)]
+pub use self::LostRecordsPage as LostReply;
+#[doc(hidden)]
+pub use self::LostRecordsRequest as LostRequest;
+#[doc(hidden)]
+pub use self::ReplicaArchiveResult as MemberArchived;
+#[doc(hidden)]
+pub use self::ReplicaVerification as MemberAudit;
+#[doc(hidden)]
+pub use self::LoanEventAmount as MovedAmount;
+#[doc(hidden)]
+pub use self::LoanEventAmountsRequest as MovedQuery;
+#[doc(hidden)]
+pub use self::LoanEventAmountsReply as MovedReply;
+#[doc(hidden)]
+pub use self::NodeVersionInfo as NodeRelease;
+#[doc(hidden)]
+pub use self::OpenPendingTransfer as OpenPending;
+#[doc(hidden)]
+pub use self::AccountOpeningResult as Opening;
+#[doc(hidden)]
+pub use self::AccountOpeningResults as Openings;
+#[doc(hidden)]
+pub use self::BankAccountPart as OwnPart;
+#[doc(hidden)]
+pub use self::SkippedCommandReport as PassedOver;
+#[doc(hidden)]
+pub use self::ClearingSnapshot as PictureCut;
+#[doc(hidden)]
+pub use self::BackupSnapshotStep as PictureMove;
+#[doc(hidden)]
+pub use self::BackupSnapshotRequest as PictureRequest;
+#[doc(hidden)]
+pub use self::PendingClusterChanges as PlanReply;
+#[doc(hidden)]
+pub use self::PendingClusterChangesRequest as PlanRequest;
+#[doc(hidden)]
+pub use self::AccountPosition as Position;
+#[doc(hidden)]
+pub use self::AccountPositionRequest as PositionRequest;
+#[doc(hidden)]
+pub use self::AccountPositions as Positions;
+#[doc(hidden)]
+pub use self::Uint64Range as Range;
+#[doc(hidden)]
+pub use self::TransferReceipt as Receipt;
+#[doc(hidden)]
+pub use self::TransferReceipts as Receipts;
+#[doc(hidden)]
+pub use self::NodeVersionsReply as ReleasesReply;
+#[doc(hidden)]
+pub use self::NodeVersionsRequest as ReleasesRequest;
+#[doc(hidden)]
+pub use self::SegmentChunkRequest as SegmentPieceRequest;
+#[doc(hidden)]
+pub use self::PortfolioSegment as Slice;
+#[doc(hidden)]
+pub use self::TimestampRange as Stamps;
+#[doc(hidden)]
+pub use self::StandingInstructionList as StandingList;
+#[doc(hidden)]
+pub use self::StandingInstructionQuery as StandingQuery;
+#[doc(hidden)]
+pub use self::StandingInstructionCancellation as StandingWord;
+#[doc(hidden)]
+pub use self::RemittanceTextWriteResult as TextsNodes;
+#[doc(hidden)]
+pub use self::RemittanceTextChunk as TextsPiece;
+#[doc(hidden)]
+pub use self::RemittanceTextQuery as TextsQuery;
+#[doc(hidden)]
+pub use self::Uint128Range as WideRange;

@@ -1,7 +1,7 @@
 //! Human-readable descriptions of operator requests, for approvers and for the console's event list.
 
 use super::{DirectoryChange, SplitChange};
-use fen_api::problems::name;
+use fen_api::cluster_status::group_display_name;
 
 impl DirectoryChange {
     /// Returns a human-readable description of the change.
@@ -15,7 +15,7 @@ impl DirectoryChange {
             Self::Remove { node } => format!("node {node} leaves"),
             Self::Readdress { node, entry } => format!("node {node} is at {}", entry.peer_address),
             Self::Move { group, from, to } => {
-                format!("{}: its member on node {from} moves to node {to}", name(*group))
+                format!("{}: its member on node {from} moves to node {to}", group_display_name(*group))
             }
             Self::AddShard { group, nodes, .. } => {
                 format!("shard {group} is added on nodes {nodes:?}")

@@ -352,11 +352,11 @@ impl Gateway {
         }
         let query = ShardQuery::from(Report::Decisions(ids));
         let found = self
-            .query_all_shards_and_decode::<wire::LoanDocuments>(&query, &call.with_leader_only_reads())
+            .query_all_shards_and_decode::<wire::FoundLoans>(&query, &call.with_leader_only_reads())
             .await?;
         for (index, position) in indexes.into_iter().enumerate() {
             let has_decision =
-                |part: &wire::LoanDocuments| part.found.get(index).is_some_and(|one| one.json.is_some());
+                |part: &wire::FoundLoans| part.found.get(index).is_some_and(|one| one.json.is_some());
             let holders: Vec<GroupId> =
                 found.iter().filter(|(_, part)| has_decision(part)).map(|(group, _)| *group).collect();
             if !holders.is_empty()

@@ -205,11 +205,11 @@ impl Gateway {
         &self,
         ids: &wire::Ids,
         call: &CallContext,
-    ) -> Result<wire::Positions, ServeError> {
+    ) -> Result<wire::AccountPositions, ServeError> {
         Self::set_audit_subject(|| describe_accounts(ids));
-        let mut found = vec![wire::Position::default(); ids.ids.len()];
+        let mut found = vec![wire::AccountPosition::default(); ids.ids.len()];
         for (indexes, part) in
-            self.query_home_shards::<wire::Positions>(ids, ShardQuery::Positions, call).await?
+            self.query_home_shards::<wire::AccountPositions>(ids, ShardQuery::Positions, call).await?
         {
             if part.found.len() != indexes.len() {
                 return Err(malformed_response());
@@ -226,12 +226,15 @@ impl Gateway {
         }
         self.restore_payer_reservation_ids(ids, &mut found, call).await?;
         if let Some(scope) = self.caller_reading_scope(Operation::ReadAccounts) {
-            let is_out_of_scope = |found: &&mut wire::Position| {
+            let is_out_of_scope = |found: &&mut wire::AccountPosition| {
                 found.account.is_some_and(|account| !scope.allows_ledger_and_product(account.ledger, 0))
             };
-            found.iter_mut().filter(is_out_of_scope).for_each(|found| *found = wire::Position::default());
+            found
+                .iter_mut()
+                .filter(is_out_of_scope)
+                .for_each(|found| *found = wire::AccountPosition::default());
         }
-        Ok(wire::Positions { found })
+        Ok(wire::AccountPositions { found })
     }
 
     /// Replaces the payee-side ids of incoming cross-shard reservations with the payer's ids, which clients
@@ -239,11 +242,11 @@ impl Gateway {
     async fn restore_payer_reservation_ids(
         &self,
         ids: &wire::Ids,
-        found: &mut [wire::Position],
+        found: &mut [wire::AccountPosition],
         call: &CallContext,
     ) -> Result<(), ServeError> {
         let directory = self.node_context.shard_router.directory();
-        let mut open: Vec<(wire::Uint128, &mut wire::Position)> = ids
+        let mut open: Vec<(wire::Uint128, &mut wire::AccountPosition)> = ids
             .ids
             .iter()
             .copied()
@@ -267,7 +270,7 @@ impl Gateway {
         }
         let query = ShardQuery::ReservedFor(wire::Ids { ids: open.iter().map(|(id, _)| *id).collect() });
         for (_group, response) in self.query_reachable_shards(&query, call).await? {
-            let part: wire::Positions = peer_request::decode_message(response)?;
+            let part: wire::AccountPositions = peer_request::decode_message(response)?;
             for ((_, position), shard_result) in open.iter_mut().zip(part.found) {
                 for reserved in shard_result.pendings {
                     let payer_id = TransferId::new(records::u128_from_wire(reserved.id));
@@ -285,7 +288,7 @@ impl Gateway {
     async fn may_have_remote_payer(
         &self,
         account: wire::Uint128,
-        position: &wire::Position,
+        position: &wire::AccountPosition,
         call: &CallContext,
     ) -> Result<bool, ServeError> {
         if position.account.is_none_or(|account| records::u128_from_wire(account.credits_pending) == 0) {
@@ -342,7 +345,7 @@ impl Gateway {
                 cross_shard_transfers::lookup_transfers(&self.node_context.shard_router, &ids, call.deadline)
                     .await?;
             let message = |record: Option<Transfer>| wire::FoundTransfer {
-                transfer: record.as_ref().map(records::transfer_message),
+                transfer: record.as_ref().map(records::encode_transfer),
             };
             return Ok(wire::Transfers { found: found.into_iter().map(message).collect() });
         }
@@ -377,7 +380,7 @@ impl Gateway {
         &self,
         ids: wire::Ids,
         call: &CallContext,
-    ) -> Result<wire::LoanDocuments, ServeError> {
+    ) -> Result<wire::FoundLoans, ServeError> {
         Ok(peer_request::to_wire_documents(self.read_visible_loans(&ids, call).await?))
     }
 
@@ -540,11 +543,11 @@ impl Gateway {
         &self,
         filter: wire::AccountFilter,
         call: &CallContext,
-    ) -> Result<wire::BalanceLines, ServeError> {
+    ) -> Result<wire::BalanceHistory, ServeError> {
         let account = records::u128_from_wire(filter.account_id);
         Self::set_audit_subject(|| format!("account {account}"));
         if !self.is_account_in_scope(account, call).await? {
-            return Ok(wire::BalanceLines::default());
+            return Ok(wire::BalanceHistory::default());
         }
         let response = self.query_home_shard(account, &ShardQuery::Balances(filter), call).await?;
         peer_request::decode_message(response)

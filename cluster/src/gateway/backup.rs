@@ -9,7 +9,7 @@ use crate::join::join_all;
 use crate::node::router::RoutedResponse;
 use crate::peer_request::{self, PeerRequest, ShardQuery};
 use fen_api::ErrorCause;
-use fen_api::wire::{self, PictureMove};
+use fen_api::wire::{self, BackupSnapshotStep};
 use fen_net::NodeId;
 use fen_raft::GroupId;
 use std::time::Duration;
@@ -54,9 +54,9 @@ impl Gateway {
     /// Reads a chunk of one shard's snapshot from the replica that holds it.
     pub(super) async fn read_backup_chunk(
         &self,
-        request: wire::BackupPieceRequest,
+        request: wire::BackupChunkRequest,
         call: &CallContext,
-    ) -> Result<wire::BackupPiece, ServeError> {
+    ) -> Result<wire::BackupChunk, ServeError> {
         let (node, group) = (NodeId(request.node), GroupId(request.group));
         let query = ShardQuery::BackupPiece(request);
         let response =
@@ -106,12 +106,12 @@ impl Gateway {
         let shards: Vec<GroupId> = cached_directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
         let snapshot = crate::node::identity::random_id();
         let run_step = |step, deadline| self.run_snapshot_step_on_shards(snapshot, step, deadline);
-        run_step(PictureMove::Prepare, deadline).await?;
+        run_step(BackupSnapshotStep::Prepare, deadline).await?;
         let attempt_deadline = deadline.min(Instant::now() + BACKUP_ATTEMPT_TIMEOUT);
         let taken = async {
-            run_step(PictureMove::StandStill, attempt_deadline).await?;
+            run_step(BackupSnapshotStep::StandStill, attempt_deadline).await?;
             let before = self.read_leader_directory(attempt_deadline).await?;
-            run_step(PictureMove::Take, attempt_deadline).await?;
+            run_step(BackupSnapshotStep::Take, attempt_deadline).await?;
             if self.read_leader_directory(attempt_deadline).await? != before {
                 return Err(ServeError::concurrent_change(
                     "the cluster directory or the state of a payment file in it keeps changing: retry",
@@ -121,7 +121,7 @@ impl Gateway {
         };
         let taken = taken.await;
         // Resume the shards regardless of the outcome.
-        let resumed = run_step(PictureMove::GoOn, Instant::now() + BACKUP_ATTEMPT_TIMEOUT).await;
+        let resumed = run_step(BackupSnapshotStep::GoOn, Instant::now() + BACKUP_ATTEMPT_TIMEOUT).await;
         let (directory, _) = (taken?, resumed?);
         let stored = DirectoryBackup::read(&directory).map_err(|_| malformed_response())?;
         if !stored.directory().shards.iter().map(|shard| GroupId(shard.group)).eq(shards.iter().copied()) {
@@ -134,8 +134,8 @@ impl Gateway {
             )));
         }
         let (mut parts, mut cuts) = (Vec::new(), ConsistentCutsByShard::new());
-        for (group, finished) in shards.iter().zip(run_step(PictureMove::Finish, deadline).await?) {
-            parts.push(wire::BackupPart { group: group.0, node: finished.leader.0 });
+        for (group, finished) in shards.iter().zip(run_step(BackupSnapshotStep::Finish, deadline).await?) {
+            parts.push(wire::BackupShardLocation { group: group.0, node: finished.leader.0 });
             cuts.push((*group, peer_request::decode_message(finished.bytes)?));
         }
         let cluster_id = self.node_context.cluster_id().to_owned();
@@ -148,10 +148,10 @@ impl Gateway {
     pub(super) async fn run_snapshot_step_on_shards(
         &self,
         snapshot: u64,
-        step: PictureMove,
+        step: BackupSnapshotStep,
         deadline: Instant,
     ) -> Result<Vec<RoutedResponse>, ServeError> {
-        let query = PeerRequest::BackupSnapshotStep(wire::PictureRequest {
+        let query = PeerRequest::BackupSnapshotStep(wire::BackupSnapshotRequest {
             picture: snapshot,
             r#move: step.into(),
             offset: 0,
@@ -168,13 +168,14 @@ impl Gateway {
     async fn read_leader_directory(&self, deadline: Instant) -> Result<Vec<u8>, ServeError> {
         let mut directory = Vec::new();
         loop {
-            let request = wire::PictureRequest { offset: directory.len() as u64, ..Default::default() };
+            let request =
+                wire::BackupSnapshotRequest { offset: directory.len() as u64, ..Default::default() };
             let response = self
                 .node_context
                 .shard_router
                 .request_from_directory_leader(&PeerRequest::BackupSnapshotStep(request), deadline)
                 .await?;
-            let chunk: wire::BackupPiece = peer_request::decode_message(response)?;
+            let chunk: wire::BackupChunk = peer_request::decode_message(response)?;
             directory.extend_from_slice(&chunk.content);
             if chunk.content.is_empty() || directory.len() as u64 >= chunk.size {
                 return Ok(directory);

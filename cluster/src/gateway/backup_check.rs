@@ -61,7 +61,7 @@ pub async fn open_snapshot_in_memory(
         let mut segments = Vec::new();
         for segment in &contents.segments {
             let number = segment.number;
-            let selector = move |offset| What::Segment(wire::SegmentPieceRequest { number, offset });
+            let selector = move |offset| What::Segment(wire::SegmentChunkRequest { number, offset });
             segments.push(reader.read_all_chunks(selector).await?);
         }
         let books = restore_shard_in_memory(part.group, behaviour_max, &contents, &pages, &segments);
@@ -78,8 +78,8 @@ impl SnapshotSource for Gateway {
 
     async fn read_backup(
         &self,
-        request: &wire::BackupPieceRequest,
-    ) -> Result<wire::BackupPiece, ClientError> {
+        request: &wire::BackupChunkRequest,
+    ) -> Result<wire::BackupChunk, ClientError> {
         let response = Cluster::read_backup(self, Request::new(request.clone())).await;
         response.map(tonic::Response::into_inner).map_err(|status| ClientError::Refused(status.to_string()))
     }
@@ -88,14 +88,14 @@ impl SnapshotSource for Gateway {
 struct ChunkReader<'a> {
     gateway: &'a Gateway,
     snapshot_id: u64,
-    source_replica: wire::BackupPart,
+    source_replica: wire::BackupShardLocation,
 }
 
 impl ChunkReader<'_> {
-    async fn read_chunk(&self, selector: What) -> Result<wire::BackupPiece, BackupCheckError> {
-        let wire::BackupPart { group, node } = self.source_replica;
+    async fn read_chunk(&self, selector: What) -> Result<wire::BackupChunk, BackupCheckError> {
+        let wire::BackupShardLocation { group, node } = self.source_replica;
         let request =
-            wire::BackupPieceRequest { picture: self.snapshot_id, group, node, what: Some(selector) };
+            wire::BackupChunkRequest { picture: self.snapshot_id, group, node, what: Some(selector) };
         let response = Cluster::read_backup(self.gateway, Request::new(request)).await;
         response.map(tonic::Response::into_inner).map_err(BackupCheckError::Read)
     }

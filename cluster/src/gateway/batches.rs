@@ -33,13 +33,13 @@ enum FileVisibility {
 }
 
 impl FileVisibility {
-    fn filter_entry(&self, entry: wire::BatchEntry) -> Option<wire::BatchEntry> {
+    fn filter_entry(&self, entry: wire::PaymentFileEntry) -> Option<wire::PaymentFileEntry> {
         let file = entry.file.as_ref()?;
         match self {
             Self::All => Some(entry),
             Self::RestrictedToLedgers(scope) => scope.allows_file(file.ledger).then_some(entry),
             Self::NamesOnly => {
-                let redacted = wire::BatchFile {
+                let redacted = wire::PaymentFileMetadata {
                     initiator: String::new(),
                     submitted_by: String::new(),
                     sum: None,
@@ -47,8 +47,8 @@ impl FileVisibility {
                     ..file.clone()
                 };
                 let progress =
-                    entry.progress.map(|progress| wire::BatchProgress { taken_sum: None, ..progress });
-                Some(wire::BatchEntry {
+                    entry.progress.map(|progress| wire::PaymentFileProgress { taken_sum: None, ..progress });
+                Some(wire::PaymentFileEntry {
                     file: Some(redacted),
                     progress,
                     released_by: String::new(),
@@ -62,7 +62,7 @@ impl FileVisibility {
 
 async_service! {
     impl Batches for Gateway {
-        async fn order(&self, request: Request<wire::BatchOrder>) -> RpcReply<wire::BatchReply> {
+        async fn order(&self, request: Request<wire::PaymentFileCommand>) -> RpcReply<wire::PaymentFileReply> {
             let call = CallContext::from_metadata(request.metadata());
             let command = batches::decode_batch_command(request.into_inner()).ok_or_else(|| {
                 to_grpc_status(ServeError::invalid_field("order", "missing, or not supported by this release"))
@@ -83,25 +83,25 @@ async_service! {
                 return Err(to_grpc_status(error));
             }
             let reply = BatchReply::decode(&response).ok_or_else(|| to_grpc_status(malformed_response()))?;
-            Ok(Response::new(batches::reply_message(&reply)))
+            Ok(Response::new(batches::encode_payment_file_reply(&reply)))
         }
 
-        async fn list(&self, request: Request<wire::BatchQuery>) -> RpcReply<wire::BatchList> {
+        async fn list(&self, request: Request<wire::PaymentFileQuery>) -> RpcReply<wire::PaymentFileList> {
             let call = CallContext::from_metadata(request.metadata());
             Ok(Response::new(self.list_files_with_business_date(request.into_inner(), &call).await.map_err(to_grpc_status)?))
         }
 
-        async fn standing(&self, request: Request<wire::StandingQuery>) -> RpcReply<wire::StandingList> {
+        async fn standing(&self, request: Request<wire::StandingInstructionQuery>) -> RpcReply<wire::StandingInstructionList> {
             let call = CallContext::from_metadata(request.metadata());
             Ok(Response::new(self.list_standing_instructions(request.into_inner(), &call).await.map_err(to_grpc_status)?))
         }
 
-        async fn moved(&self, request: Request<wire::MovedQuery>) -> RpcReply<wire::MovedReply> {
+        async fn moved(&self, request: Request<wire::LoanEventAmountsRequest>) -> RpcReply<wire::LoanEventAmountsReply> {
             let call = CallContext::from_metadata(request.metadata());
             Ok(Response::new(self.read_loan_event_amounts(request.into_inner(), &call).await.map_err(to_grpc_status)?))
         }
 
-        async fn keep_texts(&self, request: Request<wire::TextsPiece>) -> RpcReply<wire::TextsNodes> {
+        async fn keep_texts(&self, request: Request<wire::RemittanceTextChunk>) -> RpcReply<wire::RemittanceTextWriteResult> {
             let call = CallContext::from_metadata(request.metadata());
             let chunk = request.into_inner();
             self.check_file_scope(Operation::KeepTexts, chunk.key, &call).await.map_err(to_grpc_status)?;
@@ -109,18 +109,18 @@ async_service! {
             Ok(Response::new(self.node_context.shard_router.apply_texts_on_all_nodes(&command, call.deadline).await))
         }
 
-        async fn read_texts(&self, request: Request<wire::TextsQuery>) -> RpcReply<wire::TextsPiece> {
+        async fn read_texts(&self, request: Request<wire::RemittanceTextQuery>) -> RpcReply<wire::RemittanceTextChunk> {
             let call = CallContext::from_metadata(request.metadata());
             let query = request.into_inner();
             Self::set_audit_subject(|| format!("texts of payment file {:x}", records::u128_from_wire(query.key)));
             if !self.is_file_visible(query.key, &call).await.map_err(to_grpc_status)? {
-                return Ok(Response::new(wire::TextsPiece::default()));
+                return Ok(Response::new(wire::RemittanceTextChunk::default()));
             }
             let chunk = self.node_context.shard_router.read_texts_chunk(query, call.deadline).await;
             Ok(Response::new(chunk.map_err(to_grpc_status)?))
         }
 
-        async fn list_texts(&self, request: Request<wire::TextsQuery>) -> RpcReply<wire::Ids> {
+        async fn list_texts(&self, request: Request<wire::RemittanceTextQuery>) -> RpcReply<wire::Ids> {
             let call = CallContext::from_metadata(request.metadata());
             Self::set_audit_subject(|| "which payment files have texts".to_owned());
             let found = self.node_context.shard_router.list_cluster_text_keys(request.into_inner(), call.deadline).await;
@@ -136,7 +136,7 @@ async_service! {
             Ok(Response::new(visible))
         }
 
-        async fn erase_texts(&self, request: Request<wire::TextsQuery>) -> RpcReply<wire::TextsNodes> {
+        async fn erase_texts(&self, request: Request<wire::RemittanceTextQuery>) -> RpcReply<wire::RemittanceTextWriteResult> {
             let call = CallContext::from_metadata(request.metadata());
             let query = request.into_inner();
             self.check_file_scope(Operation::EraseTexts, query.key, &call).await.map_err(to_grpc_status)?;
@@ -245,15 +245,15 @@ impl Gateway {
         &self,
         key: Option<wire::Uint128>,
         call: &CallContext,
-    ) -> Result<Option<wire::BatchFile>, ServeError> {
+    ) -> Result<Option<wire::PaymentFileMetadata>, ServeError> {
         let after = records::u128_to_wire(records::u128_from_wire(key).saturating_sub(1));
-        let query = wire::BatchQuery { after, message_id: String::new(), limit: 1 };
+        let query = wire::PaymentFileQuery { after, message_id: String::new(), limit: 1 };
         let response = self
             .node_context
             .shard_router
             .request_from_directory_leader(&PeerRequest::ListPaymentFiles(query), call.deadline)
             .await?;
-        let list: wire::BatchList = peer_request::decode_message(response)?;
+        let list: wire::PaymentFileList = peer_request::decode_message(response)?;
         let file = list.entries.into_iter().next().and_then(|entry| entry.file);
         Ok(file.filter(|file| file.key == key))
     }
@@ -292,22 +292,22 @@ impl Gateway {
     /// Returns a page of files. Filtering does not shorten a page, so a short page is the last one.
     async fn list_files(
         &self,
-        mut query: wire::BatchQuery,
+        mut query: wire::PaymentFileQuery,
         call: &CallContext,
-    ) -> Result<wire::BatchList, ServeError> {
+    ) -> Result<wire::PaymentFileList, ServeError> {
         let visibility = self.file_visibility()?;
         // The console's search box sends its text as a message id, and that text may be a customer's name.
         Self::set_audit_subject(|| "payment files".to_owned());
         let limit = if query.limit == 0 { ENTRIES_MAX } else { query.limit.min(ENTRIES_MAX) };
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-        let mut list = wire::BatchList::default();
+        let mut list = wire::PaymentFileList::default();
         loop {
             let response = self
                 .node_context
                 .shard_router
                 .request_from_directory_leader(&PeerRequest::ListPaymentFiles(query.clone()), call.deadline)
                 .await?;
-            let page: wire::BatchList = peer_request::decode_message(response)?;
+            let page: wire::PaymentFileList = peer_request::decode_message(response)?;
             let is_last = page.entries.len() < limit;
             query.after = page.entries.last().and_then(|entry| entry.file.as_ref()?.key);
             list.entries.extend(page.entries.into_iter().filter_map(|entry| visibility.filter_entry(entry)));
@@ -320,9 +320,9 @@ impl Gateway {
 
     async fn list_standing_instructions(
         &self,
-        mut query: wire::StandingQuery,
+        mut query: wire::StandingInstructionQuery,
         call: &CallContext,
-    ) -> Result<wire::StandingList, ServeError> {
+    ) -> Result<wire::StandingInstructionList, ServeError> {
         let mut visibility = self.file_visibility()?;
         Self::set_audit_subject(|| "standing instructions".to_owned());
         if let (true, FileVisibility::RestrictedToLedgers(scope)) = (query.of_day, &visibility)
@@ -337,7 +337,7 @@ impl Gateway {
         }
         let limit = if query.limit == 0 { ENTRIES_MAX } else { query.limit.min(ENTRIES_MAX) };
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-        let mut list: Option<wire::StandingList> = None;
+        let mut list: Option<wire::StandingInstructionList> = None;
         loop {
             let directory_query = PeerRequest::ListStandingInstructions(query.clone());
             let response = self
@@ -345,7 +345,7 @@ impl Gateway {
                 .shard_router
                 .request_from_directory_leader(&directory_query, call.deadline)
                 .await?;
-            let mut page: wire::StandingList = peer_request::decode_message(response)?;
+            let mut page: wire::StandingInstructionList = peer_request::decode_message(response)?;
             let is_last = page.instructions.len() < limit;
             query.after = page.instructions.last().map(|last| last.name.clone()).unwrap_or_default();
             match &visibility {
@@ -357,7 +357,7 @@ impl Gateway {
                     // Only reveal whether an instruction is due on the current day.
                     let is_due = query.of_day && !page.instructions.is_empty();
                     let next_on = if is_due { Some(page.begun) } else { page.next_on };
-                    return Ok(wire::StandingList { instructions: Vec::new(), next_on, ..page });
+                    return Ok(wire::StandingInstructionList { instructions: Vec::new(), next_on, ..page });
                 }
             }
             let merged = match &mut list {
@@ -376,9 +376,9 @@ impl Gateway {
 
     async fn list_files_with_business_date(
         &self,
-        query: wire::BatchQuery,
+        query: wire::PaymentFileQuery,
         call: &CallContext,
-    ) -> Result<wire::BatchList, ServeError> {
+    ) -> Result<wire::PaymentFileList, ServeError> {
         let list = self.list_files(query, call).await?;
         // While a day is being closed, the shards that are still behind determine the business date.
         let mut business_date = None;
@@ -390,18 +390,18 @@ impl Gateway {
             let date = i32::from_le_bytes(bytes);
             business_date = Some(business_date.map_or(date, |earliest: i32| earliest.min(date)));
         }
-        Ok(wire::BatchList { business_date, ..list })
+        Ok(wire::PaymentFileList { business_date, ..list })
     }
 
     async fn read_loan_event_amounts(
         &self,
-        query: wire::MovedQuery,
+        query: wire::LoanEventAmountsRequest,
         call: &CallContext,
-    ) -> Result<wire::MovedReply, ServeError> {
+    ) -> Result<wire::LoanEventAmountsReply, ServeError> {
         Self::set_audit_subject(|| format!("loan {}", records::u128_from_wire(query.loan)));
-        let mut found = wire::MovedReply {
+        let mut found = wire::LoanEventAmountsReply {
             account_id: None,
-            amounts: vec![wire::MovedAmount::default(); query.events.len()],
+            amounts: vec![wire::LoanEventAmount::default(); query.events.len()],
             collects_in_full: false,
         };
         if self.caller_reading_scope(Operation::ReadLoans).is_some() {
@@ -412,7 +412,7 @@ impl Gateway {
         }
         let shards = self.shards_of_object(IdKind::Loan, records::u128_from_wire(query.loan), call).await?;
         for (_group, response) in self.query_shards(shards, &ShardQuery::Moved(query), call).await? {
-            let part: wire::MovedReply = peer_request::decode_message(response)?;
+            let part: wire::LoanEventAmountsReply = peer_request::decode_message(response)?;
             if part.account_id.is_some() && part.amounts.len() == found.amounts.len() {
                 found = part;
             }

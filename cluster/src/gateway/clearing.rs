@@ -14,7 +14,7 @@ use crate::error::ServeError;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::tally::{SettledTransferChecksum, clearing_account_shards};
 use fen_api::findings::{Finding, FindingCode};
-use fen_api::wire::PictureMove;
+use fen_api::wire::BackupSnapshotStep;
 use fen_api::{records, wire};
 use fen_book::clearing::{Step, step_id};
 use fen_book::{Amount, EVENTS_MAX, TransferFlags, TransferId};
@@ -34,7 +34,7 @@ const CONSISTENT_CUT_TIMEOUT: Duration = Duration::from_secs(4);
 /// Maximum number of one-sided transfers to report.
 const ONE_SIDED_TRANSFERS_REPORTED_MAX: usize = 5;
 
-type ClearingTotalsByShard = Vec<(GroupId, wire::ClearingPart)>;
+type ClearingTotalsByShard = Vec<(GroupId, wire::ShardClearingState)>;
 
 fn comparison_skipped_result(message: String) -> (u64, Vec<Finding>) {
     (0, vec![Finding::new(FindingCode::ComparisonIncomplete, message)])
@@ -104,9 +104,9 @@ impl Gateway {
         let cut_call =
             CallContext::with_timeout(Some(cut_deadline.saturating_duration_since(Instant::now())), false);
         let result = async {
-            self.run_snapshot_step_on_shards(cut_id, PictureMove::StandStill, cut_deadline).await?;
+            self.run_snapshot_step_on_shards(cut_id, BackupSnapshotStep::StandStill, cut_deadline).await?;
             let parts = self.fetch_clearing_totals(&cut_call).await?;
-            let cut = |(group, part): &(GroupId, wire::ClearingPart)| {
+            let cut = |(group, part): &(GroupId, wire::ShardClearingState)| {
                 (*group, part.cut.clone().unwrap_or_default())
             };
             let applied_steps = self
@@ -119,7 +119,11 @@ impl Gateway {
         };
         let result = result.await;
         let resumed = self
-            .run_snapshot_step_on_shards(cut_id, PictureMove::GoOn, Instant::now() + CONSISTENT_CUT_TIMEOUT)
+            .run_snapshot_step_on_shards(
+                cut_id,
+                BackupSnapshotStep::GoOn,
+                Instant::now() + CONSISTENT_CUT_TIMEOUT,
+            )
             .await;
         let (result, _) = (result?, resumed?);
         Ok(result)
@@ -383,21 +387,22 @@ mod tests {
     #[test]
     fn mismatched_sides_are_reported() {
         let id = clearing_account(1, 2, LedgerCode::new(156)).unwrap().get();
-        let part = |debits: u128, credits: u128, sent: (u64, u8), arrived: (u64, u8)| wire::ClearingPart {
-            accounts: vec![wire::ClearingAccount {
-                account: Some(wire::Account {
-                    id: records::u128_to_wire(id),
-                    debits_posted: records::u128_to_wire(debits),
-                    credits_posted: records::u128_to_wire(credits),
-                    ..wire::Account::default()
-                }),
-                settled: sent.0,
-                mark: vec![sent.1; 32],
-                arrived: arrived.0,
-                arrived_mark: vec![arrived.1; 32],
-            }],
-            ..wire::ClearingPart::default()
-        };
+        let part =
+            |debits: u128, credits: u128, sent: (u64, u8), arrived: (u64, u8)| wire::ShardClearingState {
+                accounts: vec![wire::ClearingAccount {
+                    account: Some(wire::Account {
+                        id: records::u128_to_wire(id),
+                        debits_posted: records::u128_to_wire(debits),
+                        credits_posted: records::u128_to_wire(credits),
+                        ..wire::Account::default()
+                    }),
+                    settled: sent.0,
+                    mark: vec![sent.1; 32],
+                    arrived: arrived.0,
+                    arrived_mark: vec![arrived.1; 32],
+                }],
+                ..wire::ShardClearingState::default()
+            };
         let check = |source, target| {
             reconcile_clearing_accounts(
                 &vec![(GroupId(1), source), (GroupId(2), target)],

@@ -23,7 +23,7 @@ pub(super) type ClearingImbalances = BTreeMap<u128, (u128, u128)>;
 pub(super) type AppliedCrossShardSteps = BTreeMap<u128, u128>;
 
 /// Each shard's cut, by group id.
-pub(super) type ConsistentCutsByShard = Vec<(GroupId, wire::PictureCut)>;
+pub(super) type ConsistentCutsByShard = Vec<(GroupId, wire::ClearingSnapshot)>;
 
 impl Gateway {
     /// Returns the clearing accounts that do not balance, or `None` if a shard's leader runs a release that
@@ -119,17 +119,18 @@ mod tests {
     #[test]
     fn in_flight_steps_are_not_reported_as_imbalances() {
         let account = records::u128_to_wire(clearing_account(1, 2, LedgerCode::new(156)).unwrap().get());
-        let cut = |sent: u128, arrived: u128, steps: Vec<wire::CutStep>| wire::PictureCut {
-            clock: 1,
-            accounts: vec![wire::Account {
-                id: account,
-                credits_posted: records::u128_to_wire(sent),
-                debits_posted: records::u128_to_wire(arrived),
-                ..wire::Account::default()
-            }],
-            steps,
-        };
-        let step = |record: u128, posted: u128| wire::CutStep {
+        let cut =
+            |sent: u128, arrived: u128, steps: Vec<wire::InFlightTransferStep>| wire::ClearingSnapshot {
+                clock: 1,
+                accounts: vec![wire::Account {
+                    id: account,
+                    credits_posted: records::u128_to_wire(sent),
+                    debits_posted: records::u128_to_wire(arrived),
+                    ..wire::Account::default()
+                }],
+                steps,
+            };
+        let step = |record: u128, posted: u128| wire::InFlightTransferStep {
             account,
             record: records::u128_to_wire(record),
             posted: records::u128_to_wire(posted),

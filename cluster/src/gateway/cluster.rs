@@ -7,7 +7,7 @@ use crate::error::ServeError;
 use crate::node::member_check::MemberCheckError;
 use crate::peer_request::ShardQuery;
 use crate::shard::caller::Caller;
-use fen_api::problems::name;
+use fen_api::cluster_status::group_display_name;
 use fen_api::report::EventKind;
 use fen_api::wire::cluster_server::Cluster;
 use fen_api::{ErrorCause, wire};
@@ -26,7 +26,7 @@ async_service! {
 
         async fn health(&self, _request: Request<wire::HealthRequest>) -> RpcReply<wire::HealthReply> {
             let (reply, findings) = self.node_context.health_with_findings().await;
-            Ok(fen_api::findings::response(reply, &findings))
+            Ok(fen_api::findings::response_with_findings(reply, &findings))
         }
 
         async fn init(&self, request: Request<wire::InitRequest>) -> RpcReply<wire::InitReply> {
@@ -43,11 +43,11 @@ async_service! {
             let message = request.into_inner();
             let (group, to) = (GroupId(message.group), NodeId(message.to));
             self.node_context.transfer_leader(group, to, call.deadline).await.map_err(to_grpc_status)?;
-            self.record_operator_action(&format!("{}: leadership transfer to node {}", name(group.0), to.0));
+            self.record_operator_action(&format!("{}: leadership transfer to node {}", group_display_name(group.0), to.0));
             Ok(Response::new(wire::TransferLeaderReply {}))
         }
 
-        async fn add_node(&self, request: Request<wire::Node>) -> RpcReply<wire::ChangeReply> {
+        async fn add_node(&self, request: Request<wire::Node>) -> RpcReply<wire::ClusterChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             let (node, entry) = node_entry_from_wire(request.into_inner());
             self.change_directory(&DirectoryChange::Join { node, entry }, &call).await
@@ -56,7 +56,7 @@ async_service! {
         async fn replace_node(
             &self,
             request: Request<wire::ReplaceNodeRequest>,
-        ) -> RpcReply<wire::ChangeReply> {
+        ) -> RpcReply<wire::ClusterChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             let message = request.into_inner();
             let (node, entry) = node_entry_from_wire(message.node.unwrap_or_default());
@@ -66,13 +66,13 @@ async_service! {
         async fn remove_node(
             &self,
             request: Request<wire::RemoveNodeRequest>,
-        ) -> RpcReply<wire::ChangeReply> {
+        ) -> RpcReply<wire::ClusterChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             let node = request.into_inner().node;
             self.change_directory(&DirectoryChange::Remove { node }, &call).await
         }
 
-        async fn move_node(&self, request: Request<wire::Node>) -> RpcReply<wire::ChangeReply> {
+        async fn move_node(&self, request: Request<wire::Node>) -> RpcReply<wire::ClusterChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             let (node, entry) = node_entry_from_wire(request.into_inner());
             self.change_directory(&DirectoryChange::Readdress { node, entry }, &call).await
@@ -81,13 +81,13 @@ async_service! {
         async fn move_replica(
             &self,
             request: Request<wire::MoveReplicaRequest>,
-        ) -> RpcReply<wire::ChangeReply> {
+        ) -> RpcReply<wire::ClusterChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             let wire::MoveReplicaRequest { group, from, to } = request.into_inner();
             self.change_directory(&DirectoryChange::Move { group, from, to }, &call).await
         }
 
-        async fn add_shard(&self, request: Request<wire::AddShardRequest>) -> RpcReply<wire::ChangeReply> {
+        async fn add_shard(&self, request: Request<wire::AddShardRequest>) -> RpcReply<wire::ClusterChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             let wire::AddShardRequest { group, nodes, from } = request.into_inner();
             self.change_directory(&DirectoryChange::AddShard { group, nodes, from }, &call).await
@@ -96,13 +96,13 @@ async_service! {
         async fn cancel_split(
             &self,
             request: Request<wire::CancelSplitRequest>,
-        ) -> RpcReply<wire::ChangeReply> {
+        ) -> RpcReply<wire::ClusterChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             let group = request.into_inner().shard;
             self.change_directory(&DirectoryChange::Split { group, change: SplitChange::Cancel }, &call).await
         }
 
-        async fn rebalance(&self, request: Request<wire::RebalanceRequest>) -> RpcReply<wire::ChangeReply> {
+        async fn rebalance(&self, request: Request<wire::RebalanceRequest>) -> RpcReply<wire::ClusterChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             let change = match request.into_inner().action() {
                 wire::RebalanceAction::Run => BalancerChange::Run,
@@ -123,7 +123,7 @@ async_service! {
             Ok(Response::new(self.node_context.rebalance_plan(call.deadline).await.map_err(to_grpc_status)?))
         }
 
-        async fn get_plan(&self, request: Request<wire::PlanRequest>) -> RpcReply<wire::PlanReply> {
+        async fn get_plan(&self, request: Request<wire::PendingClusterChangesRequest>) -> RpcReply<wire::PendingClusterChanges> {
             let call = CallContext::from_metadata(request.metadata());
             Ok(Response::new(self.node_context.remaining_plan_steps(call.deadline).await.map_err(to_grpc_status)?))
         }
@@ -132,7 +132,7 @@ async_service! {
             // Auditing a large book is slow, so ignore the caller's usual timeout.
             let call = CallContext::with_timeout(Some(CALL_TIMEOUT_MAX), false);
             let (reply, findings) = Self::verify(self, &call).await.map_err(to_grpc_status)?;
-            Ok(fen_api::findings::response(reply, &findings))
+            Ok(fen_api::findings::response_with_findings(reply, &findings))
         }
 
         async fn verify_loans(
@@ -158,16 +158,16 @@ async_service! {
             Ok(Response::new(Self::archive_old_segments(self, &query, &call).await))
         }
 
-        async fn releases(&self, _request: Request<wire::ReleasesRequest>) -> RpcReply<wire::ReleasesReply> {
-            Ok(Response::new(wire::ReleasesReply { nodes: self.node_context.fetch_node_releases().await }))
+        async fn releases(&self, _request: Request<wire::NodeVersionsRequest>) -> RpcReply<wire::NodeVersionsReply> {
+            Ok(Response::new(wire::NodeVersionsReply { nodes: self.node_context.fetch_node_releases().await }))
         }
 
-        async fn upgrade(&self, request: Request<wire::UpgradeRequest>) -> RpcReply<wire::ChangeReply> {
+        async fn upgrade(&self, request: Request<wire::UpgradeRequest>) -> RpcReply<wire::ClusterChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             let to = u16::try_from(request.into_inner().behaviour).unwrap_or(u16::MAX);
             self.node_context.activate_behaviour_version((to != 0).then_some(to), call.deadline).await.map_err(to_grpc_status)?;
             self.record_operator_action("behaviour version upgrade activated");
-            Ok(Response::new(wire::ChangeReply {}))
+            Ok(Response::new(wire::ClusterChangeReply {}))
         }
 
         async fn restart(&self, request: Request<wire::RestartRequest>) -> RpcReply<wire::RestartReply> {
@@ -189,20 +189,20 @@ async_service! {
             Ok(Response::new(wire::RestartReply {}))
         }
 
-        async fn promote(&self, request: Request<wire::PromoteRequest>) -> RpcReply<wire::ChangeReply> {
+        async fn promote(&self, request: Request<wire::PromoteRequest>) -> RpcReply<wire::ClusterChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             let accept_data_loss = fen_api::accepts_data_loss(&request);
             Self::promote_standby(self, request.into_inner(), accept_data_loss, &call).await?;
-            Ok(Response::new(wire::ChangeReply {}))
+            Ok(Response::new(wire::ClusterChangeReply {}))
         }
 
-        async fn fence(&self, request: Request<wire::FenceRequest>) -> RpcReply<wire::ChangeReply> {
+        async fn fence(&self, request: Request<wire::FenceRequest>) -> RpcReply<wire::ClusterChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             Self::fence_site(self, request.into_inner(), &call).await?;
-            Ok(Response::new(wire::ChangeReply {}))
+            Ok(Response::new(wire::ClusterChangeReply {}))
         }
 
-        async fn list_lost(&self, request: Request<wire::LostRequest>) -> RpcReply<wire::LostReply> {
+        async fn list_lost(&self, request: Request<wire::LostRecordsRequest>) -> RpcReply<wire::LostRecordsPage> {
             let call = CallContext::from_metadata(request.metadata());
             Ok(Response::new(self.list_changes_lost_in_failover(request.into_inner(), &call).await.map_err(to_grpc_status)?))
         }
@@ -225,8 +225,8 @@ async_service! {
 
         async fn read_backup(
             &self,
-            request: Request<wire::BackupPieceRequest>,
-        ) -> RpcReply<wire::BackupPiece> {
+            request: Request<wire::BackupChunkRequest>,
+        ) -> RpcReply<wire::BackupChunk> {
             let call = CallContext::from_metadata(request.metadata());
             Ok(Response::new(
                 Self::read_backup_chunk(self, request.into_inner(), &call).await.map_err(to_grpc_status)?,
@@ -235,17 +235,17 @@ async_service! {
 
         async fn note_backup(
             &self,
-            request: Request<wire::BackupTakenRequest>,
-        ) -> RpcReply<wire::BackupNoted> {
+            request: Request<wire::ReportBackupRequest>,
+        ) -> RpcReply<wire::ReportBackupReply> {
             self.node_context.health_probe.record_backup(request.into_inner()).await.map_err(to_grpc_status)?;
-            Ok(Response::new(wire::BackupNoted {}))
+            Ok(Response::new(wire::ReportBackupReply {}))
         }
     }
 }
 
 fn member_check_status(error: MemberCheckError) -> Status {
     match error {
-        MemberCheckError::Unresponsive(cause) => fen_api::findings::with_cause(
+        MemberCheckError::Unresponsive(cause) => fen_api::findings::status_with_finding(
             to_grpc_status(ServeError::invalid(ErrorCause::PeerUnreachable, &cause.message)),
             &cause,
         ),
@@ -267,7 +267,7 @@ impl Gateway {
         &'a self,
         change: &'a DirectoryChange,
         call: &'a CallContext,
-    ) -> BoxFuture<'a, RpcReply<wire::ChangeReply>> {
+    ) -> BoxFuture<'a, RpcReply<wire::ClusterChangeReply>> {
         Box::pin(async move {
             self.check_involved_nodes_reachable(change, call).await.map_err(member_check_status)?;
             self.authorise_command(CommandContent::DirectoryChange(change), call)
@@ -275,7 +275,7 @@ impl Gateway {
                 .map_err(to_grpc_status)?;
             self.node_context.commit_directory_change(change, call.deadline).await.map_err(to_grpc_status)?;
             self.record_operator_action(&change.describe());
-            Ok(Response::new(wire::ChangeReply {}))
+            Ok(Response::new(wire::ClusterChangeReply {}))
         })
     }
 

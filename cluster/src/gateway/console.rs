@@ -15,7 +15,7 @@ use fen_access::token::TokenError;
 use fen_access::{EnforcementMode, Principal};
 use fen_api::cluster_status::{ClusterStatus, NodeStatusResponse};
 use fen_api::report::{ClusterReport, NodeReport};
-use fen_api::{Client, ClientOptions, Network, wire};
+use fen_api::{Client, ClientOptions, ClusterConnection, wire};
 use fen_console::{AuthenticationError, Credential, Host, Login, User, all_permissions};
 use fen_net::CertificateId;
 use fen_raft::task;
@@ -119,7 +119,7 @@ impl NodeConsoleHost {
             .initial_stream_window_size(HTTP2_WINDOW_BYTES)
             .initial_connection_window_size(HTTP2_WINDOW_BYTES);
         let channel: Channel = endpoint.connect_with_connector_lazy(connect);
-        Client::over(channel, ClientOptions::new(REQUEST_TIMEOUT, REQUEST_TIMEOUT, None))
+        Client::from_channel(channel, ClientOptions::new(REQUEST_TIMEOUT, REQUEST_TIMEOUT, None))
     }
 
     async fn build_cluster_report(&self) -> ClusterReport {
@@ -152,8 +152,11 @@ impl NodeConsoleHost {
                 reports.push((node, report));
             }
         }
-        let status =
-            ClusterStatus { plan, releases, ..ClusterStatus::of(self.node_context.status(), statuses) };
+        let status = ClusterStatus {
+            plan,
+            releases,
+            ..ClusterStatus::from_node_responses(self.node_context.status(), statuses)
+        };
         ClusterReport { standing: status, reports }
     }
 }
@@ -206,7 +209,7 @@ impl Host for NodeConsoleHost {
         };
         let principal = caller.principal.as_ref().map(Principal::to_string).unwrap_or_default();
         let client = self.build_user_client(peer, headers);
-        let ledger = Arc::new(Network::on(Handle::current(), client.clone()));
+        let ledger = Arc::new(ClusterConnection::from_client(Handle::current(), client.clone()));
         Ok(User {
             principal,
             permissions,

@@ -73,9 +73,9 @@ pub(super) async fn lookup_transfers(
 
 /// Converts a record to the client's view, or returns `None` if the payer's shard reports it instead.
 pub(super) fn to_client_transfer(message: wire::Transfer) -> Option<wire::Transfer> {
-    let record = records::transfer(&message).ok()?;
+    let record = records::decode_transfer(&message).ok()?;
     let is_payees = record.flags.contains(TransferFlags::FROM_OTHER_SHARD);
-    (!is_payees).then(|| records::transfer_message(&to_submitted_transfer(&record)))
+    (!is_payees).then(|| records::encode_transfer(&to_submitted_transfer(&record)))
 }
 
 /// Merges a reservation, or its post or void, on the source with the fields that only the leg has.

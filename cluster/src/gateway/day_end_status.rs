@@ -83,7 +83,7 @@ impl Gateway {
 }
 
 fn decode_status(response: Bytes) -> Result<DayEndStatus, ServeError> {
-    Ok(reports::day_end(&decode_shard_response(response)?))
+    Ok(reports::decode_day_end_status(&decode_shard_response(response)?))
 }
 
 fn decode_statuses(responses: ShardResponses) -> Result<Vec<DayEndStatus>, ServeError> {

@@ -52,13 +52,13 @@ impl EventOutcomes for Vec<wire::Result> {
     }
 }
 
-impl EventOutcomes for wire::Receipts {
+impl EventOutcomes for wire::TransferReceipts {
     fn outcomes(&self) -> Vec<EventOutcome> {
         outcomes_from_status_names(self.receipts.iter().map(|receipt| receipt.name.as_str()))
     }
 }
 
-impl EventOutcomes for wire::Openings {
+impl EventOutcomes for wire::AccountOpeningResults {
     fn outcomes(&self) -> Vec<EventOutcome> {
         outcomes_from_status_names(self.openings.iter().map(|opening| opening.name.as_str()))
     }

@@ -88,12 +88,13 @@ fn decode_outcomes<S>(
 }
 
 fn decode_found_accounts(message: &wire::Accounts) -> Result<Vec<Option<Account>>, ServeError> {
-    let decode = |found: &wire::FoundAccount| found.account.as_ref().map(records::account).transpose();
+    let decode = |found: &wire::FoundAccount| found.account.as_ref().map(records::decode_account).transpose();
     message.found.iter().map(decode).collect::<Result<_, _>>().map_err(|_| malformed_response())
 }
 
 fn decode_found_transfers(message: &wire::Transfers) -> Result<Vec<Option<Transfer>>, ServeError> {
-    let decode = |found: &wire::FoundTransfer| found.transfer.as_ref().map(records::transfer).transpose();
+    let decode =
+        |found: &wire::FoundTransfer| found.transfer.as_ref().map(records::decode_transfer).transpose();
     message.found.iter().map(decode).collect::<Result<_, _>>().map_err(|_| malformed_response())
 }
 
@@ -129,19 +130,33 @@ impl Gateway {
                 }
                 ExecCommand::CreateTransfersWithBalances(events) => {
                     let receipts = self.submit_with_receipts(pack_records(&events), call).await?.receipts;
-                    format_response(op, &require_decoded(receipts.iter().map(replies::receipt).collect())?)
+                    format_response(
+                        op,
+                        &require_decoded(receipts.iter().map(replies::decode_transfer_receipt).collect())?,
+                    )
                 }
                 ExecCommand::CreateAccountsWithOpening(events) => {
                     let openings = self.submit_account_openings(pack_records(&events), call).await?.openings;
-                    format_response(op, &require_decoded(openings.iter().map(replies::opening).collect())?)
+                    format_response(
+                        op,
+                        &require_decoded(
+                            openings.iter().map(replies::decode_account_opening_result).collect(),
+                        )?,
+                    )
                 }
                 ExecCommand::SetLimits(events) => {
                     let results = self.submit_limit_changes(pack_records(&events), call).await?.results;
-                    format_response(op, &require_decoded(results.iter().map(replies::limit).collect())?)
+                    format_response(
+                        op,
+                        &require_decoded(results.iter().map(replies::decode_limit_change_result).collect())?,
+                    )
                 }
                 ExecCommand::PostPendingChains(events) | ExecCommand::VoidPendingChains(events) => {
                     let results = self.submit_chain_ends(pack_records(&events), call).await?.results;
-                    format_response(op, &require_decoded(results.iter().map(replies::chain).collect())?)
+                    format_response(
+                        op,
+                        &require_decoded(results.iter().map(replies::decode_chain_result).collect())?,
+                    )
                 }
                 ExecCommand::PutProducts(products) => {
                     let mut results = Vec::with_capacity(products.len());
@@ -228,23 +243,26 @@ impl Gateway {
                 let requested = to_wire_ids(requested.iter().map(|id| id.get()));
                 let found = self.lookup_positions(&requested, call).await?.found;
                 let positions: Result<Vec<Option<Position>>, _> =
-                    found.iter().map(records::position).collect();
+                    found.iter().map(records::decode_account_position).collect();
                 format_response(op, &positions.map_err(|_| malformed_response())?)
             }
             ExecCommand::AccountTransfers(filter) => {
-                let filter = records::account_filter_message(&filter);
+                let filter = records::encode_account_filter(&filter);
                 format_response(op, &decode_found_transfers(&self.account_transfers(filter, call).await?)?)
             }
             ExecCommand::AccountBalances(filter) => {
-                let found = self.read_balance_history(records::account_filter_message(&filter), call).await?;
-                format_response(op, &found.lines.iter().map(records::balance_line).collect::<Vec<_>>())
+                let found = self.read_balance_history(records::encode_account_filter(&filter), call).await?;
+                format_response(
+                    op,
+                    &found.lines.iter().map(records::decode_balance_history_entry).collect::<Vec<_>>(),
+                )
             }
             ExecCommand::QueryAccounts(filter) => {
-                let filter = records::query_filter_message(&filter);
+                let filter = records::encode_query_filter(&filter);
                 format_response(op, &decode_found_accounts(&self.query_accounts(filter, call).await?)?)
             }
             ExecCommand::QueryTransfers(filter) => {
-                let filter = records::query_filter_message(&filter);
+                let filter = records::encode_query_filter(&filter);
                 format_response(op, &decode_found_transfers(&self.query_transfers(filter, call).await?)?)
             }
             ExecCommand::CreateAccounts(_)

@@ -321,8 +321,10 @@ mod tests {
     fn each_feed_change_carries_its_resume_cursor() {
         let cursor = FeedCursor::parse("1:1.1.10").unwrap();
         let mut merged = MergedFeed { cursor, shards: [1, 2].into(), caught_up_shards: BTreeSet::new() };
-        let change =
-            |position: &str| wire::Change { position: position.to_owned(), ..wire::Change::default() };
+        let change = |position: &str| wire::FeedChange {
+            position: position.to_owned(),
+            ..wire::FeedChange::default()
+        };
         let page = |changes: &[&str], position: &str| wire::FeedPage {
             changes: changes.iter().map(|position| change(position)).collect(),
             position: position.to_owned(),

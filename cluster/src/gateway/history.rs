@@ -224,7 +224,7 @@ impl Gateway {
             request.ledger = scope.resolve_ledger_range(request.ledger)?;
         }
         let last = SearchCursor::parse(&request.after)?;
-        let (search, _period) = search::account_search(&request).map_err(ServeError::invalid_input)?;
+        let (search, _period) = search::decode_account_search(&request).map_err(ServeError::invalid_input)?;
         let query_for_shard = |shard| {
             let after = SearchCursor::start_timestamp_for_shard(last, shard, request.newest_first);
             ShardQuery::SearchAccounts(wire::AccountSearch { after, ..request.clone() })
@@ -237,7 +237,7 @@ impl Gateway {
         // The highest customer number is also that of the bank, whose accounts are on every shard.
         let customer_shard = customer_shard.filter(|_| request.customer != Some(u64::MAX));
         for (shard, response) in self.query_each_shard(customer_shard, &query_for_shard, call).await? {
-            let part: wire::AccountsPart = peer_request::decode_message(response)?;
+            let part: wire::ShardAccounts = peer_request::decode_message(response)?;
             let with_position =
                 |account: wire::Account| (SearchCursor { timestamp: account.timestamp, shard }, account);
             found.extend(part.accounts.into_iter().map(with_position));
@@ -257,7 +257,7 @@ impl Gateway {
             let total = parts[1..]
                 .iter()
                 .try_fold(first, |total, (_, part, _)| sum_bank_account_parts(&total, part))?;
-            let account = records::account(&total).map_err(|_| malformed_response())?;
+            let account = records::decode_account(&total).map_err(|_| malformed_response())?;
             let is_after_cursor =
                 last.is_none_or(|last| if request.newest_first { position < last } else { position > last });
             if is_within && is_after_cursor && search.matches_balances(&account) {
@@ -297,7 +297,7 @@ impl Gateway {
         let mut total = Turnovers::default();
         for (group, response) in groups.iter().zip(join_all(queries).await) {
             let part = peer_request::decode_message(response?)?;
-            let part = search::turnovers(&part).ok_or_else(malformed_response)?;
+            let part = search::decode_turnover_totals(&part).ok_or_else(malformed_response)?;
             for line in part.lines {
                 let sum = lines.entry((line.date, line.ledger, line.code)).or_insert(Turnover {
                     date: line.date,
@@ -333,13 +333,13 @@ impl Gateway {
         }
         let part = |from_record, below_record| {
             let request = Some(wire::ExportRequest { after: String::new(), ..request.clone() });
-            ShardQuery::Export(wire::ExportPartRequest { asked: request, from_record, below_record })
+            ShardQuery::Export(wire::ShardExportRequest { asked: request, from_record, below_record })
         };
         let mut cursor = if request.after.is_empty() {
             // A request that starts after the last record returns only the end position.
             let mut end_record_by_shard = BTreeMap::new();
             for (shard, response) in self.query_each_shard(None, &|_| part(u64::MAX, None), call).await? {
-                let exported: wire::ExportPart = peer_request::decode_message(response)?;
+                let exported: wire::ShardExportPage = peer_request::decode_message(response)?;
                 end_record_by_shard.insert(shard, exported.below_record);
             }
             let shard =
@@ -351,7 +351,7 @@ impl Gateway {
         let below = cursor.end_record_by_shard.get(&cursor.shard).copied();
         let group = self.require_known_shard(cursor.shard)?;
         let response = self.read_shard(group, &part(cursor.next_record_number, below), call).await?;
-        let exported: wire::ExportPart = peer_request::decode_message(response)?;
+        let exported: wire::ShardExportPage = peer_request::decode_message(response)?;
         if below.is_some_and(|below| exported.below_record < below) {
             return Err(invalid_cursor("it belongs to another cluster with a longer history"));
         }
@@ -384,9 +384,9 @@ impl Gateway {
 
     pub(crate) async fn fetch_history_heads(
         &self,
-        request: wire::HeadsRequest,
+        request: wire::TreeHeadsRequest,
         call: &CallContext,
-    ) -> Result<wire::Heads, ServeError> {
+    ) -> Result<wire::MerkleTreeHeads, ServeError> {
         let query = ShardQuery::Head(request);
         let groups = match request.shard {
             0 => self.home_shards(u128::MAX)?,
@@ -395,29 +395,29 @@ impl Gateway {
         let queries = groups.iter().map(|group| self.read_shard(*group, &query, call));
         let (mut heads, scope) = (Vec::new(), self.caller_reading_scope(Operation::ReadHeads));
         for response in join_all(queries).await {
-            let mut head: wire::Head = peer_request::decode_message(response?)?;
+            let mut head: wire::MerkleTreeHead = peer_request::decode_message(response?)?;
             // A root hash reveals no customer data, but currency totals are returned only to callers who may
             // read them.
             head.ledgers.retain(|totals| {
                 scope.as_ref().is_none_or(|scope| scope.allows_ledger_and_product(totals.ledger, 0))
             });
-            heads.push(wire::Head { identity: self.shard_identity(head.shard), ..head });
+            heads.push(wire::MerkleTreeHead { identity: self.shard_identity(head.shard), ..head });
         }
-        Ok(wire::Heads { heads })
+        Ok(wire::MerkleTreeHeads { heads })
     }
 
     pub(crate) async fn prove_inclusion(
         &self,
-        request: wire::InclusionRequest,
+        request: wire::InclusionProofRequest,
         call: &CallContext,
-    ) -> Result<wire::InclusionReply, ServeError> {
+    ) -> Result<wire::InclusionProofReply, ServeError> {
         let group = self.require_known_shard(request.shard)?;
         let ids = wire::Ids { ids: request.transfer_id.into_iter().collect() };
         Self::set_audit_subject(|| super::all_shards::describe_wire_ids("transfer", &ids));
         if self.caller_reading_scope(Operation::Prove).is_some()
             && self.lookup_transfers(ids, call).await?.found.iter().all(|found| found.transfer.is_none())
         {
-            return Ok(wire::InclusionReply::default());
+            return Ok(wire::InclusionProofReply::default());
         }
         if request.with_caller && self.caller_reading_scope(Operation::Prove).is_some() {
             return Err(ServeError::forbidden(
@@ -431,9 +431,9 @@ impl Gateway {
 
     pub(crate) async fn prove_consistency(
         &self,
-        request: wire::ConsistencyRequest,
+        request: wire::ConsistencyProofRequest,
         call: &CallContext,
-    ) -> Result<wire::ConsistencyReply, ServeError> {
+    ) -> Result<wire::ConsistencyProofReply, ServeError> {
         let group = self.require_known_shard(request.shard)?;
         peer_request::decode_message(self.read_shard(group, &ShardQuery::Consistency(request), call).await?)
     }
@@ -450,12 +450,12 @@ impl Gateway {
         });
         let queries = replicas.map(|(group, node)| async move {
             let response = self.context().shard_router.query_replica(node, group, query, call.deadline).await;
-            let archived = response.and_then(peer_request::decode_message::<wire::MemberArchived>);
-            let error = |error: ServeError| wire::MemberArchived {
+            let archived = response.and_then(peer_request::decode_message::<wire::ReplicaArchiveResult>);
+            let error = |error: ServeError| wire::ReplicaArchiveResult {
                 fault: error.to_string(),
-                ..wire::MemberArchived::default()
+                ..wire::ReplicaArchiveResult::default()
             };
-            wire::MemberArchived { group: group.0, node: node.0, ..archived.unwrap_or_else(error) }
+            wire::ReplicaArchiveResult { group: group.0, node: node.0, ..archived.unwrap_or_else(error) }
         });
         wire::ArchiveReply { members: join_all(queries).await }
     }
@@ -465,7 +465,7 @@ service! {
     History {
         search_transfers(TransferSearch) -> FoundTransfers: |gateway, request, call| gateway.search_transfers(request, call);
         search_accounts(AccountSearch) -> FoundAccounts: |gateway, request, call| gateway.search_accounts(request, call);
-        get_turnover(TurnoverRequest) -> Turnovers: |gateway, request, call| gateway.read_turnover(request, call), as search::turnovers_message;
+        get_turnover(TurnoverRequest) -> Turnovers: |gateway, request, call| gateway.read_turnover(request, call), as search::encode_turnover_totals;
         export(ExportRequest) -> ExportPage: |gateway, request, call| gateway.read_export_page(request, call);
         get_heads(HeadsRequest) -> Heads: |gateway, request, call| gateway.fetch_history_heads(request, call);
         prove_inclusion(InclusionRequest) -> InclusionReply: |gateway, request, call| gateway.prove_inclusion(request, call);

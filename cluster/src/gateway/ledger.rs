@@ -54,8 +54,8 @@ service! {
         get_trial_balance(TrialBalanceRequest) -> TrialBalance: |gateway, _query, call| gateway.trial_balance(call);
         get_statement(StatementRequest) -> Statement: |gateway, query, call| gateway.read_statement_page(query, call);
         get_general_ledger(GeneralLedgerRequest) -> GeneralLedger: |gateway, query, call| gateway.general_ledger(query, call);
-        get_portfolio(PortfolioRequest) -> Portfolio: |gateway, _query, call| gateway.read_loan_portfolio(call), as reports::portfolio_message;
-        get_day_end_status(DayEndStatusRequest) -> DayEndStatus: |gateway, _query, call| gateway.day_end_status_of_live_shards(call), as reports::day_end_message;
+        get_portfolio(PortfolioRequest) -> Portfolio: |gateway, _query, call| gateway.read_loan_portfolio(call), as reports::encode_portfolio;
+        get_day_end_status(DayEndStatusRequest) -> DayEndStatus: |gateway, _query, call| gateway.day_end_status_of_live_shards(call), as reports::encode_day_end_status;
     }
 
     type FeedStream = Pin<Box<dyn Stream<Item = Result<wire::FeedPage, Status>> + Send>>;
@@ -65,10 +65,10 @@ service! {
         request: Request<wire::CreateAccountsRequest>,
     ) -> RpcReply<wire::Results> {
         let call = CallContext::from_metadata(request.metadata());
-        let records = pack_messages(&request.into_inner().accounts, "accounts", records::account)?;
+        let records = pack_messages(&request.into_inner().accounts, "accounts", records::decode_account)?;
         let (reply_bytes, leader) =
             self.submit_records(kind::CREATE_ACCOUNTS, records, &call).await.map_err(to_grpc_status)?;
-        Ok(self.response_with_leader_hint(records::account_results(&decode_packed_results(&reply_bytes)?), leader))
+        Ok(self.response_with_leader_hint(records::encode_account_results(&decode_packed_results(&reply_bytes)?), leader))
     }
 
     async fn create_transfers(
@@ -76,10 +76,10 @@ service! {
         request: Request<wire::CreateTransfersRequest>,
     ) -> RpcReply<wire::Results> {
         let call = CallContext::from_metadata(request.metadata());
-        let records = pack_messages(&request.into_inner().transfers, "transfers", records::transfer)?;
+        let records = pack_messages(&request.into_inner().transfers, "transfers", records::decode_transfer)?;
         let (reply_bytes, leader) =
             self.submit_records(kind::CREATE_TRANSFERS, records, &call).await.map_err(to_grpc_status)?;
-        Ok(self.response_with_leader_hint(records::transfer_results(&decode_packed_results(&reply_bytes)?), leader))
+        Ok(self.response_with_leader_hint(records::encode_transfer_results(&decode_packed_results(&reply_bytes)?), leader))
     }
 
     async fn submit(&self, request: Request<wire::PackedBatch>) -> RpcReply<wire::PackedResults> {
@@ -100,23 +100,23 @@ service! {
     async fn create_transfers_with_balances(
         &self,
         request: Request<wire::CreateTransfersRequest>,
-    ) -> RpcReply<wire::Receipts> {
+    ) -> RpcReply<wire::TransferReceipts> {
         let call = CallContext::from_metadata(request.metadata());
-        let records = pack_messages(&request.into_inner().transfers, "transfers", records::transfer)?;
+        let records = pack_messages(&request.into_inner().transfers, "transfers", records::decode_transfer)?;
         let receipts = self.submit_with_receipts(records, &call).await.map_err(to_grpc_status)?;
         Ok(Response::new(receipts))
     }
 
-    async fn open_accounts(&self, request: Request<wire::OpenAccountsRequest>) -> RpcReply<wire::Openings> {
+    async fn open_accounts(&self, request: Request<wire::OpenAccountsRequest>) -> RpcReply<wire::AccountOpeningResults> {
         let call = CallContext::from_metadata(request.metadata());
-        let records = pack_messages(&request.into_inner().openings, "openings", records::opening)?;
+        let records = pack_messages(&request.into_inner().openings, "openings", records::decode_account_opening)?;
         let openings = self.submit_account_openings(records, &call).await.map_err(to_grpc_status)?;
         Ok(Response::new(openings))
     }
 
     async fn set_limits(&self, request: Request<wire::SetLimitsRequest>) -> RpcReply<wire::Results> {
         let call = CallContext::from_metadata(request.metadata());
-        let change = |change: &wire::LimitChange| Ok::<_, Infallible>(records::limit_change(change));
+        let change = |change: &wire::LimitChange| Ok::<_, Infallible>(records::decode_limit_change(change));
         let records = pack_messages(&request.into_inner().changes, "changes", change)?;
         let results = self.submit_limit_changes(records, &call).await.map_err(to_grpc_status)?;
         Ok(Response::new(results))
@@ -124,12 +124,12 @@ service! {
 
     async fn end_chains(&self, request: Request<wire::EndChainsRequest>) -> RpcReply<wire::ChainResults> {
         let call = CallContext::from_metadata(request.metadata());
-        let records = pack_messages(&request.into_inner().ends, "ends", records::chain_end)?;
+        let records = pack_messages(&request.into_inner().ends, "ends", records::decode_chain_resolution)?;
         let results = self.submit_chain_ends(records, &call).await.map_err(to_grpc_status)?;
         Ok(Response::new(results))
     }
 
-    async fn get_position(&self, request: Request<wire::PositionRequest>) -> RpcReply<wire::Position> {
+    async fn get_position(&self, request: Request<wire::AccountPositionRequest>) -> RpcReply<wire::AccountPosition> {
         let call = CallContext::from_metadata(request.metadata());
         let ids = wire::Ids { ids: vec![request.into_inner().account_id.unwrap_or_default()] };
         let positions = Self::lookup_positions(self, &ids, &call).await.map_err(to_grpc_status)?;

@@ -71,7 +71,7 @@ impl ShardCursors {
         request: &wire::StatementRequest,
     ) -> Option<wire::StatementRequest> {
         let cursor = self.0.get(&shard).filter(|_| !request.newest_first)?;
-        let timestamps = wire::Stamps { min: 0, max: cursor.timestamp().get() };
+        let timestamps = wire::TimestampRange { min: 0, max: cursor.timestamp().get() };
         Some(wire::StatementRequest {
             account_id: request.account_id,
             period: Some(wire::Period { of: Some(wire::period::Of::Stamps(timestamps)) }),
@@ -90,7 +90,7 @@ pub(super) fn to_booking_date_request(
 ) -> (wire::StatementRequest, Option<RangeInclusive<i32>>) {
     let of = request.period.as_ref().and_then(|period| period.of);
     let Some(wire::period::Of::Valued(days)) = of else { return (request, None) };
-    let booked = wire::period::Of::Booked(wire::Days { first: days.first, last: i32::MAX });
+    let booked = wire::period::Of::Booked(wire::DateRange { first: days.first, last: i32::MAX });
     let period = Some(wire::Period { of: Some(booked) });
     (wire::StatementRequest { period, limit: LINES_MAX, ..request }, Some(days.first..=days.last))
 }
@@ -159,9 +159,9 @@ fn checked_add_balances(left: Balances, right: Balances) -> Option<Balances> {
 
 /// Sums all parts. Returns `None` if one is unknown or the sum overflows.
 fn sum_shard_balances(parts: impl Iterator<Item = Option<wire::Balances>>) -> Option<wire::Balances> {
-    let parts = parts.map(|part| part.map(fen_api::replies::balances));
+    let parts = parts.map(|part| part.map(fen_api::replies::decode_balances));
     let sum = parts.into_iter().try_fold(Balances::default(), |sum, part| checked_add_balances(sum, part?));
-    sum.map(|sum| fen_api::replies::balances_message(&sum))
+    sum.map(|sum| fen_api::replies::encode_balances(&sum))
 }
 
 /// Builds a page of at most `limit` lines from all parts, filtered by value date if a range is given. The
@@ -224,8 +224,8 @@ fn cursor_after(
     line: &wire::StatementLine,
 ) -> Result<String, StatementError> {
     let request = statements::read_statement_request(request);
-    let line =
-        statements::statement_line(line).map_err(|error| StatementError::MalformedLine(error.into()))?;
+    let line = statements::decode_statement_line(line)
+        .map_err(|error| StatementError::MalformedLine(error.into()))?;
     Ok(Cursor::after(request.account_id, request.direction, &line).to_string())
 }
 

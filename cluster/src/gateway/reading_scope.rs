@@ -193,8 +193,8 @@ impl ReadingScope {
     /// of them, and the results are filtered to their scope.
     pub(super) fn resolve_ledger_range(
         &self,
-        requested: Option<wire::Range>,
-    ) -> Result<Option<wire::Range>, ServeError> {
+        requested: Option<wire::Uint64Range>,
+    ) -> Result<Option<wire::Uint64Range>, ServeError> {
         let one =
             requested.filter(|range| range.min == range.max).and_then(|range| u32::try_from(range.min).ok());
         let granted_ledgers = self
@@ -203,7 +203,7 @@ impl ReadingScope {
         if one.is_none() && granted_ledgers.is_some_and(|ledgers| ledgers.len() > 1) {
             return Ok(requested);
         }
-        let only = |ledger| wire::Range { min: u64::from(ledger), max: u64::from(ledger) };
+        let only = |ledger| wire::Uint64Range { min: u64::from(ledger), max: u64::from(ledger) };
         Ok(self.resolve_ledger_filter(one)?.map_or(requested, |ledger| Some(only(ledger))))
     }
 

@@ -337,7 +337,11 @@ impl Gateway {
                 self.query_shards(shards, &ShardQuery::ReceivablePayments, &leader_call).await?
             {
                 let due: wire::Transfers = peer_request::decode_message(due)?;
-                let due = due.found.iter().filter_map(|found| found.transfer.as_ref()).map(records::transfer);
+                let due = due
+                    .found
+                    .iter()
+                    .filter_map(|found| found.transfer.as_ref())
+                    .map(records::decode_transfer);
                 let due: Vec<Transfer> = due.collect::<Result<_, _>>().map_err(|_| malformed_response())?;
                 if due.is_empty() {
                     continue;

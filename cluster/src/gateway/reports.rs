@@ -223,7 +223,7 @@ impl Gateway {
         let mut bank_accounts: BTreeMap<u128, wire::Account> = BTreeMap::new();
         for (_group, part) in self.general_ledger_parts(request, call).await? {
             for line in &part.lines {
-                balance.include(&reports::line(line).ok_or_else(malformed_response)?);
+                balance.include(&reports::decode_general_ledger_line(line).ok_or_else(malformed_response)?);
             }
             for account in part.own {
                 let id = records::u128_from_wire(account.id);
@@ -234,13 +234,13 @@ impl Gateway {
             }
         }
         for account in bank_accounts.values() {
-            balance.add(&records::account(account).map_err(|_| malformed_response())?);
+            balance.add(&records::decode_account(account).map_err(|_| malformed_response())?);
         }
         let mut lines = balance.into_lines();
         if let Some(scope) = self.caller_reading_scope(Operation::ReadSums) {
             lines.retain(|line| scope.allows_ledger_and_product(line.ledger, 0));
         }
-        Ok(wire::GeneralLedger { lines: lines.iter().map(reports::line_message).collect() })
+        Ok(wire::GeneralLedger { lines: lines.iter().map(reports::encode_general_ledger_line).collect() })
     }
 
     /// Returns the loan portfolio of all shards.
@@ -253,7 +253,7 @@ impl Gateway {
             if let Some(scope) = &scope {
                 part.products.retain(|product| scope.allows_product(product.product_id, product.ledger));
             }
-            let part = reports::portfolio(&part).ok_or_else(malformed_response)?;
+            let part = reports::decode_portfolio(&part).ok_or_else(malformed_response)?;
             match &mut total {
                 None => total = Some(part),
                 Some(sum) => reports::merge_portfolio(sum, part),

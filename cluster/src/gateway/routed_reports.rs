@@ -31,7 +31,7 @@ fn report_to_shard_query(report: &Report) -> ShardQuery {
 
 fn decode(response: Bytes) -> Result<ReportDocuments, ServeError> {
     take_or_decode(response, |response| {
-        let part: wire::LoanDocuments = peer_request::decode_message(response)?;
+        let part: wire::FoundLoans = peer_request::decode_message(response)?;
         Ok(part.found.into_iter().map(|found| found.json.map(ReportDocument::from_json)).collect())
     })
 }

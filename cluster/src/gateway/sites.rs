@@ -150,16 +150,16 @@ impl Gateway {
     /// Returns a page of the changes that this site made after a feed position.
     pub(super) async fn list_changes_lost_in_failover(
         &self,
-        request: wire::LostRequest,
+        request: wire::LostRecordsRequest,
         call: &CallContext,
-    ) -> Result<wire::LostReply, ServeError> {
+    ) -> Result<wire::LostRecordsPage, ServeError> {
         if self.node_context.shard_router.site_fence().is_none() {
             let reason = "this site is not fenced, so no changes were lost with it (see fen cluster fence)";
             return Err(ServeError::conflict(reason));
         }
         let request = wire::FeedRequest { from: request.from, ..wire::FeedRequest::default() };
         let mut pages = self.start_change_feed(&request)?;
-        let mut reply = wire::LostReply::default();
+        let mut reply = wire::LostRecordsPage::default();
         let mut records: BTreeMap<TransferId, Transfer> = BTreeMap::new();
         while !reply.is_end
             && records.len() + reply.accounts.len() + reply.expired.len() < LOST_CHANGES_PER_PAGE_MAX
@@ -170,7 +170,7 @@ impl Gateway {
                 match change.what {
                     Some(What::Opened(account)) => reply.accounts.extend(account.id),
                     Some(What::Transfer(record)) => {
-                        let record = records::transfer(&record).map_err(ServeError::malformed)?;
+                        let record = records::decode_transfer(&record).map_err(ServeError::malformed)?;
                         if let Some(id) = payment_id_of_record(&record) {
                             records.entry(id).or_insert(record);
                         }
@@ -189,7 +189,7 @@ impl Gateway {
         // An undecided payment is returned as stored.
         let payments =
             records.into_values().zip(resolved).map(|(record, resolved)| resolved.unwrap_or(record));
-        reply.transfers = payments.map(|payment| records::transfer_message(&payment)).collect();
+        reply.transfers = payments.map(|payment| records::encode_transfer(&payment)).collect();
         Ok(reply)
     }
 }

@@ -111,7 +111,7 @@ impl Gateway {
         &self,
         request: wire::GeneralLedgerRequest,
         call: &CallContext,
-    ) -> Result<Vec<(GroupId, wire::GeneralLedgerPart)>, ServeError> {
+    ) -> Result<Vec<(GroupId, wire::ShardGeneralLedger)>, ServeError> {
         let query = ShardQuery::GeneralLedger(request);
         let cut = match request.as_of {
             None => self.totals_at_consistent_cut(ShardQuery::GeneralLedgerAtCut, call).await?,
@@ -129,7 +129,7 @@ impl Gateway {
             }
             return Ok(parts);
         };
-        let part = |part: ShardStateAtCut| wire::GeneralLedgerPart { lines: part.lines, own: part.accounts };
+        let part = |part: ShardStateAtCut| wire::ShardGeneralLedger { lines: part.lines, own: part.accounts };
         Ok(cut.into_iter().map(|(group, cut_part)| (group, part(cut_part))).collect())
     }
 
@@ -142,7 +142,7 @@ impl Gateway {
             return self.query_all_shards_and_decode(&ShardQuery::Totals, call).await;
         };
         let part = |(group, part): (GroupId, ShardStateAtCut)| {
-            let accounts: Result<Vec<_>, _> = part.accounts.iter().map(records::account).collect();
+            let accounts: Result<Vec<_>, _> = part.accounts.iter().map(records::decode_account).collect();
             let mut ledgers = part.totals;
             ledgers.extend(sum_by_ledger(accounts.map_err(|_| malformed_response())?.into_iter()));
             Ok((group, wire::TrialBalance { ledgers }))
@@ -343,7 +343,7 @@ fn replace_balance_component(
 
 /// Replaces the parts of each clearing account with their difference, so that a cross-shard transfer counts once.
 /// The difference is the money in transit: transfers that only one of the two shards had booked.
-fn net_clearing_accounts(parts: &mut [(GroupId, wire::GeneralLedgerPart)]) {
+fn net_clearing_accounts(parts: &mut [(GroupId, wire::ShardGeneralLedger)]) {
     let mut clearing: BTreeMap<u128, (wire::Account, u128, u128)> = BTreeMap::new();
     for (_, part) in parts.iter_mut() {
         for account in
@@ -362,7 +362,7 @@ fn net_clearing_accounts(parts: &mut [(GroupId, wire::GeneralLedgerPart)]) {
         line.debits.add(Amount::new(debits.saturating_sub(credits)));
         line.credits.add(Amount::new(credits.saturating_sub(debits)));
         (line.debit_balances, line.credit_balances) = (line.debits, line.credits);
-        reports::line_message(&line)
+        reports::encode_general_ledger_line(&line)
     });
     if let Some((_, first)) = parts.first_mut() {
         first.lines.extend(lines);

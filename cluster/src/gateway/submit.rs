@@ -181,7 +181,7 @@ impl Gateway {
         &self,
         records: Bytes,
         call: &CallContext,
-    ) -> Result<wire::Receipts, ServeError> {
+    ) -> Result<wire::TransferReceipts, ServeError> {
         let content = CommandContent::PackedRecords(kind::CREATE_TRANSFERS_WITH_BALANCES, &records);
         self.authorize_and_run(content, call, || self.submit_authorized_with_receipts(&records, call)).await
     }
@@ -190,7 +190,7 @@ impl Gateway {
         &self,
         records: &Bytes,
         call: &CallContext,
-    ) -> Result<wire::Receipts, ServeError> {
+    ) -> Result<wire::TransferReceipts, ServeError> {
         let directory = self.node_context.shard_router.directory();
         let events = records.len() / RECORD_BYTES;
         let routes = self.route_posts_and_voids(&directory, records, call).await?;
@@ -203,14 +203,14 @@ impl Gateway {
         responses.extend(unroutable.iter().map(|unroutable| {
             (unroutable.event_indexes.clone().collect(), encode_unrouted_receipts(unroutable))
         }));
-        let receipts = merge_responses(events, &responses, |part: wire::Receipts| part.receipts)?;
+        let receipts = merge_responses(events, &responses, |part: wire::TransferReceipts| part.receipts)?;
         self.consume_unmatched_event_ids(
             &routes,
             || receipts.iter().map(|receipt| receipt.status).collect(),
             call,
         )
         .await?;
-        Ok(wire::Receipts { receipts })
+        Ok(wire::TransferReceipts { receipts })
     }
 
     /// Opens accounts with limits and opening balances.
@@ -218,7 +218,7 @@ impl Gateway {
         &self,
         records: Bytes,
         call: &CallContext,
-    ) -> Result<wire::Openings, ServeError> {
+    ) -> Result<wire::AccountOpeningResults, ServeError> {
         let content = CommandContent::PackedRecords(kind::OPEN_ACCOUNTS, &records);
         self.authorize_and_run(content, call, || self.submit_authorized_openings(&records, call)).await
     }
@@ -227,12 +227,13 @@ impl Gateway {
         &self,
         records: &Bytes,
         call: &CallContext,
-    ) -> Result<wire::Openings, ServeError> {
+    ) -> Result<wire::AccountOpeningResults, ServeError> {
         let directory = self.node_context.shard_router.directory();
         let (events, parts) = batch_split::split_openings_by_shard(&directory, records)?;
         let responses = self.submit_sub_batches(kind::OPEN_ACCOUNTS, parts, call).await?;
-        let openings = merge_responses(events, &responses, |part: wire::Openings| part.openings)?;
-        Ok(wire::Openings { openings })
+        let openings =
+            merge_responses(events, &responses, |part: wire::AccountOpeningResults| part.openings)?;
+        Ok(wire::AccountOpeningResults { openings })
     }
 
     /// Submits limit changes.
@@ -317,13 +318,14 @@ fn record_possible_execution<T>(response: &Result<T, ServeError>) {
 
 /// Builds the receipts of events that were not sent to any shard.
 fn encode_unrouted_receipts(unroutable: &UnroutedTransfers) -> Bytes {
-    let receipt = |status: CreateTransferStatus| wire::Receipt {
+    let receipt = |status: CreateTransferStatus| wire::TransferReceipt {
         status: u32::from(status.number()),
         name: status.name().to_owned(),
-        ..wire::Receipt::default()
+        ..wire::TransferReceipt::default()
     };
     Bytes::from(
-        wire::Receipts { receipts: unroutable.event_statuses().map(receipt).collect() }.encode_to_vec(),
+        wire::TransferReceipts { receipts: unroutable.event_statuses().map(receipt).collect() }
+            .encode_to_vec(),
     )
 }
 

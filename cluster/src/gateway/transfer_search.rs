@@ -79,7 +79,7 @@ fn add_matches(
     }
     for (matches, entry) in found.iter_mut().zip(part.found) {
         if let Some(message) = entry.transfer {
-            matches.insert(group, records::transfer(&message).map_err(ServeError::malformed)?);
+            matches.insert(group, records::decode_transfer(&message).map_err(ServeError::malformed)?);
         }
     }
     Ok(())

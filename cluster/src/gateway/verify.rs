@@ -105,19 +105,20 @@ impl Gateway {
         let mut errors = Vec::new();
         let mut after = None;
         loop {
-            let query = wire::BatchQuery { after, limit: ENTRIES_MAX, ..wire::BatchQuery::default() };
+            let query =
+                wire::PaymentFileQuery { after, limit: ENTRIES_MAX, ..wire::PaymentFileQuery::default() };
             let response = self
                 .node_context
                 .shard_router
                 .request_from_directory_leader(&PeerRequest::ListPaymentFiles(query), deadline)
                 .await?;
-            let list: wire::BatchList = peer_request::decode_message(response)?;
+            let list: wire::PaymentFileList = peer_request::decode_message(response)?;
             if list.entries.is_empty() {
                 break;
             }
             for message in list.entries {
                 let key = message.file.as_ref().and_then(|file| file.key);
-                match batches::entry(message) {
+                match batches::decode_payment_file_entry(message) {
                     Some(entry) => errors.extend(entry.violated_invariant(records::u128_from_wire(key))),
                     None => errors.push("cannot decode a payment file in the registry".to_owned()),
                 }
@@ -126,18 +127,19 @@ impl Gateway {
         }
         let mut after = String::new();
         loop {
-            let query = wire::StandingQuery { after: after.clone(), of_day: false, limit: ENTRIES_MAX };
+            let query =
+                wire::StandingInstructionQuery { after: after.clone(), of_day: false, limit: ENTRIES_MAX };
             let response = self
                 .node_context
                 .shard_router
                 .request_from_directory_leader(&PeerRequest::ListStandingInstructions(query), deadline)
                 .await?;
-            let list: wire::StandingList = peer_request::decode_message(response)?;
+            let list: wire::StandingInstructionList = peer_request::decode_message(response)?;
             let Some(last) = list.instructions.last() else { return Ok(errors) };
             after.clone_from(&last.name);
             for message in list.instructions {
                 let name = message.name.clone();
-                match batches::instruction(message) {
+                match batches::decode_standing_instruction(message) {
                     Some(instruction) => errors.extend(instruction.violated_invariant(&name)),
                     None => errors.push(format!("cannot decode standing instruction '{name}'")),
                 }
@@ -215,7 +217,7 @@ impl Gateway {
         group: GroupId,
         holders: &[u64],
         deadline: Instant,
-    ) -> (Vec<wire::MemberAudit>, Vec<Finding>) {
+    ) -> (Vec<wire::ReplicaVerification>, Vec<Finding>) {
         let caught_up_by = deadline.min(Instant::now() + CATCH_UP_TIMEOUT);
         for round in 1.. {
             let after_index = self.choose_comparison_log_index(group, round, deadline).await;
@@ -225,8 +227,8 @@ impl Gateway {
                 let audit = self
                     .audit_replica(replica, shard_query, (caught_up_by, deadline))
                     .await
-                    .and_then(peer_request::decode_message::<wire::MemberAudit>);
-                audit.map(|audit| wire::MemberAudit { group: group.0, node: *node, ..audit }).map_err(
+                    .and_then(peer_request::decode_message::<wire::ReplicaVerification>);
+                audit.map(|audit| wire::ReplicaVerification { group: group.0, node: *node, ..audit }).map_err(
                     |error| {
                         let message = format!("shard {}: node {node} is not responding: {error}", group.0);
                         Finding::new(FindingCode::ReplicaUnresponsive, message)
@@ -260,11 +262,11 @@ impl Gateway {
     }
 }
 
-fn skipped_command_message(listed: &SkippedCommand) -> wire::PassedOver {
+fn skipped_command_message(listed: &SkippedCommand) -> wire::SkippedCommandReport {
     let FailedCommand { log_index, operation_name, reason, quarantined_item: quarantined, .. } =
         &listed.failed_command;
     let quarantined = quarantined.as_ref().map(|record| format!("{} {}", record.kind, record.id));
-    wire::PassedOver {
+    wire::SkippedCommandReport {
         group: listed.group,
         entry: *log_index,
         op: operation_name.clone(),
@@ -277,7 +279,7 @@ fn skipped_command_message(listed: &SkippedCommand) -> wire::PassedOver {
 /// replicas must be at the same position.
 fn find_replica_inconsistencies(
     group: GroupId,
-    replicas: &[wire::MemberAudit],
+    replicas: &[wire::ReplicaVerification],
     is_idle: bool,
 ) -> Vec<Finding> {
     let mut errors = Vec::new();
@@ -324,14 +326,15 @@ mod tests {
 
     #[test]
     fn diverging_replicas_are_reported() {
-        let replica = |node, commands, digest: u8| wire::MemberAudit {
+        let replica = |node, commands, digest: u8| wire::ReplicaVerification {
             node,
             commands,
             digest: vec![digest; 32],
-            ..wire::MemberAudit::default()
+            ..wire::ReplicaVerification::default()
         };
-        let compare =
-            |replicas: &[wire::MemberAudit]| find_replica_inconsistencies(GroupId(1), replicas, false);
+        let compare = |replicas: &[wire::ReplicaVerification]| {
+            find_replica_inconsistencies(GroupId(1), replicas, false)
+        };
         assert!(compare(&[replica(1, 9, 7), replica(2, 9, 7), replica(3, 9, 7)]).is_empty());
         let found = compare(&[replica(1, 9, 7), replica(2, 9, 8), replica(3, 9, 7)]);
         assert_eq!(found.len(), 2, "{found:?}");

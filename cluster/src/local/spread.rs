@@ -69,7 +69,7 @@ impl LocalCluster {
             let has_leaders = (0..=shards).all(|group| groups.contains_key(&group));
             groups.remove(&0);
             if has_leaders
-                && client.plan().await?.is_empty()
+                && client.pending_cluster_changes().await?.is_empty()
                 && !request_rebalancing_moves(&client, &nodes, &groups).await
             {
                 return Ok(true);

@@ -39,7 +39,7 @@ const PROBE_TIMEOUT: Duration = Duration::from_millis(1_500);
 pub(crate) struct HealthProbeState {
     cached_group_health: Mutex<Option<(Instant, Vec<wire::GroupHealth>)>>,
     /// The latest backup reported to this node.
-    latest_backup: Mutex<Option<wire::BackupTakenRequest>>,
+    latest_backup: Mutex<Option<wire::ReportBackupRequest>>,
     host_resources: Option<HostResources>,
 }
 
@@ -66,13 +66,13 @@ impl HealthProbeState {
         });
         let backup = backup.as_deref().and_then(|text| {
             let (at_ms, is_checked) = text.trim().split_once(' ')?;
-            Some(wire::BackupTakenRequest { at_ms: at_ms.parse().ok()?, is_checked: is_checked == "right" })
+            Some(wire::ReportBackupRequest { at_ms: at_ms.parse().ok()?, is_checked: is_checked == "right" })
         });
         Self { cached_group_health: Mutex::default(), latest_backup: Mutex::new(backup), host_resources }
     }
 
     /// Records a backup for metrics and status.
-    pub(crate) async fn record_backup(&self, backup: wire::BackupTakenRequest) -> Result<(), ServeError> {
+    pub(crate) async fn record_backup(&self, backup: wire::ReportBackupRequest) -> Result<(), ServeError> {
         let mut last = self.latest_backup.lock().await;
         if last.is_some_and(|last| last.at_ms > backup.at_ms) {
             return Ok(());

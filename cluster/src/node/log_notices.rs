@@ -2,7 +2,7 @@
 //! unreachable or recover.
 
 use crate::node::router::ShardRouter;
-use fen_api::problems::name;
+use fen_api::cluster_status::group_display_name;
 use fen_api::report::EventKind;
 use fen_net::NodeId;
 use fen_raft::{GroupId, GroupStatus};
@@ -56,7 +56,7 @@ fn report_leader_change(
     if before == Some(status.leader) || status.voters.is_empty() {
         return;
     }
-    let (name, term) = (name(group.0), status.term);
+    let (name, term) = (group_display_name(group.0), status.term);
     let leader_text =
         status.leader.map_or("no leader".to_owned(), |leader| format!("leader is node {}", leader.0));
     router.recent_activity().record_event(EventKind::Leader, format!("{name}: {leader_text}, term {term}"));

@@ -139,7 +139,7 @@ impl RemittanceTextStore {
         })
     }
 
-    fn write_chunk(&self, chunk: &wire::TextsPiece) -> io::Result<()> {
+    fn write_chunk(&self, chunk: &wire::RemittanceTextChunk) -> io::Result<()> {
         let _guard = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
         let key = records::u128_from_wire(chunk.key);
         let end = chunk.offset + chunk.content.len() as u64;
@@ -211,16 +211,16 @@ impl RemittanceTextStore {
         }
     }
 
-    fn read(&self, query: &wire::TextsQuery) -> io::Result<wire::TextsPiece> {
+    fn read(&self, query: &wire::RemittanceTextQuery) -> io::Result<wire::RemittanceTextChunk> {
         let Some(file) = self.open(records::u128_from_wire(query.key))? else {
-            return Ok(wire::TextsPiece::default());
+            return Ok(wire::RemittanceTextChunk::default());
         };
         let size = file.size()?;
         let offset = query.offset.min(size);
         let length = query.length.min(size - offset).min(CHUNK_BYTES_MAX as u64);
         let mut content = vec![0; usize::try_from(length).map_err(io::Error::other)?];
         file.read_at(&mut content, offset)?;
-        Ok(wire::TextsPiece { key: query.key, has_loans: false, offset, content, size })
+        Ok(wire::RemittanceTextChunk { key: query.key, has_loans: false, offset, content, size })
     }
 
     /// Returns the keys greater than `after`, in order.
@@ -235,7 +235,7 @@ impl RemittanceTextStore {
         Ok(keys.take(TEXT_KEYS_PER_RESPONSE_MAX).collect())
     }
 
-    fn erase(&self, query: &wire::TextsQuery) -> io::Result<()> {
+    fn erase(&self, query: &wire::RemittanceTextQuery) -> io::Result<()> {
         let _guard = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
         let key = records::u128_from_wire(query.key);
         if query.length > 0 {
@@ -288,9 +288,9 @@ mod tests {
     use super::*;
     use fen_store::disk::MemoryDisk;
 
-    fn sample_chunk(offset: u64, content: &[u8], size: u64) -> wire::TextsPiece {
+    fn sample_chunk(offset: u64, content: &[u8], size: u64) -> wire::RemittanceTextChunk {
         let key = records::u128_to_wire(7);
-        wire::TextsPiece { key, has_loans: true, offset, content: content.to_vec(), size }
+        wire::RemittanceTextChunk { key, has_loans: true, offset, content: content.to_vec(), size }
     }
 
     #[test]
@@ -298,7 +298,12 @@ mod tests {
         let store = RemittanceTextStore::new(Arc::new(MemoryDisk::new()), Executor::Threads);
         let read = |offset, length| {
             store
-                .read(&wire::TextsQuery { key: records::u128_to_wire(7), offset, length, of_loans: false })
+                .read(&wire::RemittanceTextQuery {
+                    key: records::u128_to_wire(7),
+                    offset,
+                    length,
+                    of_loans: false,
+                })
                 .unwrap()
         };
         assert!(store.write_chunk(&sample_chunk(4, b"Li", 6)).is_err(), "the first chunk is missing");
@@ -310,14 +315,19 @@ mod tests {
         assert_eq!((read(2, 9).content, read(9, 9).content), (b"naLi".to_vec(), Vec::new()));
         assert_eq!(store.list_keys_after(0, true).unwrap(), [7].into());
         assert_eq!(store.list_keys_after(7, false).unwrap(), BTreeSet::new());
-        let part = wire::TextsQuery { key: records::u128_to_wire(7), offset: 0, length: 4, of_loans: false };
+        let part = wire::RemittanceTextQuery {
+            key: records::u128_to_wire(7),
+            offset: 0,
+            length: 4,
+            of_loans: false,
+        };
         store.erase(&part).unwrap();
         assert_eq!(read(0, 9).content, b"\0\0\0\0Li");
-        assert!(store.erase(&wire::TextsQuery { offset: 4, ..part }).is_err());
+        assert!(store.erase(&wire::RemittanceTextQuery { offset: 4, ..part }).is_err());
         let name = "00000000000000000000000000000007";
         let names = [format!("{name}.erased-0-4"), format!("{name}.loans")];
         assert_eq!(store.list_stored_names().unwrap(), names.into());
-        store.erase(&wire::TextsQuery { length: 0, ..part }).unwrap();
+        store.erase(&wire::RemittanceTextQuery { length: 0, ..part }).unwrap();
         assert_eq!((read(0, 9).size, store.list_keys_after(0, false).unwrap()), (0, BTreeSet::new()));
         assert!(store.write_chunk(&sample_chunk(0, b"Anna", 6)).unwrap_err().to_string().contains("erased"));
     }

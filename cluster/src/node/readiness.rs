@@ -6,7 +6,7 @@
 use super::NodeContext;
 use super::router::ShardRouter;
 use crate::join::join_all;
-use fen_api::cluster_status::name;
+use fen_api::cluster_status::group_display_name;
 use fen_raft::GroupId;
 use std::time::Duration;
 
@@ -30,7 +30,9 @@ pub(crate) async fn not_ready_reasons(context: &NodeContext) -> Vec<String> {
     let (working, failed): (Vec<_>, Vec<_>) = health.groups.iter().partition(|group| group.fault.is_empty());
     if working.iter().all(|group| GroupId(group.group) == GroupId::DIRECTORY) {
         reasons.extend(
-            failed.iter().map(|group| format!("{} cannot commit: {}", name(group.group), group.fault)),
+            failed
+                .iter()
+                .map(|group| format!("{} cannot commit: {}", group_display_name(group.group), group.fault)),
         );
     }
     let is_local = |group: &GroupId| {
@@ -51,5 +53,8 @@ pub(crate) async fn not_ready_reasons(context: &NodeContext) -> Vec<String> {
 /// Why the local replica of a working group is not up to date.
 async fn replica_lag_reason(router: &ShardRouter, group: GroupId) -> Option<String> {
     let error = router.await_local_replica(group, CATCH_UP_TIMEOUT).await.err()?;
-    Some(format!("{}: this node's replica has not caught up with its leader: {error}", name(group.0)))
+    Some(format!(
+        "{}: this node's replica has not caught up with its leader: {error}",
+        group_display_name(group.0)
+    ))
 }

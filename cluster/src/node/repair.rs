@@ -203,7 +203,7 @@ async fn fetch_segment(
     let malformed = || ServeError::malformed("malformed segment from a peer");
     let mut segment = Vec::new();
     loop {
-        let request = wire::SegmentPieceRequest { number, offset: segment.len() as u64 };
+        let request = wire::SegmentChunkRequest { number, offset: segment.len() as u64 };
         let query = ShardQuery::SegmentPiece(request);
         let mut chunk = router.query_replica(replica, group, &query, Instant::now() + CHUNK_TIMEOUT).await?;
         if chunk.len() <= SEGMENT_HEAD_BYTES {
@@ -397,7 +397,7 @@ impl<'a> RemoteSnapshot<'a> {
         at_least: u64,
     ) -> Result<(Self, BytesMut), ServeError> {
         let deadline = Instant::now() + STATE_SNAPSHOT_TIMEOUT;
-        let request = wire::ImagePieceRequest { at_least, ..wire::ImagePieceRequest::default() };
+        let request = wire::SnapshotChunkRequest { at_least, ..wire::SnapshotChunkRequest::default() };
         let mut first = loop {
             let chunk_deadline = Instant::now() + CHUNK_TIMEOUT;
             match router
@@ -420,7 +420,7 @@ impl<'a> RemoteSnapshot<'a> {
     /// Fetches up to `bytes` bytes at an offset.
     async fn fetch_chunk(&self, offset: u64, bytes: u64) -> io::Result<Bytes> {
         let (term, index) = self.log_term_and_index;
-        let query = ShardQuery::StateSnapshotPiece(wire::ImagePieceRequest {
+        let query = ShardQuery::StateSnapshotPiece(wire::SnapshotChunkRequest {
             at_least: 0,
             offset,
             term,

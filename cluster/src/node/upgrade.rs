@@ -29,15 +29,15 @@ pub(crate) fn release_too_old_reason(release: ReleaseVersions, directory: &Direc
 
 impl NodeContext {
     /// Queries every node for its release and supported behaviour version.
-    pub(crate) async fn fetch_node_releases(&self) -> Vec<wire::NodeRelease> {
+    pub(crate) async fn fetch_node_releases(&self) -> Vec<wire::NodeVersionInfo> {
         let directory = self.shard_router.directory();
         let remaining = directory.nodes.iter().filter(|(id, _)| !directory.departing_nodes.contains(id));
         let requests = remaining.map(|(id, entry)| async move {
             let result = self.shard_router.fetch_node_release(NodeId(*id), &entry.peer_address).await;
-            result.unwrap_or_else(|error| wire::NodeRelease {
+            result.unwrap_or_else(|error| wire::NodeVersionInfo {
                 node: *id,
                 fault: error.to_string(),
-                ..wire::NodeRelease::default()
+                ..wire::NodeVersionInfo::default()
             })
         });
         join_all(requests).await

@@ -60,10 +60,10 @@ impl QueryMessage for ShardReportRequest {
 }
 
 /// Converts a report's results to the message in which they are sent to another node or to a client.
-pub(crate) fn to_wire_documents(documents: ReportDocuments) -> wire::LoanDocuments {
+pub(crate) fn to_wire_documents(documents: ReportDocuments) -> wire::FoundLoans {
     let message =
         |found: Option<ReportDocument>| wire::FoundLoan { json: found.map(ReportDocument::into_json) };
-    wire::LoanDocuments { found: documents.into_iter().map(message).collect() }
+    wire::FoundLoans { found: documents.into_iter().map(message).collect() }
 }
 
 /// Defines the queries. Each line gives a query, its message and, if it has one, its number in protocol 3.
@@ -127,20 +127,20 @@ queries! {
     Quick Transfers(ids: wire::Ids) = 65;
     /// Returns [`wire::Transfers`].
     Quick AccountTransfers(filter: wire::AccountFilter) = 66;
-    /// Returns [`wire::BalanceLines`].
+    /// Returns [`wire::BalanceHistory`].
     Quick Balances(filter: wire::AccountFilter) = 67;
-    /// Returns each account with its reservations, as [`wire::Positions`].
+    /// Returns each account with its reservations, as [`wire::AccountPositions`].
     Quick Positions(ids: wire::Ids) = 68;
     /// The amounts that this shard's customers have reserved for accounts on other shards. Returns
-    /// [`wire::Positions`] with only those amounts set.
+    /// [`wire::AccountPositions`] with only those amounts set.
     Quick ReservedFor(ids: wire::Ids);
     /// Returns [`wire::Accounts`].
     Slow QueryAccounts(filter: wire::QueryFilter) = 69;
     /// Returns [`wire::Transfers`].
     Slow QueryTransfers(filter: wire::QueryFilter) = 70;
-    /// Returns [`wire::LoanDocuments`].
+    /// Returns [`wire::FoundLoans`].
     Quick Loans(ids: wire::Ids) = 71;
-    /// Returns the report's results as [`wire::LoanDocuments`].
+    /// Returns the report's results as [`wire::FoundLoans`].
     Slow Report(request: ShardReportRequest);
     /// The cross-shard payments that receivables are waiting for. Returns [`wire::Transfers`].
     Quick ReceivablePayments;
@@ -162,7 +162,7 @@ queries! {
     Quick UnrecordedIds(page: u64);
     /// Returns [`wire::TrialBalance`].
     BlocksStateMachine Totals = 73;
-    /// Recomputes the ledger's totals. Returns [`wire::MemberAudit`].
+    /// Recomputes the ledger's totals. Returns [`wire::ReplicaVerification`].
     Slow Audit = 75;
     /// Audits the state right after the given log entry, if that has not been applied yet, so that replicas
     /// can be compared under load. Earlier releases treat it as [`ShardQuery::Audit`].
@@ -177,8 +177,8 @@ queries! {
     /// This shard's decisions on the legs of the given transfers. Returns
     /// `crate::shard::cross_shard_transfer::steps::LegDecision`s.
     Quick Verdicts(ids: wire::Ids) = 76;
-    /// The amounts that the given events of a loan moved. Returns [`wire::MovedReply`].
-    Quick Moved(query: wire::MovedQuery) = 96;
+    /// The amounts that the given events of a loan moved. Returns [`wire::LoanEventAmountsReply`].
+    Quick Moved(query: wire::LoanEventAmountsRequest) = 96;
     /// Returns the business date as a little-endian `i32`, or an empty response if there is none yet.
     Quick BusinessDate = 74;
     /// Returns the entry of its parent's log at which this shard was copied, as a little-endian `u64`. Since behaviour
@@ -202,7 +202,7 @@ queries! {
     Quick Reservations(ids: wire::Ids);
     /// Whether the shard would authorise a command; see `shard/books/grants/preview.rs`.
     Quick Authorisation(preview: wire::LoanBatch);
-    /// Returns [`wire::GeneralLedgerPart`].
+    /// Returns [`wire::ShardGeneralLedger`].
     BlocksStateMachine GeneralLedger(request: wire::GeneralLedgerRequest) = 79;
     /// Accounts at a consistent cut. Returns a [`ShardStateAtCut`](super::cut::ShardStateAtCut).
     Slow AccountsAtCut(request: CutRequest);
@@ -219,34 +219,34 @@ queries! {
     /// One page of this shard's change feed, with shard-local positions. With `follow`, it waits briefly if
     /// there are no new changes. Returns [`wire::FeedPage`].
     Slow Feed(request: wire::FeedRequest) = 82;
-    /// Sums the transfers to and from other shards. Returns [`wire::ClearingPart`].
+    /// Sums the transfers to and from other shards. Returns [`wire::ShardClearingState`].
     Slow Clearing = 83;
     /// One page of this shard's matches. Returns [`wire::FoundTransfers`].
     Slow SearchTransfers(search: wire::TransferSearch) = 84;
-    /// Returns [`wire::AccountsPart`].
+    /// Returns [`wire::ShardAccounts`].
     Slow SearchAccounts(search: wire::AccountSearch) = 85;
     /// This shard's turnover. A cross-shard transfer is counted by its source shard. Returns
     /// [`wire::Turnovers`].
     Slow Turnover(request: wire::TurnoverRequest) = 86;
-    /// Returns [`wire::ExportPart`].
-    Slow Export(request: wire::ExportPartRequest) = 87;
-    /// Returns [`wire::Head`] without the cluster id, which the caller already knows.
-    Slow Head(request: wire::HeadsRequest) = 88;
-    /// Returns [`wire::InclusionReply`].
-    Slow Inclusion(request: wire::InclusionRequest) = 89;
-    /// Returns [`wire::ConsistencyReply`].
-    Slow Consistency(request: wire::ConsistencyRequest) = 90;
+    /// Returns [`wire::ShardExportPage`].
+    Slow Export(request: wire::ShardExportRequest) = 87;
+    /// Returns [`wire::MerkleTreeHead`] without the cluster id, which the caller already knows.
+    Slow Head(request: wire::TreeHeadsRequest) = 88;
+    /// Returns [`wire::InclusionProofReply`].
+    Slow Inclusion(request: wire::InclusionProofRequest) = 89;
+    /// Returns [`wire::ConsistencyProofReply`].
+    Slow Consistency(request: wire::ConsistencyProofRequest) = 90;
     /// Moves old segments of this replica's journal to its archive, which affects no query result. Returns
-    /// [`wire::MemberArchived`] without the node id, which the caller already knows.
+    /// [`wire::ReplicaArchiveResult`] without the node id, which the caller already knows.
     Slow Archive(request: wire::ArchiveRequest) = 91;
     /// Archives in the same way, and switches the archive to another directory from now on.
     Slow ArchiveTo(request: wire::ArchiveToRequest);
     /// A chunk of one replica's snapshot; see `node/repair.rs`.
-    Slow StateSnapshotPiece(request: wire::ImagePieceRequest) = 112;
+    Slow StateSnapshotPiece(request: wire::SnapshotChunkRequest) = 112;
     /// A chunk of one replica's journal segment.
-    Slow SegmentPiece(request: wire::SegmentPieceRequest) = 113;
-    /// A chunk of a backup's snapshot. Returns [`wire::BackupPiece`].
-    Slow BackupPiece(request: wire::BackupPieceRequest) = 114;
+    Slow SegmentPiece(request: wire::SegmentChunkRequest) = 113;
+    /// A chunk of a backup's snapshot. Returns [`wire::BackupChunk`].
+    Slow BackupPiece(request: wire::BackupChunkRequest) = 114;
 }
 
 impl From<Report> for ShardQuery {

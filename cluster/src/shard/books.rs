@@ -406,7 +406,7 @@ impl ShardLedger {
                     "only the cluster directory may change a shard's behaviour version",
                 ));
             }
-            _book => replies::pack(&self.timestamp_and_apply(
+            _book => replies::encode_reply(&self.timestamp_and_apply(
                 proposed_time_ns,
                 &Command::decode_log_entry(number, body).map_err(invalid_entry_error)?,
             )?),

@@ -38,7 +38,7 @@ use crate::shard::snapshot::{
 use aligned_buffer::AlignedBuffer;
 use bytes::{Bytes, BytesMut};
 use checkpoint_writer::{CheckpointWriteProgress, CheckpointWriter};
-use fen_api::wire::PictureCut;
+use fen_api::wire::ClearingSnapshot;
 use fen_ledger::shard::{CheckpointHeader, Repairer, Shard};
 use fen_raft::{
     CheckpointProgress, DeferCommitNotificationFn, EntryBatch, Executor, LogPosition, MachineResponse,
@@ -82,7 +82,7 @@ pub struct ShardMachine {
     current_checkpoint: Arc<Generation>,
     snapshot_metadata: SnapshotMetadata,
     /// The cross-shard balances in the current checkpoint and in the one being written.
-    checkpoint_clearing_balances: [Arc<PictureCut>; 2],
+    checkpoint_clearing_balances: [Arc<ClearingSnapshot>; 2],
     clearing_account_index: ClearingAccountIndex,
     /// The checkpoint that a backup is waiting for.
     backup_checkpoint_request: Option<CheckpointRequest>,
@@ -392,7 +392,7 @@ impl ShardMachine {
     }
 
     /// Returns the ledger's cross-shard balances.
-    pub(crate) fn cross_shard_cut(&mut self) -> PictureCut {
+    pub(crate) fn cross_shard_cut(&mut self) -> ClearingSnapshot {
         self.clearing_account_index.update(&self.shard_ledger);
         self.clearing_account_index.build_snapshot_cut(&self.shard_ledger)
     }

@@ -68,7 +68,7 @@ pub(crate) fn group_status_to_wire(id: GroupId, status: &GroupStatus) -> wire::G
         lags: status
             .lag_entries_by_replica
             .iter()
-            .map(|(node, entries)| wire::Lag {
+            .map(|(node, entries)| wire::ReplicationLag {
                 node: node.0,
                 entries: *entries,
                 is_unheard: status.replicas_without_ack.contains(node),
@@ -191,7 +191,12 @@ mod tests {
                 }
                 MembershipStep::AddLearner(node) => {
                     current.learners.push(node);
-                    current.lags.push(wire::Lag { node, entries: 1, is_unheard: true, is_silent: false });
+                    current.lags.push(wire::ReplicationLag {
+                        node,
+                        entries: 1,
+                        is_unheard: true,
+                        is_silent: false,
+                    });
                 }
                 MembershipStep::WaitForCatchUp { node, .. } => {
                     let lag = current.lags.iter_mut().find(|lag| lag.node == node).unwrap();
@@ -239,7 +244,8 @@ mod tests {
         // An interrupted change resumes: first with node 4 already a learner, then with it already a voter.
         let mut interrupted = group(1, &[1, 2, 3]);
         interrupted.learners = vec![4];
-        interrupted.lags = vec![wire::Lag { node: 4, entries: 5, is_unheard: false, is_silent: false }];
+        interrupted.lags =
+            vec![wire::ReplicationLag { node: 4, entries: 5, is_unheard: false, is_silent: false }];
         assert_eq!(apply_steps_until_stable(interrupted, &[2, 3, 4]), [vec![1, 2, 3, 4], vec![2, 3, 4]]);
         assert_eq!(apply_steps_until_stable(group(4, &[1, 2, 3, 4]), &[2, 3, 4]), [vec![2, 3, 4]]);
     }

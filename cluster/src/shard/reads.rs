@@ -256,7 +256,7 @@ impl ShardReader<'_> {
         Ok(date.map_or_else(Bytes::new, |date| Bytes::copy_from_slice(&date.get().to_le_bytes())))
     }
 
-    async fn read_backup_chunk(&self, request: wire::BackupPieceRequest) -> Result<Bytes, ServeError> {
+    async fn read_backup_chunk(&self, request: wire::BackupChunkRequest) -> Result<Bytes, ServeError> {
         let result = self
             .proposer
             .executor()
@@ -342,7 +342,7 @@ impl ShardReader<'_> {
                 |id: &AccountId| books.shard().book().account(*id).map(|account| books.account_view(account));
             let found = ids.iter().map(account);
             let message = |found: Option<Account>| wire::FoundAccount {
-                account: found.as_ref().map(records::account_message),
+                account: found.as_ref().map(records::encode_account),
             };
             wire::Accounts { found: found.map(message).collect() }
         });
@@ -364,31 +364,33 @@ impl ShardReader<'_> {
             ids.iter().map(position).collect::<Vec<_>>()
         });
         let message = |position: &Option<fen_book::Position>| {
-            position.as_ref().map(records::position_message).unwrap_or_default()
+            position.as_ref().map(records::encode_account_position).unwrap_or_default()
         };
-        Ok(encode_protobuf(&wire::Positions { found: found.await?.iter().map(message).collect() }))
+        Ok(encode_protobuf(&wire::AccountPositions { found: found.await?.iter().map(message).collect() }))
     }
 
     async fn read_incoming_reservations(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let accounts: Vec<AccountId> = decode_ids(&ids)?.into_iter().map(AccountId::new).collect();
         self.read_encoded(move |machine| {
-            let mut reserved: BTreeMap<AccountId, Vec<wire::OpenPending>> = BTreeMap::new();
+            let mut reserved: BTreeMap<AccountId, Vec<wire::OpenPendingTransfer>> = BTreeMap::new();
             let payees: BTreeSet<&AccountId> = accounts.iter().collect();
             let table = machine.books().cross_shard_transfers();
             for open in table.matching_transfers(|open| {
                 open.is_reservation() && payees.contains(&open.transfer.credit_account_id)
             }) {
-                reserved.entry(open.transfer.credit_account_id).or_default().push(wire::OpenPending {
-                    id: records::u128_to_wire(open.transfer.id.get()),
-                    amount: records::u128_to_wire(open.transfer.amount.get()),
-                    expires_at: open.expires_at,
-                });
+                reserved.entry(open.transfer.credit_account_id).or_default().push(
+                    wire::OpenPendingTransfer {
+                        id: records::u128_to_wire(open.transfer.id.get()),
+                        amount: records::u128_to_wire(open.transfer.amount.get()),
+                        expires_at: open.expires_at,
+                    },
+                );
             }
-            let position = |account: &AccountId| wire::Position {
+            let position = |account: &AccountId| wire::AccountPosition {
                 pendings: reserved.get(account).cloned().unwrap_or_default(),
-                ..wire::Position::default()
+                ..wire::AccountPosition::default()
             };
-            wire::Positions { found: accounts.iter().map(position).collect() }
+            wire::AccountPositions { found: accounts.iter().map(position).collect() }
         })
         .await
     }
@@ -404,13 +406,13 @@ impl ShardReader<'_> {
             self.proposer.read_journal(move || history::lookup_transfers(&journal, &ids, found)).await?;
         let found = history::without_rejected_ids(found);
         let message = |record: &Option<Transfer>| wire::FoundTransfer {
-            transfer: record.as_ref().map(records::transfer_message),
+            transfer: record.as_ref().map(records::encode_transfer),
         };
         Ok(encode_protobuf(&wire::Transfers { found: found.iter().map(message).collect() }))
     }
 
     async fn read_account_transfers(&self, filter: wire::AccountFilter) -> Result<Bytes, ServeError> {
-        let mut filter = records::account_filter(&filter).map_err(ServeError::invalid_input)?;
+        let mut filter = records::decode_account_filter(&filter).map_err(ServeError::invalid_input)?;
         if home(filter.account_id) == Home::Everywhere {
             filter.timestamp_min = filter.timestamp_min.max(self.own_history_start().await?);
         }
@@ -428,7 +430,7 @@ impl ShardReader<'_> {
     }
 
     async fn read_balance_history(&self, filter: wire::AccountFilter) -> Result<Bytes, ServeError> {
-        let filter = records::account_filter(&filter).map_err(ServeError::invalid_input)?;
+        let filter = records::decode_account_filter(&filter).map_err(ServeError::invalid_input)?;
         let tail = move |machine: &ShardMachine| {
             (history::tail_balances(machine.shard().book(), &filter), machine.shard().journal().clone())
         };
@@ -439,23 +441,23 @@ impl ShardReader<'_> {
         let lines =
             self.proposer.read_journal(move || history::account_balances(&journal, part, &filter)).await?;
         self.check_account_still_served(filter.account_id).await?;
-        let lines = lines.iter().map(records::balance_message).collect();
-        Ok(encode_protobuf(&wire::BalanceLines { lines }))
+        let lines = lines.iter().map(records::encode_balance_history_entry).collect();
+        Ok(encode_protobuf(&wire::BalanceHistory { lines }))
     }
 
     async fn query_accounts(&self, filter: wire::QueryFilter) -> Result<Bytes, ServeError> {
-        let filter = records::query_filter(&filter).map_err(ServeError::invalid_input)?;
+        let filter = records::decode_query_filter(&filter).map_err(ServeError::invalid_input)?;
         let accounts = self.read_state(move |machine| {
             let books = machine.books();
             let found = books.shard().book().query_accounts(&filter).into_iter();
             found.map(|account| books.account_view(account)).collect::<Vec<_>>()
         });
-        let message = |account| wire::FoundAccount { account: Some(records::account_message(account)) };
+        let message = |account| wire::FoundAccount { account: Some(records::encode_account(account)) };
         Ok(encode_protobuf(&wire::Accounts { found: accounts.await?.iter().map(message).collect() }))
     }
 
     async fn query_transfers(&self, filter: wire::QueryFilter) -> Result<Bytes, ServeError> {
-        let mut filter = records::query_filter(&filter).map_err(ServeError::invalid_input)?;
+        let mut filter = records::decode_query_filter(&filter).map_err(ServeError::invalid_input)?;
         filter.timestamp_min = filter.timestamp_min.max(self.own_history_start().await?);
         let tail = move |machine: &ShardMachine| {
             (history::tail_query(machine.shard().book(), &filter), machine.shard().journal().clone())
@@ -482,20 +484,23 @@ impl ShardReader<'_> {
         Ok(encode_protobuf(&wire::Ids { ids }))
     }
 
-    async fn read_loan_event_amounts(&self, query: wire::MovedQuery) -> Result<Bytes, ServeError> {
+    async fn read_loan_event_amounts(
+        &self,
+        query: wire::LoanEventAmountsRequest,
+    ) -> Result<Bytes, ServeError> {
         let loan = records::u128_from_wire(query.loan);
         let view = self.read_state(move |shard| {
             let book = shard.shard().book();
             book.loans().view(loan, book.accounts())
         });
         let view = view.await?;
-        let moved = |event: wire::Uint128| wire::MovedAmount {
+        let moved = |event: wire::Uint128| wire::LoanEventAmount {
             amount: view
                 .as_ref()
                 .and_then(|view| view.event_amount(records::u128_from_wire(Some(event))))
                 .and_then(|amount| records::u128_to_wire(amount.get())),
         };
-        Ok(encode_protobuf(&wire::MovedReply {
+        Ok(encode_protobuf(&wire::LoanEventAmountsReply {
             account_id: view.as_ref().and_then(|view| records::u128_to_wire(view.account_id.get())),
             amounts: query.events.into_iter().map(moved).collect(),
             collects_in_full: view.as_ref().is_some_and(|view| view.collects_in_full),
@@ -549,7 +554,7 @@ fn transfers_for_account_holder(account: AccountId, mut records: Vec<Transfer>) 
 }
 
 fn transfers_to_wire(transfers: &[Transfer]) -> wire::Transfers {
-    let message = |transfer| wire::FoundTransfer { transfer: Some(records::transfer_message(transfer)) };
+    let message = |transfer| wire::FoundTransfer { transfer: Some(records::encode_transfer(transfer)) };
     wire::Transfers { found: transfers.iter().map(message).collect() }
 }
 
@@ -559,7 +564,7 @@ fn trial_balance(books: &ShardLedger) -> wire::TrialBalance {
 }
 
 fn ledger_totals_to_wire(ledger: u32, totals: &LedgerTotals, own_accounts: u64) -> wire::LedgerTotals {
-    wire::LedgerTotals { own_accounts, ..fen_api::proofs::totals_message(ledger, totals) }
+    wire::LedgerTotals { own_accounts, ..fen_api::proofs::encode_ledger_totals(ledger, totals) }
 }
 
 fn decode_ids(ids: &wire::Ids) -> Result<Vec<u128>, ServeError> {

@@ -58,7 +58,7 @@ pub(crate) enum CheckpointStage {
     /// Started. Entries applied from now on are not included.
     Started,
     /// Complete, with its record of cross-shard balances.
-    Complete(Arc<ShardSnapshot>, Arc<wire::PictureCut>),
+    Complete(Arc<ShardSnapshot>, Arc<wire::ClearingSnapshot>),
 }
 
 /// A checkpoint request to the state machine. See [`crate::shard::ShardMachine`].
@@ -89,7 +89,7 @@ impl CheckpointRequest {
         self.checkpoint_log_position.is_some() && self.checkpoint_log_position == position
     }
 
-    pub(crate) fn finish(self, snapshot: ShardSnapshot, cut: Arc<wire::PictureCut>) {
+    pub(crate) fn finish(self, snapshot: ShardSnapshot, cut: Arc<wire::ClearingSnapshot>) {
         self.stage_sender.send_replace(CheckpointStage::Complete(Arc::new(snapshot), cut));
     }
 }
@@ -182,7 +182,7 @@ impl ShardSnapshot {
         })
     }
 
-    fn read_chunk(&self, selector: &What) -> io::Result<wire::BackupPiece> {
+    fn read_chunk(&self, selector: &What) -> io::Result<wire::BackupChunk> {
         let eof = || io::Error::from(io::ErrorKind::UnexpectedEof);
         let length = |offset: u64, size: u64| {
             let rest = size.checked_sub(offset).ok_or_else(eof)?;
@@ -215,7 +215,7 @@ impl ShardSnapshot {
                 (chunk, size)
             }
         };
-        Ok(wire::BackupPiece { content, size })
+        Ok(wire::BackupChunk { content, size })
     }
 }
 

@@ -148,13 +148,13 @@ async fn reversing_held_funds_needs_approval(clerk: &Client, chief: &Client) {
 
 async fn feed_ends_when_the_role_is_revoked(reader: &Client, maker: &Client, checker: &Client) {
     let mut feed = reader.feed(wire::FeedRequest { follow: true, ..wire::FeedRequest::default() });
-    feed.page().await.unwrap();
+    feed.next_page().await.unwrap();
     let revocation = AccessCommand::Revoke { principal: "reader".parse().unwrap(), role: None };
     access_request(maker, AccessControlRequest::GrantOrRevokeRole(revocation)).await.unwrap_err();
     approve_latest_proposal(checker).await;
     let end = async {
         loop {
-            if let Err(error) = feed.page().await {
+            if let Err(error) = feed.next_page().await {
                 break error.to_string();
             }
         }

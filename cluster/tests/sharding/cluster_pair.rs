@@ -140,16 +140,16 @@ impl SingleNodeCluster {
             }
             Request::Loans(body) => {
                 let command = LoanCommand::decode(body).unwrap();
-                let reply = client.loans(&command).await?;
+                let reply = client.submit_loan_command(&command).await?;
                 let mut step = reply.day_end.clone();
                 while step.is_some_and(|step| !step.is_done) {
-                    step = client.loans(&command).await?.day_end;
+                    step = client.submit_loan_command(&command).await?.day_end;
                 }
                 status_names(&reply.results, |result| result.name.clone())
             }
             Request::Agreements(body) => {
                 let command = AgreementCommand::decode(body).unwrap();
-                status_names(&client.deposits(&command).await?, |one| one.status.name())
+                status_names(&client.submit_agreement_command(&command).await?, |one| one.status.name())
             }
             Request::Json(line) => {
                 let reply: serde_json::Value = serde_json::from_str(&client.execute(line).await?).unwrap();

@@ -269,7 +269,7 @@ impl FaultInjector<'_> {
         };
         self.cluster.block_on(self.cluster.next_client().replace_node(lost, node))?;
         let deadline = Instant::now() + RECOVERY_TIMEOUT;
-        while !self.cluster.block_on(self.cluster.next_client().plan())?.is_empty() {
+        while !self.cluster.block_on(self.cluster.next_client().pending_cluster_changes())?.is_empty() {
             if Instant::now() > deadline {
                 return Err(LoadError::ChildProcess(format!(
                     "timed out waiting for node {id} to take over the replicas of node {lost}"

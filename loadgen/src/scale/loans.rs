@@ -20,7 +20,7 @@ use crate::loans::{BorrowerLoanTerms, Borrowers, PRODUCT_ID, day_from_march_offs
 use crate::payment_file::FileSubmission;
 use crate::scenario::lending::{business_date, close_days};
 use crate::target::Target as _;
-use fen_api::Network;
+use fen_api::ClusterConnection;
 use fen_book::batches::BatchFile;
 use fen_book::loan::order::{LoanAction, LoanId, LoanOrder, Opening};
 use fen_book::loan::product::SpecifiedTerms;
@@ -191,7 +191,7 @@ struct ShardPaymentFile {
     store_dir: PathBuf,
     rules_toml: String,
     today: Day,
-    leader_connection: Network,
+    leader_connection: ClusterConnection,
 }
 
 impl ShardPaymentFile {
@@ -239,7 +239,7 @@ fn write_disbursement_file(
         ),
         today: day_from_march_offset(load.today),
         // A new client, because it may follow the file registry to the leader of the cluster directory.
-        leader_connection: Network::on(
+        leader_connection: ClusterConnection::from_client(
             cluster.admin_client.runtime_handle(),
             cluster.connect_to_shard_leader(shard)?,
         )

@@ -21,7 +21,7 @@ pub use crate::plan::GeneratedPaymentFileKind;
 use crate::report::{FileRun, RunReport, rate_per_second};
 use crate::workload::{AccountDistribution, IdScheme, RecordFields, TransferMix, Workload};
 use crate::{NoProgress, ProgressObserver};
-use fen_api::Network;
+use fen_api::ClusterConnection;
 use fen_ledger::{BusinessDate, LoanCommand};
 use fen_payments::ledger::{ConnectedLedger, PaymentLedger};
 use fen_payments::run_at_low_priority;
@@ -130,7 +130,8 @@ pub(super) fn run_payment_file_scenario(
         Deployment::InProcess(ledger, _) => ledger,
         Deployment::LocalNodes { cluster, .. } | Deployment::External { cluster, .. } => {
             let client = cluster.next_client().clone();
-            network = Network::reach(1, || Ok::<_, LoadError>(client.clone()))?.with_sequential_commands();
+            network = ClusterConnection::connect(1, || Ok::<_, LoadError>(client.clone()))?
+                .with_sequential_commands();
             &network
         }
     };

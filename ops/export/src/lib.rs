@@ -24,7 +24,7 @@ pub use output::{StdoutWriter, is_pipe_closed, lock_stdout};
 pub use text::{write_accounts, write_transfers};
 
 use clap::{Args, ValueEnum};
-use fen_api::{Client, ClientError, ClientOptions, ClientSecurity, Network, Token};
+use fen_api::{Client, ClientError, ClientOptions, ClientSecurity, ClusterConnection, Token};
 use fen_connection::{Connection, ConnectionError, report_query};
 use fen_json::agreement_reply::AgreementsResponse;
 use fen_ledger::export::{ExportLine, ExportRequest};
@@ -254,8 +254,8 @@ impl ExportSelection {
             security.transpose().map_err(|error| ExportError::FileOrLedgerAccess(error.to_string()))?;
         let options = ClientOptions::new(PAGE_TIMEOUT, ATTEMPT_TIMEOUT, security);
         let connect = || Client::with_token(token.clone(), &self.books.endpoint, options.clone());
-        let network =
-            Network::reach(1, connect).map_err(|error: ClientError| ConnectionError::from(error))?;
+        let network = ClusterConnection::connect(1, connect)
+            .map_err(|error: ClientError| ConnectionError::from(error))?;
         Ok(Box::new(network))
     }
 

@@ -82,7 +82,7 @@ fn archive_cluster_segments(
             .expect("writing to a string cannot fail");
     }
     if json {
-        let replica = |replica: &fen_api::wire::MemberArchived| {
+        let replica = |replica: &fen_api::wire::ReplicaArchiveResult| {
             serde_json::json!({
                 "shard": replica.group, "node": replica.node, "moved": replica.moved,
                 "fault": Some(&replica.fault).filter(|error| !error.is_empty()),

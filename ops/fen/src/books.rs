@@ -7,7 +7,7 @@ use crate::errors::{open, open_existing};
 use crate::exit::Failure;
 use crate::print;
 use clap::Args;
-use fen_api::{Client, ClientOptions, Network};
+use fen_api::{Client, ClientOptions, ClusterConnection};
 use fen_connection::Connection;
 use fen_export::LedgerAddress;
 use std::convert::identity;
@@ -37,7 +37,10 @@ pub(crate) enum LedgerLocation<'a> {
 }
 
 /// Connects to a cluster with the given request timeout.
-pub(crate) fn connect_with_timeout(reach: &ClusterArgs, timeout: Duration) -> Result<Network, Failure> {
+pub(crate) fn connect_with_timeout(
+    reach: &ClusterArgs,
+    timeout: Duration,
+) -> Result<ClusterConnection, Failure> {
     connect_with_options(reach, &reach.options_with_timeout(timeout)?, identity)
 }
 
@@ -45,7 +48,7 @@ pub(crate) fn connect_with_timeout(reach: &ClusterArgs, timeout: Duration) -> Re
 pub(crate) fn connect_with_snapshot_reads(
     reach: &ClusterArgs,
     timeout: Duration,
-) -> Result<Network, Failure> {
+) -> Result<ClusterConnection, Failure> {
     connect_with_options(reach, &reach.options_with_timeout(timeout)?, Client::with_snapshot_reads)
 }
 
@@ -53,13 +56,13 @@ fn connect_with_options(
     reach: &ClusterArgs,
     options: &ClientOptions,
     configure: fn(Client) -> Client,
-) -> Result<Network, Failure> {
+) -> Result<ClusterConnection, Failure> {
     let connect = || {
         reach
             .connect(options.clone())
             .map(|client| configure(client.with_stale_callback(warn_stale_standby_data)))
     };
-    Network::reach(1, connect).map_err(crate::connect::client_failure)
+    ClusterConnection::connect(1, connect).map_err(crate::connect::client_failure)
 }
 
 /// Warns once that a standby's data is stale, so that it is not mistaken for current.
@@ -72,14 +75,14 @@ fn warn_stale_standby_data(age: Duration) {
 }
 
 /// Connects to a cluster for potentially slow queries.
-pub(crate) fn connect_to_cluster(reach: &ClusterArgs) -> Result<Network, Failure> {
+pub(crate) fn connect_to_cluster(reach: &ClusterArgs) -> Result<ClusterConnection, Failure> {
     connect_with_options(reach, &reach.options_with_timeout(REQUEST_TIMEOUT)?, |client| {
         client.with_unavailable_shard_timeout(UNAVAILABLE_SHARD_TIMEOUT)
     })
 }
 
 /// Connects to a cluster for a long job of many commands that must survive leader changes.
-pub(crate) fn connect_for_long_job(reach: &ClusterArgs) -> Result<Network, Failure> {
+pub(crate) fn connect_for_long_job(reach: &ClusterArgs) -> Result<ClusterConnection, Failure> {
     connect_with_options(reach, &reach.options_for_long_job()?, identity)
 }
 

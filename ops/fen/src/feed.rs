@@ -152,12 +152,12 @@ async fn run_on_cluster(arguments: &Arguments, reach: &ClusterArgs) -> Result<Ex
     let mut remaining = arguments.limit.unwrap_or(u64::MAX);
     let mut exit = Exit::Success;
     while remaining > 0 {
-        let Some(page) = feed.page().await.map_err(client_failure)? else { break };
+        let Some(page) = feed.next_page().await.map_err(client_failure)? else { break };
         let mut out = String::new();
         let changes = page.changes.iter().take(usize::try_from(remaining).unwrap_or(usize::MAX));
         for message in changes {
             remaining -= 1;
-            let change = fen_api::feed::change(message)
+            let change = fen_api::feed::decode_feed_change(message)
                 .map_err(|reason| Failure::unreachable(format!("cannot decode a change: {reason}")))?;
             if let Some(change) = change {
                 report::feed::write_change_feed_line(&mut out, &message.position, &change);

@@ -22,7 +22,10 @@ async fn backup_restores_into_a_new_cluster() {
     };
     let client = Client::new(&first, ClientOptions::default()).unwrap();
     client.create_accounts(&[anna]).await.unwrap();
-    wait_until("the new cluster should settle", async || client.plan().await.unwrap().is_empty()).await;
+    wait_until("the new cluster should settle", async || {
+        client.pending_cluster_changes().await.unwrap().is_empty()
+    })
+    .await;
     let output = nodes.run_ok(&["cluster", "backup", "backups", "--endpoint", &first[0]]);
     assert!(output.contains(".json: "), "{output}");
     let incremental =

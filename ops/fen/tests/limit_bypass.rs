@@ -199,15 +199,15 @@ async fn scoped_teller_cannot_block_files_in_other_currencies() {
     let file = "id,act,debit_account,credit_account,creditor_name,amount,currency\nS-1,transfer,1001,1002,Payee,10.00,CNY\n";
     bank.write("rent.csv", file);
     let submitted = bank.fen("sub", &["batch", "submit", "rent.csv"]);
-    let (entries, _) = bank.client_for_user("rel").batches(0, "").await.unwrap();
+    let (entries, _) = bank.client_for_user("rel").list_payment_files(0, "").await.unwrap();
     let key = entries[0].file.key;
     let teller = bank.client_for_user("eva");
     let report = BatchOrder::Report { key, progress: BatchProgress::default(), next: BatchNextStep::Done };
     for command in [report, BatchOrder::Begin { day: BusinessDate::new(40_000) }] {
-        let reply = teller.batch(&command).await;
+        let reply = teller.submit_payment_file_command(&command).await;
         assert!(matches!(reply, Err(ClientError::Refused(_))), "{command:?}: {reply:?}");
     }
-    let texts = wire::TextsPiece {
+    let texts = wire::RemittanceTextChunk {
         key: records::u128_to_wire(key),
         content: vec![b'x'; 9],
         size: 9,

@@ -67,7 +67,8 @@ impl ZonedCluster {
 
     async fn wait_for_shards_on_new_node(&self, count: usize) {
         wait_until("the balancer moves a replica", async || {
-            self.shards_on_new_node().await.len() == count && self.client.plan().await.unwrap().is_empty()
+            self.shards_on_new_node().await.len() == count
+                && self.client.pending_cluster_changes().await.unwrap().is_empty()
         })
         .await;
     }
@@ -165,7 +166,10 @@ async fn stalled_split_can_be_cancelled_and_restarts_without_a_lost_node() {
 
     start_split(&cluster, 3).await;
     cluster.nodes.kill(4);
-    wait_until("the split completes", async || cluster.client.plan().await.unwrap().is_empty()).await;
+    wait_until("the split completes", async || {
+        cluster.client.pending_cluster_changes().await.unwrap().is_empty()
+    })
+    .await;
     let added = cluster.client.rebalance_plan().await.unwrap().shards.remove(1);
     assert_eq!((added.shard, added.replicas), (4, vec![1, 2, 3]));
     assert!(cluster.client.cancel_split(4).await.unwrap_err().to_string().contains("has taken effect"));

@@ -175,7 +175,11 @@ impl Bank {
             let BatchOrder::Enter(mut file) = pending_file(subject) else { panic!("a file") };
             // Until grants are enforced, the caller's name is not filled in automatically.
             "payroll".clone_into(&mut file.submitted_by);
-            let reply = self.client_for_user("root").batch(&BatchOrder::Enter(file)).await.unwrap();
+            let reply = self
+                .client_for_user("root")
+                .submit_payment_file_command(&BatchOrder::Enter(file))
+                .await
+                .unwrap();
             assert_eq!(reply.outcome.status, BatchStatus::Created);
         }
     }

@@ -7,7 +7,7 @@
 //! A rejection of the record itself, for example on a closed account, consumes its id. Writers skip such a position once
 //! the accounts are open again, but never so many that readers would miss the next record.
 
-use fen_api::Network;
+use fen_api::ClusterConnection;
 use fen_book::{
     AccountFlags, CreateTransferStatus as Status, Timestamp, Transfer, TransferFlags, TransferId,
 };
@@ -50,7 +50,7 @@ pub(crate) trait RecordLogLedger: Connection {
     -> Result<Vec<Option<Transfer>>, ConnectionError>;
 }
 
-impl RecordLogLedger for Network {
+impl RecordLogLedger for ClusterConnection {
     fn lookup_record_transfers(
         &self,
         ids: Vec<TransferId>,

@@ -12,7 +12,7 @@ use crate::ledger::SchemeLedger;
 use crate::screening::{ScreenedBank, ScreeningService};
 use crate::store::{PaymentStore, SCHEME_SETTINGS_KEY, StoreTable};
 use crate::transport::SchemeTransport;
-use fen_api::{Client, ClientOptions, ClientSecurity, Network, Token};
+use fen_api::{Client, ClientOptions, ClientSecurity, ClusterConnection, Token};
 use fen_book::LedgerCode;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -55,7 +55,7 @@ async fn serve(config: InterbankConfig) -> Result<(), InterbankError> {
     let (rules, transport) =
         (Arc::new(config.load_payment_rules()?), SchemeTransport::new(&config.transport)?);
     let client = connect(&config)?;
-    let network = Arc::new(Network::on(Handle::current(), client.clone()));
+    let network = Arc::new(ClusterConnection::from_client(Handle::current(), client.clone()));
     let cards = config.cards.as_ref().map(|cards| CardService::new(cards, network.clone()));
     let api = Arc::new(InterbankApi { users: config.users.clone(), active_services: OnceLock::new() });
     let tls = config.tls.as_ref().map(|tls| {
@@ -144,7 +144,7 @@ async fn check_settings_unchanged(store: &PaymentStore, rules: &PaymentRules) ->
 async fn start_screening(
     config: &InterbankConfig,
     rules: &Arc<PaymentRules>,
-    network: Arc<Network>,
+    network: Arc<ClusterConnection>,
     cipher: Arc<StateCipher>,
 ) -> Result<Option<Arc<ScreeningService>>, InterbankError> {
     let Some(settings) = config.screening.clone() else {

@@ -232,7 +232,7 @@ impl RelayEventBuilder {
     }
 
     /// Builds the event for an unreadable range of history.
-    pub(crate) fn gap_event(&self, gap_event: &wire::Gap, position: &str) -> RelayEvent {
+    pub(crate) fn gap_event(&self, gap_event: &wire::HistoryGap, position: &str) -> RelayEvent {
         let event_position = EventPosition::for_shard(gap_event.shard, position);
         let mut data = format!(
             "{{\"first_record\":{},\"last_record\":{},\"reason\":",

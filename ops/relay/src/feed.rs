@@ -63,7 +63,7 @@ pub(crate) async fn end_position(client: &Client, event_filter: &EventFilter) ->
     let mut feed =
         client.feed(wire::FeedRequest { ledger, code: Some(code), ..wire::FeedRequest::default() });
     let mut position = String::new();
-    while let Some(page) = feed.page().await? {
+    while let Some(page) = feed.next_page().await? {
         position = page.position;
     }
     Ok(position)
@@ -90,7 +90,7 @@ pub(crate) async fn check_access(
 ) -> Result<(), RelayError> {
     let from = if from == "now" { "" } else { from };
     let request = wire::FeedRequest { limit: 1, ..build_feed_request(event_filter, from, false) };
-    client.feed(request).page().await?;
+    client.feed(request).next_page().await?;
     Ok(())
 }
 
@@ -106,7 +106,7 @@ impl EventReader {
         let mut feed = self.client.feed(self.request.clone());
         loop {
             let page = tokio::select! {
-                page = tokio::time::timeout(FEED_IDLE_TIMEOUT, feed.page()) => page,
+                page = tokio::time::timeout(FEED_IDLE_TIMEOUT, feed.next_page()) => page,
                 () = pages.closed() => return,
             };
             let problem = match page {
@@ -134,7 +134,7 @@ impl EventReader {
         let received_at = SystemTime::now();
         let mut events = Vec::with_capacity(page.changes.len());
         for message in &page.changes {
-            match fen_api::feed::change(message) {
+            match fen_api::feed::decode_feed_change(message) {
                 Ok(Some(change)) => {
                     events.extend(self.event_builder.build_event(message.shard, &message.position, &change));
                     if let Change::Transfer(record) = &change {
@@ -169,7 +169,7 @@ impl EventReader {
 
     async fn check_thresholds(
         &mut self,
-        message: &wire::Change,
+        message: &wire::FeedChange,
         record: &fen_ledger::Transfer,
         events: &mut Vec<RelayEvent>,
     ) {

@@ -70,7 +70,7 @@ async fn replay_from_position(
         request,
     };
     let mut sent = 0;
-    while let Some(page) = pages.page().await? {
+    while let Some(page) = pages.next_page().await? {
         for event in reader.convert_feed_page(page).await.events {
             send(endpoint, &event, sent).await?;
             sent += 1;

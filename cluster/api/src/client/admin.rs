@@ -43,7 +43,7 @@ impl Client {
 
     /// Reports a backup to the first node that responds, for its metrics.
     pub fn report_backup(&self, at_ms: u64, is_checked: bool) -> ClientFuture<'_, ()> {
-        let message = wire::BackupTakenRequest { at_ms, is_checked };
+        let message = wire::ReportBackupRequest { at_ms, is_checked };
         call!(move self.admin_call, new_cluster_client.note_backup(message))
     }
 
@@ -106,13 +106,17 @@ impl Client {
     }
 
     /// Returns the steps that remain until the cluster reaches its desired state. Empty once it has.
-    pub async fn plan(&self) -> Result<Vec<String>, ClientError> {
-        Ok(call!(self.call_with_retry, new_cluster_client.get_plan(wire::PlanRequest {})).await?.steps)
+    pub async fn pending_cluster_changes(&self) -> Result<Vec<String>, ClientError> {
+        Ok(call!(self.call_with_retry, new_cluster_client.get_plan(wire::PendingClusterChangesRequest {}))
+            .await?
+            .steps)
     }
 
     /// Returns the versions that each node supports.
-    pub async fn releases(&self) -> Result<Vec<wire::NodeRelease>, ClientError> {
-        Ok(call!(self.call_with_retry, new_cluster_client.releases(wire::ReleasesRequest {})).await?.nodes)
+    pub async fn node_versions(&self) -> Result<Vec<wire::NodeVersionInfo>, ClientError> {
+        Ok(call!(self.call_with_retry, new_cluster_client.releases(wire::NodeVersionsRequest {}))
+            .await?
+            .nodes)
     }
 
     /// Raises the cluster's behaviour version to the given one, or to the newest that its nodes support.
@@ -179,7 +183,7 @@ impl Client {
     /// Checks all loans of a replica, one chunk per call.
     async fn verify_loans(
         &self,
-        replica: &wire::MemberAudit,
+        replica: &wire::ReplicaVerification,
         on_progress: &(dyn Fn(u64) + Sync),
     ) -> Result<wire::VerifyLoansReply, ClientError> {
         let (mut found, mut first) = (wire::VerifyLoansReply::default(), 0);
@@ -200,7 +204,10 @@ impl Client {
     }
 
     /// Has every replica of every shard move old journal segments to its archive. Use a long timeout.
-    pub async fn archive(&self, before: BusinessDate) -> Result<Vec<wire::MemberArchived>, ClientError> {
+    pub async fn archive(
+        &self,
+        before: BusinessDate,
+    ) -> Result<Vec<wire::ReplicaArchiveResult>, ClientError> {
         let message = wire::ArchiveRequest { before: before.get() };
         Ok(call!(self.call_with_long_timeout, new_cluster_client.archive(message)).await?.members)
     }

@@ -120,18 +120,18 @@ impl Client {
 
     /// Returns the current state of the accounts.
     pub async fn lookup_accounts(&self, ids: &[AccountId]) -> Result<Vec<Option<Account>>, ClientError> {
-        let message = wire::Ids { ids: ids.iter().map(|id| id_message(id.get())).collect() };
+        let message = wire::Ids { ids: ids.iter().map(|id| encode_ids(id.get())).collect() };
         let found = call!(self.call_with_retry, new_ledger_client.lookup_accounts(message)).await?.found;
         found
             .iter()
-            .map(|found| found.account.as_ref().map(records::account).transpose())
+            .map(|found| found.account.as_ref().map(records::decode_account).transpose())
             .collect::<Result<_, _>>()
             .map_err(|_| ClientError::Garbled("invalid account record"))
     }
 
     /// Returns the transfers with these ids.
     pub async fn lookup_transfers(&self, ids: &[TransferId]) -> Result<Vec<Option<Transfer>>, ClientError> {
-        let message = wire::Ids { ids: ids.iter().map(|id| id_message(id.get())).collect() };
+        let message = wire::Ids { ids: ids.iter().map(|id| encode_ids(id.get())).collect() };
         decode_transfers(&call!(self.call_with_retry, new_ledger_client.lookup_transfers(message)).await?)
     }
 
@@ -141,7 +141,7 @@ impl Client {
         &self,
         ids: &[TransferId],
     ) -> Result<Vec<Option<Transfer>>, ClientError> {
-        let message = wire::Ids { ids: ids.iter().map(|id| id_message(id.get())).collect() };
+        let message = wire::Ids { ids: ids.iter().map(|id| encode_ids(id.get())).collect() };
         let send = |connection| {
             let mut request = Request::new(message.clone());
             request
@@ -154,7 +154,7 @@ impl Client {
 
     /// Returns an account's transfers.
     pub async fn account_transfers(&self, filter: &AccountFilter) -> Result<Vec<Transfer>, ClientError> {
-        let message = records::account_filter_message(filter);
+        let message = records::encode_account_filter(filter);
         Ok(decode_transfers(
             &call!(self.call_with_retry, new_ledger_client.get_account_transfers(message)).await?,
         )?
@@ -165,22 +165,22 @@ impl Client {
 
     /// Returns an account's balances after each of its transfers.
     pub async fn account_balances(&self, filter: &AccountFilter) -> Result<Vec<BalanceLine>, ClientError> {
-        let message = records::account_filter_message(filter);
+        let message = records::encode_account_filter(filter);
         Ok(call!(self.call_with_retry, new_ledger_client.get_account_balances(message))
             .await?
             .lines
             .iter()
-            .map(records::balance_line)
+            .map(records::decode_balance_history_entry)
             .collect())
     }
 
     /// Returns an account and its open pending transfers, read atomically.
     pub async fn position(&self, id: AccountId) -> Result<Option<(Account, Vec<OpenPending>)>, ClientError> {
-        let message = wire::PositionRequest { account_id: records::u128_to_wire(id.get()) };
+        let message = wire::AccountPositionRequest { account_id: records::u128_to_wire(id.get()) };
         let position = call!(self.call_with_retry, new_ledger_client.get_position(message)).await?;
-        let account = position.account.as_ref().map(records::account).transpose();
+        let account = position.account.as_ref().map(records::decode_account).transpose();
         let account = account.map_err(|_| ClientError::Garbled("invalid account record"))?;
-        let pendings = position.pendings.iter().map(records::open_pending).collect();
+        let pendings = position.pendings.iter().map(records::decode_open_pending_transfer).collect();
         Ok(account.map(|account| (account, pendings)))
     }
 }
@@ -221,12 +221,13 @@ impl BatchSender for Client {
     }
 }
 
-pub(crate) fn id_message(id: u128) -> wire::Uint128 {
+pub(crate) fn encode_ids(id: u128) -> wire::Uint128 {
     records::u128_to_wire(id).unwrap_or_default()
 }
 
 pub(crate) fn decode_transfers(message: &wire::Transfers) -> Result<Vec<Option<Transfer>>, ClientError> {
-    let decode = |found: &wire::FoundTransfer| found.transfer.as_ref().map(records::transfer).transpose();
+    let decode =
+        |found: &wire::FoundTransfer| found.transfer.as_ref().map(records::decode_transfer).transpose();
     let transfers: Result<_, String> = message.found.iter().map(decode).collect();
     transfers.map_err(|_| ClientError::Garbled("invalid transfer record"))
 }

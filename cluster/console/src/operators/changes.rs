@@ -5,7 +5,7 @@ use crate::error::Error;
 use crate::i18n::{MessageCatalog, Operators, fill};
 use crate::posted::{PostedForm, redirect_with_flash};
 use axum::response::Response;
-use fen_api::problems::name;
+use fen_api::cluster_status::group_display_name;
 use fen_api::{Client, wire};
 
 const NODES_PAGE_PATH: &str = "/console/nodes";
@@ -34,7 +34,7 @@ pub(super) async fn drain_node(form: PostedForm) -> Result<Response, Error> {
         .find(|(id, _)| *id == node)
         .and_then(|(_, report)| report.status.as_ref());
     let node_status = node_status.ok_or_else(|| Error::not_found(fill!(messages.no_such_node, node)))?;
-    let groups: Vec<String> = client.drain(node_status).await?.into_iter().map(name).collect();
+    let groups: Vec<String> = client.drain(node_status).await?.into_iter().map(group_display_name).collect();
     let groups = if groups.is_empty() { messages.nothing.to_owned() } else { groups.join(", ") };
     Ok(redirect_to_nodes_page(&form, &fill!(messages.drained, node, groups)))
 }
@@ -43,7 +43,10 @@ pub(super) async fn transfer_leadership(form: PostedForm) -> Result<Response, Er
     let (client, messages) = cluster_client_and_messages(&form)?;
     let (group, to): (u32, u64) = (form.parse_number("group")?, form.parse_number("to")?);
     client.transfer_leader(group, to).await?;
-    Ok(redirect_to_nodes_page(&form, &fill!(messages.transferred, node = to, group = name(group))))
+    Ok(redirect_to_nodes_page(
+        &form,
+        &fill!(messages.transferred, node = to, group = group_display_name(group)),
+    ))
 }
 
 pub(super) async fn move_replica(form: PostedForm) -> Result<Response, Error> {

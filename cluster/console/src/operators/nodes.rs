@@ -10,7 +10,7 @@ use crate::layout::{
 use crate::session::Session;
 use fen_access::role::Permission;
 use fen_api::cluster_status::ClusterStatus;
-use fen_api::problems::name;
+use fen_api::cluster_status::group_display_name;
 use fen_api::report::ClusterReport;
 use fen_api::wire;
 use fen_terms::shown::count;
@@ -59,7 +59,7 @@ fn render_nodes_table(messages: &Operators, cluster_status: &ClusterStatus) -> M
         let release =
             cluster_status.releases.iter().find(|info| info.node == node.id && info.fault.is_empty());
         let leads = cluster_status.groups.iter().filter(|group| group.leader == node.id);
-        let leads: Vec<String> = leads.map(|group| name(group.group)).collect();
+        let leads: Vec<String> = leads.map(|group| group_display_name(group.group)).collect();
         let or_dash = |value: Option<String>| html! { (value.unwrap_or_else(|| "–".to_owned())) };
         vec![
             html! { (node.id) },
@@ -94,7 +94,7 @@ fn render_shards_table(messages: &Operators, cluster_status: &ClusterStatus) -> 
     let rows = cluster_status.groups.iter().map(|group| {
         let max_lag = group.lags.iter().filter(|lag| lag.entries > 0).max_by_key(|lag| lag.entries);
         vec![
-            html! { (name(group.group)) },
+            html! { (group_display_name(group.group)) },
             html! {
                 @if !cluster_status.can_commit(group) { span.bad-word { (messages.stopped) } }
                 @else if group.leader == 0 { (messages.no_leader) }
@@ -134,7 +134,7 @@ struct ClusterFormChoices {
 
 impl ClusterFormChoices {
     fn from_status(messages: &Operators, cluster_status: &ClusterStatus) -> Self {
-        let group = |group: &wire::GroupStatus| (group.group.to_string(), name(group.group));
+        let group = |group: &wire::GroupStatus| (group.group.to_string(), group_display_name(group.group));
         let node = |node: &wire::Node| (node.id.to_string(), format!("{} {}", messages.node, node.id));
         Self {
             nodes: cluster_status.reply.nodes.iter().map(node).collect(),

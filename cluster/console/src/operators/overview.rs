@@ -94,7 +94,7 @@ fn render_alerts(
         @if !cluster_status.plan.is_empty() {
             (render_message(MessageSeverity::Warning, &html! { (messages.in_progress) ":" ul { @for step in &cluster_status.plan { li { (step) } } } }))
         }
-        @if let Some(versions) = cluster_status.versions() {
+        @if let Some(versions) = cluster_status.version_notice() {
             div.message.careful {
                 p { (versions) }
                 @if session.has_permission(Permission::OperateCluster) {

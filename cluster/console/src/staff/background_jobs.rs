@@ -4,7 +4,7 @@
 //! stopped. A stopped file resumes when a user requests it again, on this node or another.
 
 use crate::session::Session;
-use fen_api::Network;
+use fen_api::ClusterConnection;
 use fen_book::BusinessDate;
 use fen_book::payment_files::BatchEntry;
 use fen_connection::Connection;
@@ -78,7 +78,9 @@ pub(super) fn lock_file_registration() -> MutexGuard<'static, ()> {
 /// Returns a connection for jobs of many commands, each of which completes before the next starts.
 fn sequential_connection(session: &Session) -> Arc<dyn Connection> {
     match &session.cluster_client {
-        Some(client) => Arc::new(Network::on(Handle::current(), client.clone()).with_sequential_commands()),
+        Some(client) => Arc::new(
+            ClusterConnection::from_client(Handle::current(), client.clone()).with_sequential_commands(),
+        ),
         None => session.ledger_connection.clone(),
     }
 }

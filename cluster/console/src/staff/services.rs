@@ -11,7 +11,7 @@ use super::background_jobs::lock_file_registration;
 use super::files::load_payment_file_rules;
 use crate::host::User;
 use fen_access::role::Permission;
-use fen_api::Network;
+use fen_api::ClusterConnection;
 use fen_book::payment_files::{BatchEntry, BatchOrder, BatchState};
 use fen_book::{AccountId, TransferId};
 use fen_connection::{Connection, ConnectionError, ErrorCause, ErrorCode};
@@ -284,9 +284,9 @@ impl UserWorkflows {
     fn execute(&self, entry: &BatchEntry) -> Result<BatchEntry, ServiceError> {
         let directory = self.directory()?;
         let connection: Arc<dyn Connection> = match &self.user.cluster_client {
-            Some(client) => {
-                Arc::new(Network::on(Handle::current(), client.clone()).with_sequential_commands())
-            }
+            Some(client) => Arc::new(
+                ClusterConnection::from_client(Handle::current(), client.clone()).with_sequential_commands(),
+            ),
             None => self.user.ledger_connection.clone(),
         };
         let executed = run_at_low_priority(|| {

@@ -95,7 +95,7 @@ fn parse_transfer_search(query: &ParsedQueryString<'_>) -> Result<wire::Transfer
         ..TransferSearch::default()
     };
     let after = query.parameter_text("after").unwrap_or_default();
-    Ok(search::transfer_search_message(&criteria, &query.parse_period()?, after))
+    Ok(search::encode_transfer_search(&criteria, &query.parse_period()?, after))
 }
 
 fn parse_account_search(query: &ParsedQueryString<'_>) -> Result<wire::AccountSearch, ExecuteError> {
@@ -121,7 +121,7 @@ fn parse_account_search(query: &ParsedQueryString<'_>) -> Result<wire::AccountSe
         ..AccountSearch::default()
     };
     let after = query.parameter_text("after").unwrap_or_default();
-    Ok(search::account_search_message(&criteria, &query.parse_period()?, after))
+    Ok(search::encode_account_search(&criteria, &query.parse_period()?, after))
 }
 
 fn non_empty_cursor(next_cursor: &str) -> Option<&str> {
@@ -133,7 +133,7 @@ pub(super) fn handle_transfer_search(page: JsonEndpointRequest<'_>) -> JsonEndpo
     Box::pin(async move {
         let request = parse_transfer_search(query)?;
         let page = gateway.search_transfers(request, call_context).await?;
-        let transfers: Result<_, _> = page.transfers.iter().map(records::transfer).collect();
+        let transfers: Result<_, _> = page.transfers.iter().map(records::decode_transfer).collect();
         let errors = page.faults.iter().map(|error| error.as_str().into()).collect();
         let found = FoundTransfers { transfers: transfers.map_err(malformed_reply)?, faults: errors };
         Ok(Some(report::format_transfer_page(&found, non_empty_cursor(&page.next))))
@@ -145,7 +145,7 @@ pub(super) fn handle_account_search(page: JsonEndpointRequest<'_>) -> JsonEndpoi
     Box::pin(async move {
         let request = parse_account_search(query)?;
         let page = gateway.search_accounts(request, call_context).await?;
-        let found: Result<Vec<_>, _> = page.accounts.iter().map(records::account).collect();
+        let found: Result<Vec<_>, _> = page.accounts.iter().map(records::decode_account).collect();
         Ok(Some(report::format_account_page(&found.map_err(malformed_reply)?, non_empty_cursor(&page.next))))
     })
 }
@@ -164,7 +164,8 @@ pub(super) fn serve_turnover(page: JsonEndpointRequest<'_>) -> JsonEndpointRespo
                 TurnoverGranularity::Whole
             },
         };
-        let turnovers = gateway.read_turnover(search::turnover_message(&request), call_context).await?;
+        let turnovers =
+            gateway.read_turnover(search::encode_turnover_request(&request), call_context).await?;
         Ok(Some(report::format_turnover(&turnovers)))
     })
 }
@@ -224,7 +225,7 @@ pub(super) async fn export_transfers(State(gateway): State<Gateway>, RawQuery(qu
             ledgers: parse_list(query.parameter_text("ledger"), |text| number(text).map(LedgerCode::new))?,
             accounts: parse_list(query.parameter_text("account"), |text| parse_id(text).map(AccountId::new))?,
         };
-        Ok(export::export_message(&request))
+        Ok(export::encode_export_request(&request))
     };
     let request = match parse_request() {
         Ok(request) => request,
@@ -241,7 +242,7 @@ pub(super) async fn export_transfers(State(gateway): State<Gateway>, RawQuery(qu
             }
             let mut rows = String::new();
             for message in &page.lines {
-                let (shard, line) = export::export_line(message).map_err(ServeError::malformed)?;
+                let (shard, line) = export::decode_export_line(message).map_err(ServeError::malformed)?;
                 write_csv_row(&mut rows, &transfer_row(shard, &line));
             }
             Ok((rows, Some(page.next).filter(|next| !next.is_empty())))
@@ -260,7 +261,7 @@ pub(super) async fn export_accounts(State(gateway): State<Gateway>, RawQuery(que
             code: query.parse_range("code", ranges::parse_integer_range)?.map(Code::new),
             ..AccountSearch::default()
         };
-        Ok(search::account_search_message(&criteria, &query.parse_period()?, ""))
+        Ok(search::encode_account_search(&criteria, &query.parse_period()?, ""))
     };
     let request = match parse_request() {
         Ok(request) => request,
@@ -276,7 +277,7 @@ pub(super) async fn export_accounts(State(gateway): State<Gateway>, RawQuery(que
             for message in &page.accounts {
                 write_csv_row(
                     &mut rows,
-                    &account_row(&records::account(message).map_err(ServeError::malformed)?),
+                    &account_row(&records::decode_account(message).map_err(ServeError::malformed)?),
                 );
             }
             Ok((rows, Some(page.next).filter(|next| !next.is_empty())))
@@ -286,7 +287,7 @@ pub(super) async fn export_accounts(State(gateway): State<Gateway>, RawQuery(que
 }
 
 fn format_proof_hash(bytes: &[u8]) -> Option<String> {
-    proofs::hash(bytes).map(|hash| hash.to_string())
+    proofs::decode_tree_hash(bytes).map(|hash| hash.to_string())
 }
 
 fn format_proof_hashes(hashes: &[Vec<u8>]) -> Vec<Option<String>> {
@@ -300,11 +301,11 @@ pub(super) fn handle_history_heads(page: JsonEndpointRequest<'_>) -> JsonEndpoin
         let shard = query.parse_number("shard")?.unwrap_or(0);
         let heads = gateway
             .fetch_history_heads(
-                wire::HeadsRequest { shard, books: query.parse_boolean_parameter("books")? },
+                wire::TreeHeadsRequest { shard, books: query.parse_boolean_parameter("books")? },
                 call_context,
             )
             .await?;
-        let head = |head: &wire::Head| {
+        let head = |head: &wire::MerkleTreeHead| {
             let totals: Vec<_> = head.ledgers.iter().map(ledger_totals_json).collect();
             serde_json::json!({
                 "shard": head.shard, "records": head.size, "root": format_proof_hash(&head.root),
@@ -323,7 +324,7 @@ pub(super) fn handle_inclusion_proof(page: JsonEndpointRequest<'_>) -> JsonEndpo
     Box::pin(async move {
         let transfer =
             query.parameter_text("transfer").ok_or_else(|| invalid_field("transfer", "is missing"))?;
-        let request = wire::InclusionRequest {
+        let request = wire::InclusionProofRequest {
             shard: query.parse_number("shard")?.ok_or_else(|| invalid_field("shard", "is missing"))?,
             transfer_id: records::u128_to_wire(parse_id(transfer)?),
             size: query.parse_number("records")?.ok_or_else(|| invalid_field("records", "is missing"))?,
@@ -353,7 +354,8 @@ pub(super) fn handle_consistency_proof(page: JsonEndpointRequest<'_>) -> JsonEnd
     Box::pin(async move {
         let number = |name| query.parse_number(name)?.ok_or_else(|| invalid_field(name, "is missing"));
         let shard = query.parse_number("shard")?.ok_or_else(|| invalid_field("shard", "is missing"))?;
-        let request = wire::ConsistencyRequest { shard, older: number("older")?, newer: number("newer")? };
+        let request =
+            wire::ConsistencyProofRequest { shard, older: number("older")?, newer: number("newer")? };
         let reply = gateway.prove_consistency(request, call_context).await?;
         let body = serde_json::json!({
             "records": reply.records, "older_root": format_proof_hash(&reply.older_root), "newer_root": format_proof_hash(&reply.newer_root),

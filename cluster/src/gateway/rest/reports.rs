@@ -157,13 +157,13 @@ pub(super) fn serve_account_statement(page: JsonEndpointRequest<'_>) -> JsonEndp
     Box::pin(async move {
         let request = wire::StatementRequest {
             account_id: records::u128_to_wire(parse_id(account)?),
-            period: statements::period_message(&query.parse_period()?),
+            period: statements::encode_period(&query.parse_period()?),
             newest_first: query.parse_boolean_parameter("newest")?,
             after: query.parameter_text("after").unwrap_or_default().to_owned(),
             limit: query.parse_limit()?,
         };
         let reply = gateway.read_statement_page(request, call_context).await?;
-        let Some((statement, next)) = statements::statement(&reply).map_err(malformed_reply)? else {
+        let Some((statement, next)) = statements::decode_statement(&reply).map_err(malformed_reply)? else {
             return Ok(None);
         };
         let ids = statement.lines.iter().map(|line| line.transfer.id.get()).collect();
@@ -182,7 +182,9 @@ pub(super) fn serve_loan_statement(page: JsonEndpointRequest<'_>) -> JsonEndpoin
             limit: query.parse_limit()?,
         };
         let reply = gateway.loan_statement(request, call_context).await?;
-        let Some(postings) = reply.map(|reply| statements::loan_postings(&reply)) else { return Ok(None) };
+        let Some(postings) = reply.map(|reply| statements::decode_loan_postings(&reply)) else {
+            return Ok(None);
+        };
         let postings = postings.map_err(malformed_reply)?;
         let ids = postings.iter().map(|posting| posting.id.get()).collect();
         let submitted_by = look_up_submitters(gateway, query, ids, call_context).await?;
@@ -195,7 +197,7 @@ pub(super) fn serve_general_ledger(page: JsonEndpointRequest<'_>) -> JsonEndpoin
     Box::pin(async move {
         let as_of = query.parse_date("as_of")?.map(BusinessDate::get);
         let reply = gateway.general_ledger(wire::GeneralLedgerRequest { as_of }, call_context).await?;
-        let lines: Option<Vec<_>> = reply.lines.iter().map(reports::line).collect();
+        let lines: Option<Vec<_>> = reply.lines.iter().map(reports::decode_general_ledger_line).collect();
         let lines = lines.ok_or_else(|| malformed_reply("a sum in the reply is not a valid number"))?;
         Ok(Some(report::format_trial_balance(&lines)))
     })
@@ -291,7 +293,7 @@ pub(super) async fn stream_change_feed(
 fn format_feed_page(page: &wire::FeedPage) -> Result<String, ServeError> {
     let mut out = String::new();
     for message in &page.changes {
-        if let Some(change) = feed::change(message).map_err(ServeError::malformed)? {
+        if let Some(change) = feed::decode_feed_change(message).map_err(ServeError::malformed)? {
             report::feed::write_change_feed_line(&mut out, &message.position, &change);
         }
     }

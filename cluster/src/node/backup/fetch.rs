@@ -44,8 +44,8 @@ pub trait SnapshotSource: Sync {
     /// Reads a chunk of the snapshot.
     fn read_backup(
         &self,
-        request: &wire::BackupPieceRequest,
-    ) -> impl Future<Output = Result<wire::BackupPiece, ClientError>> + Send;
+        request: &wire::BackupChunkRequest,
+    ) -> impl Future<Output = Result<wire::BackupChunk, ClientError>> + Send;
 }
 
 impl SnapshotSource for Client {
@@ -55,8 +55,8 @@ impl SnapshotSource for Client {
 
     async fn read_backup(
         &self,
-        request: &wire::BackupPieceRequest,
-    ) -> Result<wire::BackupPiece, ClientError> {
+        request: &wire::BackupChunkRequest,
+    ) -> Result<wire::BackupChunk, ClientError> {
         Self::read_backup(self, request).await
     }
 }
@@ -152,12 +152,12 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
 
     async fn read_chunk(
         &self,
-        part: &wire::BackupPart,
+        part: &wire::BackupShardLocation,
         selector: What,
-    ) -> Result<wire::BackupPiece, BackupError> {
+    ) -> Result<wire::BackupChunk, BackupError> {
         let (group, node) = (part.group, part.node);
         let request =
-            wire::BackupPieceRequest { picture: self.snapshot_id, group, node, what: Some(selector) };
+            wire::BackupChunkRequest { picture: self.snapshot_id, group, node, what: Some(selector) };
         let chunk = self.client.read_backup(&request).await?;
         if chunk.content.is_empty() {
             return Err(malformed_chunk());
@@ -168,7 +168,7 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
     /// Reads an object that is transferred in chunks.
     async fn read_all_chunks(
         &self,
-        part: &wire::BackupPart,
+        part: &wire::BackupShardLocation,
         selector: impl Fn(u64) -> What,
     ) -> Result<Vec<u8>, BackupError> {
         let mut all = Vec::new();
@@ -181,7 +181,7 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
         }
     }
 
-    async fn fetch_shard(&self, part: &wire::BackupPart) -> Result<ManifestShardEntry, BackupError> {
+    async fn fetch_shard(&self, part: &wire::BackupShardLocation) -> Result<ManifestShardEntry, BackupError> {
         let listed = self.read_all_chunks(part, What::ContentsFrom).await?;
         let contents = SnapshotContents::decode(Bytes::from(listed.clone())).ok_or_else(malformed_chunk)?;
         let segments: u64 = contents.segments.iter().map(|segment| segment.size_bytes).sum();
@@ -211,14 +211,14 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
 
     async fn fetch_segment(
         &self,
-        part: &wire::BackupPart,
+        part: &wire::BackupShardLocation,
         segment: &SnapshotSegmentEntry,
     ) -> Result<(), BackupError> {
         let SnapshotSegmentEntry { number, hash, size_bytes } = *segment;
         let path = self.backup_directory.segment_path(&file_name(number, &hash));
         let is_present = self.has_valid_file(&path, size_bytes, |bytes| SegmentHash::compute(bytes) == hash);
         if !is_present {
-            let selector = |offset| What::Segment(wire::SegmentPieceRequest { number, offset });
+            let selector = |offset| What::Segment(wire::SegmentChunkRequest { number, offset });
             let bytes = self.read_all_chunks(part, selector).await?;
             if SegmentHash::compute(&bytes) != hash {
                 return Err(corrupt_part_error(part, &format!("segment {number}")));
@@ -231,7 +231,7 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
 
     async fn fetch_pages(
         &self,
-        part: &wire::BackupPart,
+        part: &wire::BackupShardLocation,
         pages: &[SnapshotPageEntry],
     ) -> Result<(), BackupError> {
         let mut seen = HashSet::new();
@@ -277,7 +277,7 @@ fn malformed_chunk() -> BackupError {
     BackupError::Client(ClientError::Garbled("a backup chunk"))
 }
 
-fn corrupt_part_error(part: &wire::BackupPart, description: &str) -> BackupError {
+fn corrupt_part_error(part: &wire::BackupShardLocation, description: &str) -> BackupError {
     BackupError::InvalidRequest(format!(
         "shard {} on node {}: {description} is corrupt; the node will repair it from other replicas, \
          so retry the backup later",

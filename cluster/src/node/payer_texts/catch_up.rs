@@ -81,8 +81,12 @@ impl SyncPeer<'_> {
             kinds.partition(|(_, kind)| kind.starts_with(ERASED_EXTENSION));
         for (key, kind) in &erased {
             let (offset, length) = parse_erased_range(kind).unwrap_or_default();
-            let query =
-                wire::TextsQuery { key: records::u128_to_wire(*key), of_loans: false, offset, length };
+            let query = wire::RemittanceTextQuery {
+                key: records::u128_to_wire(*key),
+                of_loans: false,
+                offset,
+                length,
+            };
             ignore_rejection(self.router.serve_texts_request(RemittanceTextsRequest::Erase(query)).await)?;
         }
         let is_erased = |key: u128| {
@@ -117,12 +121,17 @@ impl SyncPeer<'_> {
         let mut offset = 0;
         loop {
             let length = CHUNK_BYTES_MAX as u64;
-            let query = wire::TextsQuery { key: records::u128_to_wire(key), of_loans: false, offset, length };
+            let query = wire::RemittanceTextQuery {
+                key: records::u128_to_wire(key),
+                of_loans: false,
+                offset,
+                length,
+            };
             let response = self
                 .router
                 .send_texts_request(self.node, self.address, &RemittanceTextsRequest::Read(query))
                 .await?;
-            let chunk: wire::TextsPiece = crate::peer_request::decode_message(response)?;
+            let chunk: wire::RemittanceTextChunk = crate::peer_request::decode_message(response)?;
             // The peer has erased them in the meantime.
             if chunk.content.is_empty() {
                 return Ok(());
@@ -130,7 +139,10 @@ impl SyncPeer<'_> {
             offset += chunk.content.len() as u64;
             let is_last = offset >= chunk.size;
             self.router
-                .serve_texts_request(RemittanceTextsRequest::Store(wire::TextsPiece { has_loans, ..chunk }))
+                .serve_texts_request(RemittanceTextsRequest::Store(wire::RemittanceTextChunk {
+                    has_loans,
+                    ..chunk
+                }))
                 .await?;
             if is_last {
                 return Ok(());

@@ -61,8 +61,8 @@ impl ShardRouter {
         &self,
         request: &RemittanceTextsRequest,
         deadline: Instant,
-    ) -> wire::TextsNodes {
-        let mut nodes = wire::TextsNodes::default();
+    ) -> wire::RemittanceTextWriteResult {
+        let mut nodes = wire::RemittanceTextWriteResult::default();
         for (node, response) in self.broadcast_texts_request(request, deadline).await {
             match response {
                 Ok(_) => nodes.done += 1,
@@ -75,10 +75,10 @@ impl ShardRouter {
     /// Reads a chunk from this node, or else from any other node that has it.
     pub(crate) async fn read_texts_chunk(
         &self,
-        query: wire::TextsQuery,
+        query: wire::RemittanceTextQuery,
         deadline: Instant,
-    ) -> Result<wire::TextsPiece, ServeError> {
-        let read = |response: Bytes| -> Result<wire::TextsPiece, ServeError> {
+    ) -> Result<wire::RemittanceTextChunk, ServeError> {
+        let read = |response: Bytes| -> Result<wire::RemittanceTextChunk, ServeError> {
             crate::peer_request::decode_message(response)
         };
         let local = read(self.serve_texts_request(RemittanceTextsRequest::Read(query)).await?)?;
@@ -101,7 +101,7 @@ impl ShardRouter {
     /// no texts that the others lack, unless the others were down during the upload.
     pub(crate) async fn list_cluster_text_keys(
         &self,
-        query: wire::TextsQuery,
+        query: wire::RemittanceTextQuery,
         deadline: Instant,
     ) -> wire::Ids {
         let mut keys = BTreeSet::new();

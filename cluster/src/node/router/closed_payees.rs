@@ -116,7 +116,7 @@ impl ShardRouter {
             peer_request::decode_message::<wire::Accounts>(response.bytes).ok()
         });
         let found = join_all(reads).await.into_iter().flatten().flat_map(|part| part.found);
-        let found = found.filter_map(|entry| records::account(&entry.account?).ok());
+        let found = found.filter_map(|entry| records::decode_account(&entry.account?).ok());
         found
             .filter(|account| account.flags.contains(AccountFlags::CLOSED))
             .map(|account| account.id)

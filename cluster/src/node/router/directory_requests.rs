@@ -93,7 +93,7 @@ impl ShardRouter {
         &self,
         node: NodeId,
         address: &str,
-    ) -> Result<wire::NodeRelease, ServeError> {
+    ) -> Result<wire::NodeVersionInfo, ServeError> {
         let response = if node == self.node {
             self.serve_directory_request(PeerRequest::GetSupportedVersions).await?
         } else {
@@ -107,7 +107,7 @@ impl ShardRouter {
             .await;
             peer_request::decode_response(result.map_err(ServeError::peer_unreachable)?)?
         };
-        let release: wire::NodeRelease = peer_request::decode_message(response)?;
+        let release: wire::NodeVersionInfo = peer_request::decode_message(response)?;
         self.peer_connections
             .peer_versions()
             .record_response(node, Incarnation { data_dir_id: release.folder, start_id: release.start });
@@ -119,7 +119,7 @@ impl ShardRouter {
         &self,
         node: NodeId,
         address: &str,
-    ) -> Result<wire::NodeRelease, ServeError> {
+    ) -> Result<wire::NodeVersionInfo, ServeError> {
         if node == self.node {
             return self.fetch_node_release(node, address).await;
         }

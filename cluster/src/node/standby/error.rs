@@ -1,7 +1,7 @@
 //! Errors of a standby site's replication. Their messages appear in the site's status and its progress reports.
 
 use crate::error::ServeError;
-use fen_api::cluster_status::name;
+use fen_api::cluster_status::group_display_name;
 use fen_store::log_archive::ArchiveError;
 use std::io;
 use std::num::ParseIntError;
@@ -28,13 +28,13 @@ pub(super) enum StandbyError {
     #[error(transparent)]
     Executor(#[from] io::Error),
     /// `reason` is the status of the log's reader.
-    #[error("{}: {reason}", name(*.group))]
+    #[error("{}: {reason}", group_display_name(*.group))]
     LogBlocked { group: u32, reason: String },
     #[error(
         "entry {entry} of {} is missing from the archive, but later entries are present. Unless its copy is \
          delayed, the other site's archive has a gap: reinitialise the standby from a backup taken after \
          the gap (fen cluster follow)",
-        name(*.group)
+        group_display_name(*.group)
     )]
     MissingEntry { group: u32, entry: u64 },
     #[error(transparent)]

@@ -30,7 +30,7 @@ use crate::node::router::ShardRouter;
 use crate::peer_request::PeerRequest;
 use crate::shard::machine::followed::propose::PrimarySiteEntries;
 use data_encoding::HEXLOWER;
-use fen_api::cluster_status::name;
+use fen_api::cluster_status::group_display_name;
 use fen_raft::{CommittedEntry, EntryBatch, Executor, GroupId};
 use fen_store::disk::Disk;
 use fen_store::log_archive::{ArchiveError, LogOwner};
@@ -443,7 +443,7 @@ impl StandbyReplicator {
             Some(format!(
                 "entry {} of {} is missing in the archive, and later ones are there",
                 log.gap_before_later_file()?,
-                name(*group)
+                group_display_name(*group)
             ))
         });
         let split_reason = split.map(|(reason, _)| reason.to_string());

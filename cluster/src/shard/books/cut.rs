@@ -66,7 +66,7 @@ impl ShardLedger {
         match content {
             ConsistentReadContent::GeneralLedgerLines => {
                 let balance: TrialBalance = self.served_accounts().filter(is_summed).collect();
-                part.lines = balance.into_lines().iter().map(reports::line_message).collect();
+                part.lines = balance.into_lines().iter().map(reports::encode_general_ledger_line).collect();
             }
             ConsistentReadContent::LedgerTotals => {
                 part.totals = sum_by_ledger(self.served_accounts().filter(is_summed));
@@ -76,7 +76,7 @@ impl ShardLedger {
                 listed.extend(found.map(|account| self.account_view(account)));
             }
         }
-        part.accounts = listed.iter().map(records::account_message).collect();
+        part.accounts = listed.iter().map(records::encode_account).collect();
         Some(part)
     }
 
@@ -163,7 +163,7 @@ pub(crate) fn sum_by_ledger(accounts: impl Iterator<Item = Account>) -> Vec<wire
     }
     let message = |(ledger, (totals, own_accounts)): (u32, (LedgerTotals, u64))| wire::LedgerTotals {
         own_accounts,
-        ..fen_api::proofs::totals_message(ledger, &totals)
+        ..fen_api::proofs::encode_ledger_totals(ledger, &totals)
     };
     ledgers.into_iter().map(message).collect()
 }

@@ -447,11 +447,11 @@ fn which_events_were_applied(number: u16, response: &[u8]) -> Vec<bool> {
             results.into_iter().map(|result| result.status == 0).collect()
         }
         book::CREATE_TRANSFERS_WITH_BALANCES => {
-            let receipts = wire::Receipts::decode(response).unwrap_or_default().receipts;
+            let receipts = wire::TransferReceipts::decode(response).unwrap_or_default().receipts;
             receipts.iter().map(|receipt| is_created(&receipt.name)).collect()
         }
         book::OPEN_ACCOUNTS => {
-            let openings = wire::Openings::decode(response).unwrap_or_default().openings;
+            let openings = wire::AccountOpeningResults::decode(response).unwrap_or_default().openings;
             openings.iter().map(|opening| is_created(&opening.name)).collect()
         }
         book::END_CHAINS => {

@@ -548,7 +548,7 @@ impl ShardLedger {
                 return Err(invalid_entry_error("expected a command that posts or voids a reservation"));
             }
         };
-        Ok(replies::pack(&reply))
+        Ok(replies::encode_reply(&reply))
     }
 }
 

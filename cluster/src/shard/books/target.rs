@@ -194,7 +194,7 @@ impl ShardLedger {
         } else {
             self.post_transfers(proposal, &ends)?
         };
-        Ok(replies::pack(&Reply::Transfers(outcomes)))
+        Ok(replies::encode_reply(&Reply::Transfers(outcomes)))
     }
 }
 

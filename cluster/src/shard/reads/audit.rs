@@ -96,7 +96,7 @@ impl ShardReader<'_> {
         &self,
         index: u64,
         sealed: &SharedSealedHistoryAudit,
-    ) -> Result<Option<wire::MemberAudit>, ServeError> {
+    ) -> Result<Option<wire::ReplicaVerification>, ServeError> {
         let (sender, receiver) = oneshot::channel();
         let sealed = sealed.clone();
         // The caller may have gone.
@@ -114,13 +114,16 @@ impl ShardReader<'_> {
     }
 }
 
-fn finish_replica_audit(machine: &ShardMachine, sealed: &SharedSealedHistoryAudit) -> wire::MemberAudit {
+fn finish_replica_audit(
+    machine: &ShardMachine,
+    sealed: &SharedSealedHistoryAudit,
+) -> wire::ReplicaVerification {
     let audit = sealed.lock().unwrap_or_else(PoisonError::into_inner).finish(machine.shard());
     build_replica_audit_report(machine.books(), &audit)
 }
 
 /// Builds a replica's audit report, including which state it audited.
-fn build_replica_audit_report(books: &ShardLedger, audit: &Audit) -> wire::MemberAudit {
+fn build_replica_audit_report(books: &ShardLedger, audit: &Audit) -> wire::ReplicaVerification {
     let shard = books.shard();
     let internal_accounts =
         trial_balance(books).ledgers.into_iter().map(|totals| (totals.ledger, totals.own_accounts));
@@ -128,7 +131,7 @@ fn build_replica_audit_report(books: &ShardLedger, audit: &Audit) -> wire::Membe
     let message = |(ledger, totals): (&u32, &LedgerTotals)| {
         ledger_totals_to_wire(*ledger, totals, internal_accounts.get(ledger).copied().unwrap_or(0))
     };
-    wire::MemberAudit {
+    wire::ReplicaVerification {
         group: 0,
         node: 0,
         commands: shard.applied().get(),

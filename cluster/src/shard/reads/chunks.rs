@@ -27,7 +27,7 @@ impl ShardReader<'_> {
     /// or triggers a new one if that is too old.
     pub(super) async fn state_snapshot_chunk(
         &self,
-        request: wire::ImagePieceRequest,
+        request: wire::SnapshotChunkRequest,
     ) -> Result<Bytes, ServeError> {
         let state_snapshot = if request.offset == 0 {
             let state_snapshot =
@@ -73,7 +73,7 @@ impl ShardReader<'_> {
     /// Returns a chunk of a segment, after verifying the segment against its hash.
     pub(super) async fn read_verified_segment_chunk(
         &self,
-        request: wire::SegmentPieceRequest,
+        request: wire::SegmentChunkRequest,
     ) -> Result<Bytes, ServeError> {
         let journal = self.read_state(|machine| machine.shard().journal().clone()).await?;
         let read = move || journal.read_segment(request.number);

@@ -89,6 +89,10 @@ impl ShardReader<'_> {
             .run_history_query(move |past| clearing_account_totals(&tally, past, accounts, range))
             .await?;
         let in_flight = u64::try_from(in_flight).unwrap_or(u64::MAX);
-        Ok(encode_protobuf(&wire::ClearingPart { accounts: parts, under_way: in_flight, cut: Some(cut) }))
+        Ok(encode_protobuf(&wire::ShardClearingState {
+            accounts: parts,
+            under_way: in_flight,
+            cut: Some(cut),
+        }))
     }
 }

@@ -17,8 +17,8 @@ fn optional_hash_to_bytes(hash: Option<TreeHash>) -> Vec<u8> {
     hash.map(|hash| hash.bytes().to_vec()).unwrap_or_default()
 }
 
-fn excerpt_to_wire(excerpt: &Excerpt) -> wire::Excerpt {
-    wire::Excerpt {
+fn excerpt_to_wire(excerpt: &Excerpt) -> wire::RecordRangeProof {
+    wire::RecordRangeProof {
         first: excerpt.first.get(),
         records: excerpt.records.as_bytes().to_vec(),
         path: to_wire_hashes(&excerpt.path),
@@ -26,19 +26,26 @@ fn excerpt_to_wire(excerpt: &Excerpt) -> wire::Excerpt {
 }
 
 impl ShardReader<'_> {
-    pub(super) async fn read_history_head(&self, message: wire::HeadsRequest) -> Result<Bytes, ServeError> {
+    pub(super) async fn read_history_head(
+        &self,
+        message: wire::TreeHeadsRequest,
+    ) -> Result<Bytes, ServeError> {
         let content =
             if message.books { HistoryHeadContent::TotalsAndBooks } else { HistoryHeadContent::Totals };
         let head = self.run_history_query(move |past| proof::history_head(past, 0, content)).await?;
-        Ok(encode_protobuf(&proofs::head_message(self.proposer.group().id().0, &head)))
+        Ok(encode_protobuf(&proofs::encode_tree_head(self.proposer.group().id().0, &head)))
     }
 
-    pub(super) async fn inclusion_proof(&self, message: wire::InclusionRequest) -> Result<Bytes, ServeError> {
-        let wire::InclusionRequest { size, with_caller, is_order, .. } = message;
+    pub(super) async fn inclusion_proof(
+        &self,
+        message: wire::InclusionProofRequest,
+    ) -> Result<Bytes, ServeError> {
+        let wire::InclusionProofRequest { size, with_caller, is_order, .. } = message;
         let id = TransferId::new(records::u128_from_wire(message.transfer_id));
         let reply = self.run_history_query(move |past| {
             let mut tree = proof::record_tree(past)?;
-            let mut reply = wire::InclusionReply { records: tree.size(), ..wire::InclusionReply::default() };
+            let mut reply =
+                wire::InclusionProofReply { records: tree.size(), ..wire::InclusionProofReply::default() };
             if is_order {
                 let Some(numbers) = tree.find_command_records(id.get())? else { return Ok(reply) };
                 let last = RecordNumber::new(numbers.end - 1);
@@ -71,16 +78,16 @@ impl ShardReader<'_> {
 
     pub(super) async fn consistency_proof(
         &self,
-        message: wire::ConsistencyRequest,
+        message: wire::ConsistencyProofRequest,
     ) -> Result<Bytes, ServeError> {
-        let wire::ConsistencyRequest { older, newer, .. } = message;
+        let wire::ConsistencyProofRequest { older, newer, .. } = message;
         let reply = self.run_history_query(move |past| {
             let mut tree = proof::record_tree(past)?;
             let (older_root, newer_root) =
                 (optional_hash_to_bytes(tree.root(older)?), optional_hash_to_bytes(tree.root(newer)?));
             let path = tree.consistency(older, newer)?.unwrap_or_default();
             let path = to_wire_hashes(&path);
-            Ok(wire::ConsistencyReply { records: tree.size(), older_root, newer_root, path })
+            Ok(wire::ConsistencyProofReply { records: tree.size(), older_root, newer_root, path })
         });
         Ok(encode_protobuf(&reply.await?))
     }

@@ -46,7 +46,7 @@ impl ShardReader<'_> {
             for line in page.lines.iter_mut().filter(|_| !is_clearing(account)) {
                 line.transfer = to_submitted_transfer(&line.transfer);
             }
-            statements::statement_message(shard, &page)
+            statements::encode_statement(shard, &page)
         });
         Ok(encode_protobuf(&message.unwrap_or_default()))
     }
@@ -108,7 +108,7 @@ impl ShardReader<'_> {
         let postings = self.run_history_query(search).await?;
         let posting = |transfer: &fen_book::Transfer| wire::LoanPosting {
             event: loan_posting(transfer).unwrap_or_default().to_owned(),
-            transfer: Some(records::transfer_message(transfer)),
+            transfer: Some(records::encode_transfer(transfer)),
         };
         Ok(encode_protobuf(&wire::LoanStatement { postings: postings.iter().map(posting).collect() }))
     }
@@ -146,7 +146,7 @@ impl ShardReader<'_> {
     }
 
     pub(super) async fn read_feed_page(&self, message: wire::FeedRequest) -> Result<Bytes, ServeError> {
-        let mut request = feed::feed_request(&message).map_err(ServeError::invalid_input)?;
+        let mut request = feed::decode_feed_request(&message).map_err(ServeError::invalid_input)?;
         let shard_split = self.proposer.group().read_local(|machine| {
             machine.books().slot_ownership().and_then(|slot_ownership| slot_ownership.own_history_start)
         });
@@ -166,12 +166,12 @@ impl ShardReader<'_> {
                 feed_page = self.run_history_query(page).await?;
             }
         }
-        Ok(encode_protobuf(&feed::feed_page_message(group.id().0, &feed_page)))
+        Ok(encode_protobuf(&feed::encode_feed_page(group.id().0, &feed_page)))
     }
 
     pub(super) async fn read_loan_portfolio(&self) -> Result<Bytes, ServeError> {
         let portfolio = self.read_state(|machine| Book::portfolio(machine.shard().book())).await?;
-        Ok(encode_protobuf(&reports::portfolio_message(&portfolio)))
+        Ok(encode_protobuf(&reports::encode_portfolio(&portfolio)))
     }
 
     pub(super) async fn run_report(&self, report: Report) -> Result<Bytes, ServeError> {
@@ -190,7 +190,7 @@ impl ShardReader<'_> {
     pub(super) async fn day_end_status(&self) -> Result<Bytes, ServeError> {
         let status =
             self.read_state(|machine| fen_ledger::reports::day_end_status(machine.shard().book())).await?;
-        Ok(encode_protobuf(&reports::day_end_message(&status)))
+        Ok(encode_protobuf(&reports::encode_day_end_status(&status)))
     }
 }
 
@@ -207,15 +207,15 @@ fn deduplicate_cross_shard(mut page: FeedPage) -> FeedPage {
 
 /// Sums customer accounts, and returns internal bank accounts individually because their parts must be netted
 /// first.
-fn summarise_shard_accounts(accounts: impl Iterator<Item = Account>) -> wire::GeneralLedgerPart {
+fn summarise_shard_accounts(accounts: impl Iterator<Item = Account>) -> wire::ShardGeneralLedger {
     let (mut balance, mut internal_accounts) = (TrialBalance::default(), Vec::new());
     for account in accounts {
         if home(account.id) == Home::Everywhere {
-            internal_accounts.push(records::account_message(&account));
+            internal_accounts.push(records::encode_account(&account));
         } else {
             balance.add(&account);
         }
     }
-    let lines = balance.into_lines().iter().map(reports::line_message).collect();
-    wire::GeneralLedgerPart { lines, own: internal_accounts }
+    let lines = balance.into_lines().iter().map(reports::encode_general_ledger_line).collect();
+    wire::ShardGeneralLedger { lines, own: internal_accounts }
 }

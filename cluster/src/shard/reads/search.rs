@@ -28,7 +28,7 @@ const INTERNAL_ACCOUNTS_MAX: usize = 65_536;
 
 impl ShardReader<'_> {
     pub(super) async fn search_transfers(&self, message: wire::TransferSearch) -> Result<Bytes, ServeError> {
-        let (search, period) = search::transfer_search(&message).map_err(ServeError::invalid_input)?;
+        let (search, period) = search::decode_transfer_search(&message).map_err(ServeError::invalid_input)?;
         let (after, begin) = (parse_cursor(&message.after)?, self.own_history_start().await?);
         let find = move |past: &ShardHistory<'_>| {
             let period = restrict_period(past, period, begin)?;
@@ -41,13 +41,13 @@ impl ShardReader<'_> {
         };
         let found = self.run_history_query(find).await?;
         let client_view = found.transfers.iter().map(to_submitted_transfer);
-        let transfers = client_view.map(|transfer| records::transfer_message(&transfer)).collect();
+        let transfers = client_view.map(|transfer| records::encode_transfer(&transfer)).collect();
         let errors = found.faults.iter().map(ToString::to_string).collect();
         Ok(encode_protobuf(&wire::FoundTransfers { transfers, next: String::new(), faults: errors }))
     }
 
     pub(super) async fn search_accounts(&self, message: wire::AccountSearch) -> Result<Bytes, ServeError> {
-        let (search, period) = search::account_search(&message).map_err(ServeError::invalid_input)?;
+        let (search, period) = search::decode_account_search(&message).map_err(ServeError::invalid_input)?;
         let after = parse_cursor(&message.after)?;
         let find = move |past: &ShardHistory<'_>| {
             let booked = searching::booking_timestamp_bounds(past, period)?;
@@ -72,12 +72,12 @@ impl ShardReader<'_> {
             let timestamp = account.timestamp;
             booked.ends().is_none_or(|(min, max)| min <= timestamp && timestamp <= max)
         };
-        let internal_parts = internal_parts.iter().map(|account| wire::OwnPart {
-            account: Some(records::account_message(account)),
+        let internal_parts = internal_parts.iter().map(|account| wire::BankAccountPart {
+            account: Some(records::encode_account(account)),
             is_within: is_within(account),
         });
-        let accounts = accounts.iter().map(records::account_message).collect();
-        Ok(encode_protobuf(&wire::AccountsPart { accounts, own: internal_parts.collect() }))
+        let accounts = accounts.iter().map(records::encode_account).collect();
+        Ok(encode_protobuf(&wire::ShardAccounts { accounts, own: internal_parts.collect() }))
     }
 
     pub(super) async fn read_turnover(&self, message: wire::TurnoverRequest) -> Result<Bytes, ServeError> {
@@ -95,14 +95,14 @@ impl ShardReader<'_> {
         if let Some(customer) = customer {
             self.check_account_still_served(customer).await?;
         }
-        Ok(encode_protobuf(&search::turnovers_message(&sums)))
+        Ok(encode_protobuf(&search::encode_turnover_totals(&sums)))
     }
 
     pub(super) async fn read_shard_export_page(
         &self,
-        message: wire::ExportPartRequest,
+        message: wire::ShardExportRequest,
     ) -> Result<Bytes, ServeError> {
-        let (request, mut cursor) = export::export_request(&message);
+        let (request, mut cursor) = export::decode_shard_export_request(&message);
         let shard_split = self.proposer.group().read_local(|machine| {
             machine.books().slot_ownership().and_then(|slot_ownership| slot_ownership.own_history_start)
         });
@@ -111,7 +111,7 @@ impl ShardReader<'_> {
         }
         let page =
             self.run_history_query(move |past| fen_ledger::export::page(past, &request, cursor)).await?;
-        Ok(encode_protobuf(&export::export_part_message(self.proposer.group().id().0, &page)))
+        Ok(encode_protobuf(&export::encode_shard_export_page(self.proposer.group().id().0, &page)))
     }
 
     pub(super) async fn archive_segments_before(
@@ -125,15 +125,15 @@ impl ShardReader<'_> {
             if let Some((Some((current_path, new_path)), to)) = &links
                 && let Err(error) = change_archive_location(current_path, new_path, Path::new(to))
             {
-                return Ok(wire::MemberArchived {
+                return Ok(wire::ReplicaArchiveResult {
                     fault: error.to_string(),
-                    ..wire::MemberArchived::default()
+                    ..wire::ReplicaArchiveResult::default()
                 });
             }
             let begin =
                 searching::booking_timestamp_bounds(past, Period::Booked { first: date, last: date })?;
-            let Some((before, _)) = begin.ends() else { return Ok(wire::MemberArchived::default()) };
-            let mut result = wire::MemberArchived::default();
+            let Some((before, _)) = begin.ends() else { return Ok(wire::ReplicaArchiveResult::default()) };
+            let mut result = wire::ReplicaArchiveResult::default();
             for number in 0..past.journal().map_or(0, fen_store::journal::Journal::sealed_chunk_count) {
                 match past.journal().map(|journal| journal.archive_segment(number, before)) {
                     Some(Ok(ArchiveOutcome::Moved)) => result.moved += 1,

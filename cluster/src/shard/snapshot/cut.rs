@@ -26,10 +26,10 @@ impl ClearingAccountIndex {
     }
 
     /// Returns the ledger's clearing balances and open cross-shard steps.
-    pub(crate) fn build_snapshot_cut(&self, books: &ShardLedger) -> wire::PictureCut {
+    pub(crate) fn build_snapshot_cut(&self, books: &ShardLedger) -> wire::ClearingSnapshot {
         let accounts = books.shard().book().accounts();
-        let part = |slot: &AccountSlot| records::account_message(&books.account_view(*accounts.get(*slot)));
-        wire::PictureCut {
+        let part = |slot: &AccountSlot| records::encode_account(&books.account_view(*accounts.get(*slot)));
+        wire::ClearingSnapshot {
             // The clock is at least 1, because zero means that no data is reported.
             clock: books.shard().book().clock().get().max(1),
             accounts: self.account_table_positions.iter().map(part).collect(),
@@ -43,14 +43,14 @@ impl ClearingAccountIndex {
 }
 
 /// Returns the step that the other shard may already have taken, if it moves money.
-fn in_flight_cut_step(transfer: &CrossShardTransfer, local_shard: u32) -> Option<wire::CutStep> {
+fn in_flight_cut_step(transfer: &CrossShardTransfer, local_shard: u32) -> Option<wire::InFlightTransferStep> {
     let requested = &transfer.transfer;
     let account =
         clearing_account(transfer.source_shard(local_shard), transfer.target_shard, requested.ledger)?;
     let account = records::u128_to_wire(account.get());
     if transfer.has_one_record() {
         let record = records::u128_to_wire(requested.id.get());
-        return Some(wire::CutStep { account, record, posted: None, leg: record });
+        return Some(wire::InFlightTransferStep { account, record, posted: None, leg: record });
     }
     let (step, posted) = match transfer.stage() {
         CrossShardStage::AwaitingTargetDecision if !transfer.is_reservation() => (Step::Leg, None),
@@ -59,7 +59,7 @@ fn in_flight_cut_step(transfer: &CrossShardTransfer, local_shard: u32) -> Option
         | CrossShardStage::ReservedOnBothShards
         | CrossShardStage::Voiding => return None,
     };
-    Some(wire::CutStep {
+    Some(wire::InFlightTransferStep {
         account,
         record: records::u128_to_wire(step_id(requested.id, step).get()),
         posted: posted.and_then(|amount: Amount| records::u128_to_wire(amount.get())),

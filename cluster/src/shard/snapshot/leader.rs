@@ -10,7 +10,7 @@ use crate::error::ServeError;
 use crate::shard::ShardMachine;
 use bytes::Bytes;
 use fen_api::ErrorCause;
-use fen_api::wire::{self, PictureMove};
+use fen_api::wire::{self, BackupSnapshotStep};
 use fen_raft::ReplicationGroup;
 #[cfg(feature = "mutations")]
 use fen_raft::mutations::{self, InjectableBug};
@@ -96,23 +96,23 @@ impl ShardSnapshotCoordinator {
     pub(crate) async fn serve(
         &self,
         group: &ReplicationGroup<ShardMachine>,
-        request: wire::PictureRequest,
+        request: wire::BackupSnapshotRequest,
     ) -> Result<Bytes, ServeError> {
         let status = group.status();
         if !status.is_leader {
             return Err(ServeError::NotLeader(status.leader));
         }
         match request.r#move() {
-            PictureMove::Prepare => {
+            BackupSnapshotStep::Prepare => {
                 let from = group.read_index().await?;
                 let stage = start_checkpoint(group, from).await?;
                 wait_until_complete(stage).await?;
             }
-            PictureMove::StandStill => {
+            BackupSnapshotStep::StandStill => {
                 self.pause_cross_shard_steps(group, status.term, request.picture).await?;
             }
-            PictureMove::Take => self.start_snapshot(group, request.picture).await?,
-            PictureMove::GoOn => {
+            BackupSnapshotStep::Take => self.start_snapshot(group, request.picture).await?,
+            BackupSnapshotStep::GoOn => {
                 let confirmed = group.read_index().await;
                 let status = group.status();
                 let pause = {
@@ -125,7 +125,7 @@ impl ShardSnapshotCoordinator {
                     return Err(superseded_error());
                 }
             }
-            PictureMove::Finish => {
+            BackupSnapshotStep::Finish => {
                 let cut = wait_until_complete(
                     self.watch_snapshot_stage(request.picture).ok_or_else(superseded_error)?,
                 )
@@ -204,8 +204,8 @@ impl ShardSnapshotCoordinator {
     /// Returns a closure that reads a chunk of the snapshot, since reading may be slow.
     pub(crate) fn chunk_reader(
         &self,
-        request: wire::BackupPieceRequest,
-    ) -> Result<impl FnOnce() -> io::Result<wire::BackupPiece> + Send + 'static, ServeError> {
+        request: wire::BackupChunkRequest,
+    ) -> Result<impl FnOnce() -> io::Result<wire::BackupChunk> + Send + 'static, ServeError> {
         let stage = self.watch_snapshot_stage(request.picture).ok_or_else(superseded_error)?;
         let snapshot: Arc<ShardSnapshot> = match &*stage.borrow() {
             CheckpointStage::Complete(snapshot, _cut) => snapshot.clone(),
@@ -240,7 +240,7 @@ async fn start_checkpoint(
 
 async fn wait_until_complete(
     mut stage: watch::Receiver<CheckpointStage>,
-) -> Result<Arc<wire::PictureCut>, ServeError> {
+) -> Result<Arc<wire::ClearingSnapshot>, ServeError> {
     loop {
         if let CheckpointStage::Complete(_, cut) = &*stage.borrow_and_update() {
             return Ok(cut.clone());

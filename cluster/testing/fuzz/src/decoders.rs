@@ -112,17 +112,17 @@ fn decode_grpc_messages(bytes: &[u8]) {
             drop(read(&message));
         }
     }
-    decode_as_protobuf_message(bytes, records::account);
-    decode_as_protobuf_message(bytes, records::transfer);
-    decode_as_protobuf_message(bytes, records::account_filter);
-    decode_as_protobuf_message(bytes, records::query_filter);
-    decode_as_protobuf_message(bytes, records::opening);
-    decode_as_protobuf_message(bytes, records::chain_end);
-    decode_as_protobuf_message(bytes, records::position);
-    decode_as_protobuf_message(bytes, feed::feed_request);
-    decode_as_protobuf_message(bytes, feed::change);
-    decode_as_protobuf_message(bytes, search::transfer_search);
-    decode_as_protobuf_message(bytes, search::account_search);
+    decode_as_protobuf_message(bytes, records::decode_account);
+    decode_as_protobuf_message(bytes, records::decode_transfer);
+    decode_as_protobuf_message(bytes, records::decode_account_filter);
+    decode_as_protobuf_message(bytes, records::decode_query_filter);
+    decode_as_protobuf_message(bytes, records::decode_account_opening);
+    decode_as_protobuf_message(bytes, records::decode_chain_resolution);
+    decode_as_protobuf_message(bytes, records::decode_account_position);
+    decode_as_protobuf_message(bytes, feed::decode_feed_request);
+    decode_as_protobuf_message(bytes, feed::decode_feed_change);
+    decode_as_protobuf_message(bytes, search::decode_transfer_search);
+    decode_as_protobuf_message(bytes, search::decode_account_search);
     decode_as_protobuf_message(bytes, search::read_turnover_request);
     drop(wire::InitRequest::decode(bytes));
     drop(records::unpack_transfers(bytes));

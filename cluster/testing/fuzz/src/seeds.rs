@@ -97,8 +97,8 @@ pub(crate) fn frame_seeds() -> Vec<Vec<u8>> {
 
 pub(crate) fn grpc_message_seeds() -> Vec<Vec<u8>> {
     let batch = sample_transfers(1, 2);
-    let message = fen_api::records::transfer_message(&batch[0]).encode_to_vec();
-    let account = fen_api::records::account_message(&Account::default()).encode_to_vec();
+    let message = fen_api::records::encode_transfer(&batch[0]).encode_to_vec();
+    let account = fen_api::records::encode_account(&Account::default()).encode_to_vec();
     vec![message, account, fen_api::records::pack_transfers(&batch).to_vec()]
 }
 
@@ -138,7 +138,7 @@ pub(crate) fn peer_request_seeds() -> Vec<Vec<u8>> {
         PeerRequest::Read(ShardQuery::Transfers(ids.clone())),
         PeerRequest::StaleRead(ShardQuery::Positions(ids)),
         PeerRequest::Membership(voters),
-        PeerRequest::ListPaymentFiles(wire::BatchQuery::default()),
+        PeerRequest::ListPaymentFiles(wire::PaymentFileQuery::default()),
     ];
     requests.iter().map(|peer_request| peer_request.encode().to_vec()).collect()
 }

@@ -538,12 +538,12 @@ trait GatewayCalls {
     -> impl Future<Output = Result<wire::LoanReply, Status>>;
     fn submit_batch_command(
         &self,
-        message: wire::BatchOrder,
-    ) -> impl Future<Output = Result<wire::BatchReply, Status>>;
+        message: wire::PaymentFileCommand,
+    ) -> impl Future<Output = Result<wire::PaymentFileReply, Status>>;
     fn list_batches(
         &self,
-        message: wire::BatchQuery,
-    ) -> impl Future<Output = Result<wire::BatchList, Status>>;
+        message: wire::PaymentFileQuery,
+    ) -> impl Future<Output = Result<wire::PaymentFileList, Status>>;
     fn request_access(
         &self,
         message: wire::AccessRequest,
@@ -568,10 +568,13 @@ impl GatewayCalls for fen_cluster::gateway::Gateway {
     async fn submit_loans(&self, message: wire::LoanBatch) -> Result<wire::LoanReply, Status> {
         Ok(Ledger::loans(self, Request::new(message)).await?.into_inner())
     }
-    async fn submit_batch_command(&self, message: wire::BatchOrder) -> Result<wire::BatchReply, Status> {
+    async fn submit_batch_command(
+        &self,
+        message: wire::PaymentFileCommand,
+    ) -> Result<wire::PaymentFileReply, Status> {
         Ok(Batches::order(self, Request::new(message)).await?.into_inner())
     }
-    async fn list_batches(&self, message: wire::BatchQuery) -> Result<wire::BatchList, Status> {
+    async fn list_batches(&self, message: wire::PaymentFileQuery) -> Result<wire::PaymentFileList, Status> {
         Ok(Batches::list(self, Request::new(message)).await?.into_inner())
     }
     async fn request_access(&self, message: wire::AccessRequest) -> Result<wire::AccessReply, Status> {

@@ -203,7 +203,7 @@ pub async fn check_stored_transfers(
             let requested = &request.transfer;
             let id = requested.id.get();
             let fail = |message: &str| sim_cluster.trace.record_failure(&format!("transfer {id} {message}"));
-            let found = found.transfer.map(|message| records::transfer(&message));
+            let found = found.transfer.map(|message| records::decode_transfer(&message));
             match (found, posted) {
                 (None, None) => {}
                 (None, Some(_)) => fail("was acknowledged but is lost"),

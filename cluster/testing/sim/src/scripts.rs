@@ -149,14 +149,14 @@ impl ClusterUnderTest {
             let message = message.clone();
             async move { Ledger::loans(&gateway, Request::new(message)).await }
         });
-        Reply::Loans(replies::loan_reply(&command, &reply).expect(VALID_RESPONSE_EXPECT_MESSAGE))
+        Reply::Loans(replies::decode_loan_reply(&command, &reply).expect(VALID_RESPONSE_EXPECT_MESSAGE))
     }
 
     /// Applies the commands that have dedicated response messages.
     fn apply_with_dedicated_rpc(&mut self, command: &Command<'_>) -> Reply {
         match command {
             Command::CreateTransfersWithBalances(events) => {
-                let transfers: Vec<_> = events.iter().map(records::transfer_message).collect();
+                let transfers: Vec<_> = events.iter().map(records::encode_transfer).collect();
                 let reply = self.call_with_retry(|gateway| {
                     let message = wire::CreateTransfersRequest { transfers: transfers.clone() };
                     async move { gateway.create_transfers_with_balances(Request::new(message)).await }
@@ -165,13 +165,13 @@ impl ClusterUnderTest {
                     reply
                         .receipts
                         .iter()
-                        .map(replies::receipt)
+                        .map(replies::decode_transfer_receipt)
                         .collect::<Option<_>>()
                         .expect(VALID_RESPONSE_EXPECT_MESSAGE),
                 )
             }
             Command::OpenAccounts(events) => {
-                let openings: Vec<_> = events.iter().map(records::opening_message).collect();
+                let openings: Vec<_> = events.iter().map(records::encode_account_opening).collect();
                 let reply = self.call_with_retry(|gateway| {
                     let message = wire::OpenAccountsRequest { openings: openings.clone() };
                     async move { gateway.open_accounts(Request::new(message)).await }
@@ -180,7 +180,7 @@ impl ClusterUnderTest {
                     reply
                         .openings
                         .iter()
-                        .map(replies::opening)
+                        .map(replies::decode_account_opening_result)
                         .collect::<Option<_>>()
                         .expect(VALID_RESPONSE_EXPECT_MESSAGE),
                 )
@@ -199,13 +199,13 @@ impl ClusterUnderTest {
                     reply
                         .results
                         .iter()
-                        .map(replies::limit)
+                        .map(replies::decode_limit_change_result)
                         .collect::<Option<_>>()
                         .expect(VALID_RESPONSE_EXPECT_MESSAGE),
                 )
             }
             Command::EndChains(events) => {
-                let end = |event: &fen_book::ChainEnd| wire::ChainEnd {
+                let end = |event: &fen_book::ChainEnd| wire::PendingChainResolution {
                     id: records::u128_to_wire(event.id.get()),
                     pending_id: records::u128_to_wire(event.pending_id.get()),
                     flags: u32::from(event.flags.bits()),
@@ -219,7 +219,7 @@ impl ClusterUnderTest {
                     reply
                         .results
                         .iter()
-                        .map(replies::chain)
+                        .map(replies::decode_chain_result)
                         .collect::<Option<_>>()
                         .expect(VALID_RESPONSE_EXPECT_MESSAGE),
                 )
@@ -313,7 +313,7 @@ impl Subject for ClusterUnderTest {
             async move { Ledger::lookup_accounts(&gateway, Request::new(message)).await }
         });
         let account = |found: &wire::FoundAccount| {
-            found.account.as_ref().map(|it| records::account(it).expect(VALID_RESPONSE_EXPECT_MESSAGE))
+            found.account.as_ref().map(|it| records::decode_account(it).expect(VALID_RESPONSE_EXPECT_MESSAGE))
         };
         reply.found.iter().map(account).collect()
     }
@@ -329,41 +329,41 @@ impl Subject for ClusterUnderTest {
 
     fn position(&mut self, id: AccountId) -> Option<Position> {
         let reply = self.call_with_retry(|gateway| async move {
-            let message = wire::PositionRequest { account_id: records::u128_to_wire(id.get()) };
+            let message = wire::AccountPositionRequest { account_id: records::u128_to_wire(id.get()) };
             Ledger::get_position(&gateway, Request::new(message)).await
         });
-        records::position(&reply).expect(VALID_RESPONSE_EXPECT_MESSAGE)
+        records::decode_account_position(&reply).expect(VALID_RESPONSE_EXPECT_MESSAGE)
     }
 
     fn account_transfers(&mut self, filter: &AccountFilter) -> Vec<Transfer> {
         let reply = self.call_with_retry(|gateway| async move {
-            gateway.get_account_transfers(Request::new(records::account_filter_message(filter))).await
+            gateway.get_account_transfers(Request::new(records::encode_account_filter(filter))).await
         });
         decode_found_transfers(&reply).into_iter().flatten().collect()
     }
 
     fn account_balances(&mut self, filter: &AccountFilter) -> Vec<BalanceLine> {
         let reply = self.call_with_retry(|gateway| async move {
-            gateway.get_account_balances(Request::new(records::account_filter_message(filter))).await
+            gateway.get_account_balances(Request::new(records::encode_account_filter(filter))).await
         });
-        reply.lines.iter().map(records::balance_line).collect()
+        reply.lines.iter().map(records::decode_balance_history_entry).collect()
     }
 
     fn query_accounts(&mut self, filter: &QueryFilter) -> Vec<Account> {
         let reply = self.call_with_retry(|gateway| async move {
-            Ledger::query_accounts(&gateway, Request::new(records::query_filter_message(filter))).await
+            Ledger::query_accounts(&gateway, Request::new(records::encode_query_filter(filter))).await
         });
         reply
             .found
             .iter()
             .filter_map(|found| found.account.as_ref())
-            .map(|it| records::account(it).expect(VALID_RESPONSE_EXPECT_MESSAGE))
+            .map(|it| records::decode_account(it).expect(VALID_RESPONSE_EXPECT_MESSAGE))
             .collect()
     }
 
     fn query_transfers(&mut self, filter: &QueryFilter) -> Vec<Transfer> {
         let reply = self.call_with_retry(|gateway| async move {
-            Ledger::query_transfers(&gateway, Request::new(records::query_filter_message(filter))).await
+            Ledger::query_transfers(&gateway, Request::new(records::encode_query_filter(filter))).await
         });
         decode_found_transfers(&reply).into_iter().flatten().collect()
     }
@@ -386,7 +386,7 @@ impl Subject for ClusterUnderTest {
 
 fn decode_found_transfers(message: &wire::Transfers) -> Vec<Option<Transfer>> {
     let transfer = |found: &wire::FoundTransfer| {
-        found.transfer.as_ref().map(|it| records::transfer(it).expect(VALID_RESPONSE_EXPECT_MESSAGE))
+        found.transfer.as_ref().map(|it| records::decode_transfer(it).expect(VALID_RESPONSE_EXPECT_MESSAGE))
     };
     message.found.iter().map(transfer).collect()
 }

@@ -2,7 +2,7 @@
 //! [`Connection::read`] runs queries.
 //!
 //! It is implemented by an embedded [`Ledger`](fen_ledger::Ledger) and by the network client for a cluster
-//! (`fen_api::Network`). Tools use only this interface, so they behave the same on both.
+//! (`fen_api::ClusterConnection`). Tools use only this interface, so they behave the same on both.
 //!
 //! **A new query** needs a line in `query.rs`, a function that evaluates it, and a way to display the result.
 //! This is a separate crate because loans are returned in the JSON format of `fen exec`, which is layered

@@ -205,7 +205,7 @@ pub fn known_accounts<B: PaymentLedger + ?Sized>(
 }
 
 /// A bank's ledger: either local in a directory, or a cluster that receives commands sequentially
-/// (`Network::with_sequential_commands`), so that items execute in file order.
+/// (`ClusterConnection::with_sequential_commands`), so that items execute in file order.
 pub struct ConnectedLedger<B>(pub B);
 
 impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger for ConnectedLedger<B> {

@@ -80,7 +80,7 @@ pub(super) fn show_restorable_time_range(options: &LogArchiveArguments, json: bo
     if let Some(group) = span.diverged_groups.first() {
         return Err(Failure::rejected(format!(
             "{}: the cluster's log has diverged from this archive, so its later changes are not archived",
-            fen_api::cluster_status::name(*group)
+            fen_api::cluster_status::group_display_name(*group)
         ))
         .with_help("start a new archive and take a backup: ops/runbooks/FenArchiveBehind.md"));
     }

@@ -2,7 +2,7 @@
 
 use crate::connect::{ClusterArgs, block_on, client_failure};
 use crate::exit::{Failure, print_stdout};
-use fen_api::problems::name;
+use fen_api::cluster_status::group_display_name;
 use serde_json::json;
 
 pub(super) fn drain_node(connection: &ClusterArgs, node: u64, json: bool) -> Result<(), Failure> {
@@ -21,7 +21,7 @@ pub(super) fn drain_node(connection: &ClusterArgs, node: u64, json: bool) -> Res
     print_stdout(&if json {
         format!("{}\n", json!({"node": node, "handed_over": groups}))
     } else {
-        let names: Vec<String> = groups.iter().map(|group| name(*group)).collect();
+        let names: Vec<String> = groups.iter().map(|group| group_display_name(*group)).collect();
         let transferred = if names.is_empty() { "nothing".to_owned() } else { names.join(", ") };
         format!("node {node} is drained; leadership transferred for: {transferred}\n")
     })

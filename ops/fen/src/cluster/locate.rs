@@ -23,7 +23,7 @@ pub(super) struct LocateArguments {
 /// Runs the command.
 pub(super) fn run(options: &LocateArguments, json: bool) -> Result<(), Failure> {
     let reply = block_on(async {
-        options.reach.create_client()?.locate(&options.accounts).await.map_err(client_failure)
+        options.reach.create_client()?.locate_accounts(&options.accounts).await.map_err(client_failure)
     })?;
     if json {
         return print_stdout(&format!("{}\n", json!({"accounts": reply})));

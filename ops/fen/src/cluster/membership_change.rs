@@ -52,7 +52,7 @@ pub(super) async fn wait_for_pending_changes(client: &Client, json: bool) -> Res
     let shows_progress = !json && std::io::stderr().is_terminal();
     let mut last_steps: Vec<String> = Vec::new();
     loop {
-        let steps = client.plan().await.map_err(client_failure)?;
+        let steps = client.pending_cluster_changes().await.map_err(client_failure)?;
         if steps.is_empty() {
             return Ok(());
         }

@@ -21,7 +21,7 @@ fn restart_blocker(overview: &ClusterStatus) -> Option<String> {
         return Some(format!("node {node} is not responding: {error}"));
     }
     if let Some(group) = overview.groups.iter().find(|group| !overview.can_commit(group)) {
-        return Some(format!("{} cannot commit", fen_api::problems::name(group.group)));
+        return Some(format!("{} cannot commit", fen_api::cluster_status::group_display_name(group.group)));
     }
     let rejected = overview.healths.iter().flat_map(|health| health.refused.iter().chain(&health.refusals));
     if let Some(reason) = rejected.into_iter().next() {
@@ -32,7 +32,7 @@ fn restart_blocker(overview: &ClusterStatus) -> Option<String> {
         lags.filter(|(_, lag)| lag.is_unheard || lag.is_silent || lag.entries > CAUGHT_UP_LAG_MAX);
     let (group, lag) = behind.next()?;
     let state = if lag.is_silent { "is not responding to its leader" } else { "is still catching up" };
-    Some(format!("{}: node {} {state}", fen_api::problems::name(group.group), lag.node))
+    Some(format!("{}: node {} {state}", fen_api::cluster_status::group_display_name(group.group), lag.node))
 }
 
 /// Waits until nothing blocks a restart.

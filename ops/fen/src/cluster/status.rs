@@ -7,9 +7,9 @@ use super::status_tables;
 use crate::connect::{ClusterArgs, block_on, client_failure};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{count, plural};
+use fen_api::cluster_status::group_display_name;
 use fen_api::cluster_status::{ClusterStatus, NodeStatusResponse};
 use fen_api::findings::Finding;
-use fen_api::problems::name;
 use fen_api::{ClientError, wire};
 use futures_util::future::join_all;
 use serde_json::{Value, json};
@@ -112,16 +112,16 @@ pub(super) async fn fetch_status_and_health_findings(
         ((node.id, response), (node.id, findings))
     });
     let (response, findings): (Vec<_>, NodeHealthFindings) = join_all(requests).await.into_iter().unzip();
-    let mut overview = ClusterStatus::of(reply, response);
+    let mut overview = ClusterStatus::from_node_responses(reply, response);
     recheck_health(connection, &overview.reply.nodes, &mut overview.healths).await;
     // No plan is available before bootstrap or while the cluster directory cannot commit, so do not make the
     // user wait for one.
     let is_bootstrapped = overview.reply.groups.iter().any(|group| group.group > 0);
     let directory = overview.groups.iter().find(|group| group.group == 0);
     if is_bootstrapped && directory.is_none_or(|directory| overview.can_commit(directory)) {
-        overview.plan = client.plan().await.unwrap_or_default();
+        overview.plan = client.pending_cluster_changes().await.unwrap_or_default();
     }
-    overview.releases = client.releases().await.unwrap_or_default();
+    overview.releases = client.node_versions().await.unwrap_or_default();
     Ok((overview, findings))
 }
 
@@ -138,12 +138,12 @@ fn payment_availability_summary(overview: &ClusterStatus) -> String {
     }
     let shards = overview.groups.iter().filter(|group| group.group > 0);
     let (paying, stopped): (Vec<_>, Vec<_>) = shards.partition(|group| overview.can_commit(group));
-    let names: Vec<String> = stopped.iter().map(|group| name(group.group)).collect();
+    let names: Vec<String> = stopped.iter().map(|group| group_display_name(group.group)).collect();
     let split = overview.reply.split.as_ref().filter(|split| split.blocks_customers);
     match (&paying[..], &stopped[..]) {
         (_, []) => split.map_or_else(
             || "customers can pay".to_owned(),
-            |split| format!("some customers of {} cannot pay", name(split.parent)),
+            |split| format!("some customers of {} cannot pay", group_display_name(split.parent)),
         ),
         ([], _) => "CUSTOMERS CANNOT PAY".to_owned(),
         _ => format!("customers of {} cannot pay", names.join(", ")),
@@ -189,7 +189,7 @@ pub(super) fn format_cluster_status(overview: &ClusterStatus) -> String {
     for step in &overview.plan {
         line(format_args!("  in progress: {step}"));
     }
-    if let Some(versions) = overview.versions() {
+    if let Some(versions) = overview.version_notice() {
         line(format_args!("  {versions}"));
     }
     match overview.reply.access.as_str() {

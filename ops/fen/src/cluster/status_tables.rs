@@ -1,7 +1,7 @@
 //! The tables of `fen cluster status`: one row for each Raft group, and one for each node.
 
 use crate::print::{Column, count, render_table};
-use fen_api::cluster_status::{ClusterStatus, name};
+use fen_api::cluster_status::{ClusterStatus, group_display_name};
 use fen_api::wire;
 
 /// The cell of a value that is unknown or does not apply.
@@ -35,7 +35,7 @@ fn format_replicas(group: &wire::GroupStatus) -> String {
 }
 
 fn format_replica_lag(group: &wire::GroupStatus) -> String {
-    let describe = |lag: &wire::Lag| {
+    let describe = |lag: &wire::ReplicationLag| {
         if lag.is_unheard {
             format!("node {} unknown", lag.node)
         } else {
@@ -66,7 +66,7 @@ pub(super) fn format_group_table(status: &ClusterStatus) -> String {
     let rows = status.groups.iter().map(|group| {
         let rpo = rpo_ms(status, group.group).map(|ms| format!("{} s", count(ms.div_ceil(1_000))));
         vec![
-            name(group.group),
+            group_display_name(group.group),
             if group.leader == 0 { "no leader".to_owned() } else { format!("node {}", group.leader) },
             format_quorum(status, group),
             format_replicas(group),
@@ -141,7 +141,7 @@ mod tests {
             slots: 2_048,
             ..Default::default()
         };
-        let lags = vec![wire::Lag { node: 3, entries: 1_200, ..Default::default() }];
+        let lags = vec![wire::ReplicationLag { node: 3, entries: 1_200, ..Default::default() }];
         let archives = vec![wire::ArchiveHealth { group: 1, behind_ms: 2_100, ..Default::default() }];
         let nodes = [1, 3].map(|id| wire::Node { id, ..Default::default() }).to_vec();
         let status = ClusterStatus {

@@ -7,7 +7,7 @@ use crate::connect::{client_failure, create_runtime};
 use crate::exit::Failure;
 use crate::print::{self, count};
 use crate::verify::found_in_cluster;
-use fen_api::{Client, Network};
+use fen_api::{Client, ClusterConnection};
 use fen_book::loan::order::LoanOrder;
 use fen_book::{AccountFlags, AccountId, CreateTransferStatus, TransferId};
 use fen_cluster::local::{LocalCluster, LocalClusterLayout, NodeIpAssignment, enable_browser_consoles};
@@ -99,7 +99,7 @@ pub(super) fn run(directory: &Path) -> Result<ClusterDemo, Failure> {
         let (acknowledged, failover_ms) = kill_the_leader(&mut cluster, &client).await?;
         let (lost_transfers, duplicated_transfers) =
             count_lost_and_duplicated(&client, &acknowledged).await?;
-        let network = Network::on(tokio::runtime::Handle::current(), client.clone());
+        let network = ClusterConnection::from_client(tokio::runtime::Handle::current(), client.clone());
         let lending = tokio::task::spawn_blocking(move || disburse_and_collect_loans(&network));
         let portfolio = lending.await.map_err(|error| to_failure(&error))??;
         let started = Instant::now();

@@ -12,7 +12,7 @@ use crate::exit::Failure;
 use borrowers::{PRODUCTS, SampleCustomer};
 use fen_accounting::PostingSide;
 use fen_accounting::voucher::{Voucher, VoucherLine};
-use fen_api::Network;
+use fen_api::ClusterConnection;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::collections::{CollectionAction, CollectionCaseOperation};
 use fen_book::loan::order::{LoanAction, LoanOrder};
@@ -92,7 +92,7 @@ pub(super) fn start(directory: &Path) -> Result<LocalCluster, Failure> {
     create_runtime()?.block_on(async {
         cluster.bootstrap(1).await.map_err(|error| failure(&error))?;
         let client = cluster.client().map_err(|error| failure(&error))?;
-        let network = Network::on(tokio::runtime::Handle::current(), client);
+        let network = ClusterConnection::from_client(tokio::runtime::Handle::current(), client);
         let today = files::now(&PaymentFileRules::default()).0;
         let filling = tokio::task::spawn_blocking(move || simulate_year(&network, &network, today));
         filling.await.map_err(|error| failure(&error))?

@@ -73,7 +73,7 @@ impl ShardProofClient {
         shard: u32,
         books: bool,
     ) -> Result<Vec<(PathBuf, Digest)>, Failure> {
-        let heads = self.block_on(self.client.heads(shard, books))?;
+        let heads = self.block_on(self.client.tree_heads(shard, books))?;
         let sign = |(shard, head): &(u32, _)| {
             let (digest, note) = sign_history_head(head, key, *shard)?;
             let path = stored::store_digest(&stored::shard_digest_dir(digests, *shard), &digest, &note)?;
@@ -97,13 +97,13 @@ impl ShardProofClient {
         shard: u32,
         request: ProofRequest,
         size: u64,
-    ) -> Result<wire::InclusionReply, Failure> {
+    ) -> Result<wire::InclusionProofReply, Failure> {
         let ProofRequest { id, is_non_monetary, includes_caller } = request;
         let transfer = TransferId::new(id);
         match (is_non_monetary, includes_caller) {
             (true, _) => self.block_on(self.client.command_inclusion_proof(shard, id, size, includes_caller)),
-            (false, true) => self.block_on(self.client.inclusion_with_caller(shard, transfer, size)),
-            (false, false) => self.block_on(self.client.inclusion(shard, transfer, size)),
+            (false, true) => self.block_on(self.client.inclusion_proof_with_caller(shard, transfer, size)),
+            (false, false) => self.block_on(self.client.inclusion_proof(shard, transfer, size)),
         }
     }
 
@@ -132,7 +132,7 @@ impl ShardProofClient {
         request: ProofRequest,
     ) -> Result<String, Failure> {
         let name = request.name();
-        let heads = self.block_on(self.client.heads(0, false))?;
+        let heads = self.block_on(self.client.tree_heads(0, false))?;
         let mut unsigned = Vec::new();
         for (shard, head) in heads {
             let Some(stored) = stored::read_newest_digest(&stored::shard_digest_dir(digests, shard))? else {
@@ -175,10 +175,10 @@ impl ShardProofClient {
             )));
         }
         let sizes = (older.digest.head.size, newer.digest.head.size);
-        let reply = self.block_on(self.client.consistency(shard, sizes.0, sizes.1))?;
+        let reply = self.block_on(self.client.consistency_proof(shard, sizes.0, sizes.1))?;
         check_root_matches_digest(&older.digest, &reply.older_root, reply.records)?;
         check_root_matches_digest(&newer.digest, &reply.newer_root, reply.records)?;
-        let path = proofs::path(&reply.path).ok_or_else(malformed_response)?;
+        let path = proofs::decode_merkle_path(&reply.path).ok_or_else(malformed_response)?;
         Ok(Consistency { path, older: older.signed_note, newer: newer.signed_note }.to_text())
     }
 }
@@ -198,13 +198,13 @@ enum ShardRootError {
 pub(crate) fn check_shard_digests(connection: &ClusterArgs, digests: &Path) -> Result<Vec<String>, Failure> {
     let shards = ShardProofClient::new(connection)?;
     let (mut count, mut mismatches) = (0, Vec::new());
-    for (shard, head) in shards.block_on(shards.client.heads(0, false))? {
+    for (shard, head) in shards.block_on(shards.client.tree_heads(0, false))? {
         let root = |digest: &Digest| {
             if digest.identity != head.identity {
                 return Err(ShardRootError::OtherLedger { shard });
             }
             let size = digest.head.size;
-            let reply = shards.block_on(shards.client.consistency(shard, size, size));
+            let reply = shards.block_on(shards.client.consistency_proof(shard, size, size));
             let reply = reply.map_err(|failure| ShardRootError::Request { shard, failure })?;
             let root = decode_root_hash(&reply.older_root).map_err(ShardRootError::MalformedRoot)?;
             Ok((root, reply.records))
@@ -224,7 +224,7 @@ pub(crate) fn check_shard_digests(connection: &ClusterArgs, digests: &Path) -> R
 fn decode_root_hash(root: &[u8]) -> Result<Option<TreeHash>, Failure> {
     match root {
         [] => Ok(None),
-        bytes => proofs::hash(bytes).ok_or_else(malformed_response).map(Some),
+        bytes => proofs::decode_tree_hash(bytes).ok_or_else(malformed_response).map(Some),
     }
 }
 
@@ -236,7 +236,7 @@ fn check_root_matches_digest(digest: &Digest, root: &[u8], records: u64) -> Resu
 
 fn build_proof(
     stored: StoredDigest,
-    reply: &wire::InclusionReply,
+    reply: &wire::InclusionProofReply,
     request: ProofRequest,
 ) -> Result<String, Failure> {
     check_root_matches_digest(&stored.digest, &reply.root, reply.records)?;
@@ -252,10 +252,10 @@ fn build_proof(
             reply.excerpt.as_ref().ok_or_else(|| caller::no_caller_recorded_failure(&request.name()))?;
         let records = excerpt.records.chunks(RECORD_BYTES).map(Transfer::read_from_bytes);
         let records = records.collect::<Result<Vec<_>, _>>().map_err(|_| malformed_response())?;
-        let path = proofs::path(&excerpt.path).ok_or_else(malformed_response)?;
+        let path = proofs::decode_merkle_path(&excerpt.path).ok_or_else(malformed_response)?;
         return caller::build_history_excerpt_proof(excerpt.first, &records, path, stored);
     }
     let record = reply.record[..].try_into().map_err(|_| malformed_response())?;
-    let path = proofs::path(&reply.path).ok_or_else(malformed_response)?;
+    let path = proofs::decode_merkle_path(&reply.path).ok_or_else(malformed_response)?;
     Ok(Inclusion { record, index: reply.index, path, note: stored.signed_note }.to_text())
 }

@@ -79,7 +79,7 @@ pub(super) fn run(
     Ok(if report.has_passed() { Exit::Success } else { Exit::Rejected })
 }
 
-fn skipped_command(command: &wire::PassedOver) -> SkippedCommandReport {
+fn skipped_command(command: &wire::SkippedCommandReport) -> SkippedCommandReport {
     SkippedCommandReport {
         shard: Some(command.group),
         log_index: command.entry,

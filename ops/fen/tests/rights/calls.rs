@@ -43,8 +43,11 @@ pub(super) fn pending_file(subject: RequestTargets) -> BatchOrder {
 }
 
 /// Builds an empty chunk of that file's remittance texts.
-fn empty_remittance_chunk(subject: RequestTargets) -> wire::TextsPiece {
-    wire::TextsPiece { key: records::u128_to_wire(subject.file()), ..wire::TextsPiece::default() }
+fn empty_remittance_chunk(subject: RequestTargets) -> wire::RemittanceTextChunk {
+    wire::RemittanceTextChunk {
+        key: records::u128_to_wire(subject.file()),
+        ..wire::RemittanceTextChunk::default()
+    }
 }
 
 /// The total amount of [`pending_file`].
@@ -61,28 +64,35 @@ async fn file_call(client: &Client, operation: Operation, subject: RequestTarget
     let by = String::new();
     to_debug_reply(match operation {
         Op::ReadTexts => return to_debug_reply(client.list_texts(false).await),
-        Op::ReadFiles => return to_debug_reply(client.batches(0, "").await),
+        Op::ReadFiles => return to_debug_reply(client.list_payment_files(0, "").await),
         Op::KeepTexts => return to_debug_reply(client.store_texts(&empty_remittance_chunk(subject)).await),
         Op::EraseTexts => return to_debug_reply(client.erase_texts(subject.file(), (0, 0)).await),
-        Op::SubmitFile => client.batch(&pending_file(subject)).await,
+        Op::SubmitFile => client.submit_payment_file_command(&pending_file(subject)).await,
         Op::ReleaseFile => {
-            let reply = client.batch(&BatchOrder::Release { key: subject.file(), by }).await;
+            let reply =
+                client.submit_payment_file_command(&BatchOrder::Release { key: subject.file(), by }).await;
             let exists = |reply: &BatchReply| reply.outcome.status != BatchStatus::NotFound;
             return to_debug_reply(
                 reply.map(|reply| Some(reply).filter(exists).ok_or("there is no payment file")),
             );
         }
-        Op::CancelFile => client.batch(&BatchOrder::Cancel { key: subject.file(), by }).await,
+        Op::CancelFile => {
+            client.submit_payment_file_command(&BatchOrder::Cancel { key: subject.file(), by }).await
+        }
         Op::ReportFile => {
             let progress = BatchProgress::default();
             client
-                .batch(&BatchOrder::Report { key: subject.file(), progress, next: BatchNextStep::GoesOn })
+                .submit_payment_file_command(&BatchOrder::Report {
+                    key: subject.file(),
+                    progress,
+                    next: BatchNextStep::GoesOn,
+                })
                 .await
         }
         Op::EnterStanding => {
             let name = || "standing instructions".to_owned();
             let file = BatchFile { key: 78, initiator: name(), submitted_by: name(), ..BatchFile::default() };
-            client.batch(&BatchOrder::Enter(Box::new(file))).await
+            client.submit_payment_file_command(&BatchOrder::Enter(Box::new(file))).await
         }
         Op::Instruct => {
             // The instruction has no payment days, so the ledger rejects it.
@@ -99,7 +109,7 @@ async fn file_call(client: &Client, operation: Operation, subject: RequestTarget
                 given_by: String::new(),
                 cancelled_by: String::new(),
             };
-            client.batch(&BatchOrder::Instruct(Box::new(instruction))).await
+            client.submit_payment_file_command(&BatchOrder::Instruct(Box::new(instruction))).await
         }
         _other_group => return None,
     })
@@ -134,7 +144,7 @@ async fn cluster_call(client: &Client, operation: Operation) -> Option<CallReply
     to_debug_reply(match operation {
         Op::ReadStatus => return to_debug_reply(client.status().await),
         Op::BackUp => {
-            let request = wire::BackupPieceRequest { node: 1, group: 1, picture: 1, ..Default::default() };
+            let request = wire::BackupChunkRequest { node: 1, group: 1, picture: 1, ..Default::default() };
             return to_debug_reply(client.read_backup(&request).await);
         }
         Op::Archive => return to_debug_reply(client.archive(BusinessDate::new(1)).await),
@@ -226,11 +236,11 @@ pub(super) async fn send_dedicated_rpc(
         }
         Op::ReadFeed => {
             let request = wire::FeedRequest { ledger: Some(subject.ledger), limit: 5, ..Default::default() };
-            to_debug_reply(client.feed(request).page().await)
+            to_debug_reply(client.feed(request).next_page().await)
         }
-        Op::Prove => to_debug_reply(client.inclusion(1, transfer, 1).await),
+        Op::Prove => to_debug_reply(client.inclusion_proof(1, transfer, 1).await),
         Op::ReadSums => to_debug_reply(client.trial_balance().await),
-        Op::ReadHeads => to_debug_reply(client.heads(0, false).await),
+        Op::ReadHeads => to_debug_reply(client.tree_heads(0, false).await),
         Op::ReadProducts => to_debug_reply(client.day_end_status().await),
         _other => match file_call(client, operation, subject).await {
             None => match customer_call(client, operation, subject).await {

@@ -155,7 +155,7 @@ async fn loan_batch_that_is_executed_in_steps(bank: &Bank) {
     let repayment = json!({"op": "repay", "id": 503, "loan_id": 17, "amount": "100"});
     let events = [disbursement(501, 2003), disbursement(502, 2004), repayment];
     let batch = LoanCommand::Orders(events.iter().map(parse_loan_event).collect());
-    assert_out_of_scope(&bank.users["lender-usd"].client.loans(&batch).await);
+    assert_out_of_scope(&bank.users["lender-usd"].client.submit_loan_command(&batch).await);
     bank.create_as("lender-usd", &events[0]).await;
 }
 

@@ -122,7 +122,7 @@ impl Lender {
                 async move { endpoint.gateway.submit_loans(message).await }
             })
             .await;
-        if let Some(reply) = replies::loan_reply(&command, &reply) {
+        if let Some(reply) = replies::decode_loan_reply(&command, &reply) {
             return reply;
         }
         self.client

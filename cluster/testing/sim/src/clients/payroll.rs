@@ -338,8 +338,10 @@ impl PayrollClient {
     }
 
     async fn fetch_business_date(&mut self) -> Option<BusinessDate> {
-        let request =
-            wire::BatchQuery { after: records::u128_to_wire(u128::MAX), ..wire::BatchQuery::default() };
+        let request = wire::PaymentFileQuery {
+            after: records::u128_to_wire(u128::MAX),
+            ..wire::PaymentFileQuery::default()
+        };
         let list = self
             .client
             .call_with_retry(|endpoint| {
@@ -359,7 +361,7 @@ impl PayrollClient {
                 async move { endpoint.gateway.submit_batch_command(message).await }
             })
             .await;
-        batches::reply(reply).expect("the registry's reply is valid for this release")
+        batches::decode_payment_file_reply(reply).expect("the registry's reply is valid for this release")
     }
 
     /// Submits one command of the file. Its transfers go into the history like any other client's; a

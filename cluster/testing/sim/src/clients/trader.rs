@@ -212,7 +212,8 @@ impl TradeFinanceClient {
                 async move { endpoint.gateway.submit_loans(message).await }
             })
             .await;
-        let statuses = reply.results.iter().map(|result| Some(replies::deposit(result)?.status));
+        let statuses =
+            reply.results.iter().map(|result| Some(replies::decode_agreement_result(result)?.status));
         let statuses: Option<Vec<AgreementStatus>> = statuses.collect();
         if statuses.is_none() {
             self.lending_client

@@ -69,7 +69,7 @@ fn collect_outcomes(
         let decoded = command.zip(reply);
         match decoded
             .as_ref()
-            .and_then(|(command, reply)| Some((command, replies::loan_reply(command, reply)?)))
+            .and_then(|(command, reply)| Some((command, replies::decode_loan_reply(command, reply)?)))
         {
             Some((LoanCommand::Orders(orders), LoanReply::Orders(results))) => {
                 for (order, outcome) in orders.iter().zip(results) {

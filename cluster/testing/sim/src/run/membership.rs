@@ -58,7 +58,8 @@ async fn send_request(
         OperatorRequest::CancelSplit(request) => gateway.cancel_split(Request::new(request)).await,
     };
     let Err(status) = response else { return Ok(OperatorRequestOutcome::Accepted) };
-    if findings::cause_of(&status).is_some_and(|cause| cause.code == FindingCode::NodeUnresponsive) {
+    if findings::finding_from_status(&status).is_some_and(|cause| cause.code == FindingCode::NodeUnresponsive)
+    {
         return Ok(OperatorRequestOutcome::NodeUnresponsive);
     }
     Err(status)

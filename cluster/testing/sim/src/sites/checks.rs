@@ -3,7 +3,7 @@
 use super::{FAILOVER_TIMEOUT, NODES_PER_SITE, TwoSiteRun, collect_files, copy_file};
 use crate::clients::{ClientHistory, POST_OR_VOID, decode_transfer_status};
 use crate::oracle;
-use fen_api::findings::{Finding, FindingCode, of_verify_response};
+use fen_api::findings::{Finding, FindingCode, findings_from_verify_response};
 use fen_api::wire::cluster_server::Cluster;
 use fen_api::wire::ledger_server::Ledger;
 use fen_api::{records, wire};
@@ -170,7 +170,8 @@ impl TwoSiteRun {
             finding.code == FindingCode::ReplicaUnresponsive
                 && finding.node.is_some_and(|node| lost.contains(&node))
         };
-        if let Some(finding) = of_verify_response(&verified).into_iter().find(|finding| !is_expected(finding))
+        if let Some(finding) =
+            findings_from_verify_response(&verified).into_iter().find(|finding| !is_expected(finding))
         {
             return Err(format!("verification of the second site's ledger failed: {}", finding.message));
         }
@@ -234,11 +235,12 @@ impl TwoSiteRun {
                 }
                 let page = Cluster::list_lost(
                     &endpoint.gateway,
-                    Request::new(wire::LostRequest { from: from.clone() }),
+                    Request::new(wire::LostRecordsRequest { from: from.clone() }),
                 );
                 let Ok(Ok(page)) = tokio::time::timeout(Duration::from_secs(5), page).await else { continue };
                 let page = page.into_inner();
-                let ids = page.transfers.iter().filter_map(|transfer| records::transfer(transfer).ok());
+                let ids =
+                    page.transfers.iter().filter_map(|transfer| records::decode_transfer(transfer).ok());
                 listed.extend(ids.map(|transfer| transfer.id));
                 from = page.position;
                 if page.is_end {

@@ -96,7 +96,8 @@ impl LostRecords {
             (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
         loop {
             let page = client.list_lost_records(&position).await.map_err(client_failure)?;
-            let transfers = page.transfers.iter().map(records::transfer).collect::<Result<Vec<_>, _>>();
+            let transfers =
+                page.transfers.iter().map(records::decode_transfer).collect::<Result<Vec<_>, _>>();
             let transfers = transfers
                 .map_err(|error| Failure::unreachable(format!("cannot decode a payment: {error}")))?;
             if !transfers.is_empty() {

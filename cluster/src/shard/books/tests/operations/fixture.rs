@@ -180,7 +180,7 @@ impl OperationFixture {
             }
             ExecCommand::CreateAccountsWithOpening(events) => {
                 let response = self.bank.apply(home, book_kind::OPEN_ACCOUNTS, events.as_bytes());
-                let outcome = wire::Openings::decode(&response[..]).unwrap().openings.remove(0);
+                let outcome = wire::AccountOpeningResults::decode(&response[..]).unwrap().openings.remove(0);
                 leak_status_name(if outcome.transfer_name.is_empty() {
                     outcome.name
                 } else {

@@ -131,7 +131,7 @@ fn send_duplicated(fixture: &mut OperationFixture, operation: CustomerAction) ->
             outcomes.map(|outcomes| name(outcomes.status).to_owned()).collect()
         }
         book_kind::OPEN_ACCOUNTS => {
-            let outcomes = wire::Openings::decode(&response[..]).unwrap().openings;
+            let outcomes = wire::AccountOpeningResults::decode(&response[..]).unwrap().openings;
             outcomes.into_iter().map(|opening| opening.name).collect()
         }
         book_kind::END_CHAINS => {
@@ -264,7 +264,7 @@ fn linked_opening_balances_are_summed_for_the_balance_limit() {
         second.account.id = AccountId::new(first.account.id.get() + 1);
         second.transfer_id = TransferId::new(TESTED_OPERATION_ID + 1);
         let response = fixture.bank.apply(0, book_kind::OPEN_ACCOUNTS, [first, second].as_bytes());
-        let openings = wire::Openings::decode(&response[..]).unwrap().openings;
+        let openings = wire::AccountOpeningResults::decode(&response[..]).unwrap().openings;
         let rejected = if succeeds { "" } else { "exceeds_customer_balance_max" };
         assert_eq!(openings[1].transfer_name, rejected, "{balance_max}");
         assert_eq!(

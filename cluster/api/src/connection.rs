@@ -31,7 +31,7 @@ const REPORT_ITEMS_MAX: usize = 256;
 const SMALL_COMMAND_TRANSFERS_MAX: usize = 64;
 
 /// A blocking connection to a cluster's ledger over the network.
-pub struct Network {
+pub struct ClusterConnection {
     runtime: Handle,
     /// The runtime, if this connection owns one.
     owned_runtime: Option<Arc<Runtime>>,
@@ -70,13 +70,13 @@ impl From<CodedError> for ConnectionError {
     }
 }
 
-impl Network {
+impl ClusterConnection {
     /// Connects to a cluster with the given number of connections. `connect` is called once for each, inside
     /// the async runtime.
     ///
     /// # Errors
     /// Returns the error from `connect`, or an error if the runtime's threads cannot be started.
-    pub fn reach<E: From<ClientError>>(
+    pub fn connect<E: From<ClientError>>(
         connections: usize,
         connect: impl Fn() -> Result<Client, E>,
     ) -> Result<Self, E> {
@@ -94,7 +94,7 @@ impl Network {
     }
 
     /// Wraps an existing client and runtime. Use it only on threads that may block.
-    pub fn on(runtime: Handle, client: Client) -> Self {
+    pub fn from_client(runtime: Handle, client: Client) -> Self {
         Self::from_parts(runtime, vec![client])
     }
 
@@ -181,7 +181,7 @@ impl Network {
                 )
             }
             Query::Moved { loan, events } => {
-                QueryResponse::Moved(self.block_on(client.moved(loan, &events))?)
+                QueryResponse::Moved(self.block_on(client.loan_event_amounts(loan, &events))?)
             }
             Query::AccountTransfers { filter } => {
                 QueryResponse::AccountTransfers(self.block_on(client.account_transfers(&filter))?)
@@ -246,7 +246,7 @@ impl Network {
         after: &str,
     ) -> Result<ExportResponse, ConnectionError> {
         let page = self.block_on(self.client().export(request, after))?;
-        let lines: Result<_, String> = page.lines.iter().map(export::export_line).collect();
+        let lines: Result<_, String> = page.lines.iter().map(export::decode_export_line).collect();
         Ok(ExportResponse {
             lines: lines.map_err(ConnectionError::Unreachable)?,
             next_cursor: Some(page.next).filter(|next| !next.is_empty()),
@@ -261,7 +261,7 @@ impl Network {
         let mut all = Vec::new();
         let mut after = 0;
         loop {
-            let (page, _) = self.block_on(self.client().batches(after, message_id))?;
+            let (page, _) = self.block_on(self.client().list_payment_files(after, message_id))?;
             match page.last() {
                 Some(previous_done) => after = previous_done.file.key,
                 None => return Ok(all),
@@ -271,7 +271,7 @@ impl Network {
     }
 }
 
-impl Connection for Network {
+impl Connection for ClusterConnection {
     fn submit(&self, command: Body) -> Result<PendingReply, ConnectionError> {
         let (sender, receiver) = ReplySender::new_pair();
         let is_small =
@@ -325,9 +325,9 @@ impl Connection for Network {
 }
 
 async fn send_loan_command(client: &Client, command: &LoanCommand) -> Result<LoanReply, ClientError> {
-    replies::loan_reply(command, &client.loans(command).await?).ok_or(ClientError::Garbled(
-        "the reply is for a different command or is not supported by this release",
-    ))
+    replies::decode_loan_reply(command, &client.submit_loan_command(command).await?).ok_or(
+        ClientError::Garbled("the reply is for a different command or is not supported by this release"),
+    )
 }
 
 async fn send(client: &Client, command: &Body) -> Result<Reply, ClientError> {
@@ -346,11 +346,11 @@ async fn send(client: &Client, command: &Body) -> Result<Reply, ClientError> {
         }
         Body::Agreements(packed) => {
             let command = AgreementCommand::decode(packed).map_err(ClientError::Setup)?;
-            Reply::Agreements(client.deposits(&command).await?)
+            Reply::Agreements(client.submit_agreement_command(&command).await?)
         }
         Body::Batch(packed) => {
             let order = BatchOrder::decode(packed).map_err(ClientError::Setup)?;
-            Reply::Batch(client.batch(&order).await?)
+            Reply::Batch(client.submit_payment_file_command(&order).await?)
         }
         Body::Behave(_) | Body::Caller(_) | Body::Pulse => {
             return Err(ClientError::Setup(

@@ -1,0 +1,127 @@
+//! Rust names for the messages whose released protobuf names are unclear.
+//!
+//! The protocol keeps its names, because programs generate their own code from it. In Rust, they remain as
+//! hidden aliases that a search of the documentation finds.
+
+use crate::GenerateError;
+use std::fmt::Write as _;
+
+/// The name in `fen.proto`, and the name in Rust.
+const RUST_NAMES: &[(&str, &str)] = &[
+    ("AccountsPart", "ShardAccounts"),
+    ("Applied", "AppliedCommand"),
+    ("BackupNoted", "ReportBackupReply"),
+    ("BackupPart", "BackupShardLocation"),
+    ("BackupPiece", "BackupChunk"),
+    ("BackupPieceRequest", "BackupChunkRequest"),
+    ("BackupTakenRequest", "ReportBackupRequest"),
+    ("BalanceLine", "BalanceHistoryEntry"),
+    ("BalanceLines", "BalanceHistory"),
+    ("BatchDecision", "PaymentFileCommitDecision"),
+    ("BatchEntry", "PaymentFileEntry"),
+    ("BatchFile", "PaymentFileMetadata"),
+    ("BatchList", "PaymentFileList"),
+    ("BatchOrder", "PaymentFileCommand"),
+    ("BatchProgress", "PaymentFileProgress"),
+    ("BatchQuery", "PaymentFileQuery"),
+    ("BatchReply", "PaymentFileReply"),
+    ("BatchReport", "PaymentFileProgressUpdate"),
+    ("BatchWord", "PaymentFileUserRequest"),
+    ("ChainEnd", "PendingChainResolution"),
+    ("Change", "FeedChange"),
+    ("ChangeReply", "ClusterChangeReply"),
+    ("ClearingPart", "ShardClearingState"),
+    ("ConsistencyReply", "ConsistencyProofReply"),
+    ("ConsistencyRequest", "ConsistencyProofRequest"),
+    ("CutStep", "InFlightTransferStep"),
+    ("Days", "DateRange"),
+    ("Excerpt", "RecordRangeProof"),
+    ("ExportPart", "ShardExportPage"),
+    ("ExportPartRequest", "ShardExportRequest"),
+    ("Gap", "HistoryGap"),
+    ("GeneralLedgerPart", "ShardGeneralLedger"),
+    ("Head", "MerkleTreeHead"),
+    ("Heads", "MerkleTreeHeads"),
+    ("HeadsRequest", "TreeHeadsRequest"),
+    ("ImagePieceRequest", "SnapshotChunkRequest"),
+    ("InclusionReply", "InclusionProofReply"),
+    ("InclusionRequest", "InclusionProofRequest"),
+    ("Lag", "ReplicationLag"),
+    ("LoanDocuments", "FoundLoans"),
+    ("LostReply", "LostRecordsPage"),
+    ("LostRequest", "LostRecordsRequest"),
+    ("MemberArchived", "ReplicaArchiveResult"),
+    ("MemberAudit", "ReplicaVerification"),
+    ("MovedAmount", "LoanEventAmount"),
+    ("MovedQuery", "LoanEventAmountsRequest"),
+    ("MovedReply", "LoanEventAmountsReply"),
+    ("NodeRelease", "NodeVersionInfo"),
+    ("OpenPending", "OpenPendingTransfer"),
+    ("Opening", "AccountOpeningResult"),
+    ("Openings", "AccountOpeningResults"),
+    ("OwnPart", "BankAccountPart"),
+    ("PassedOver", "SkippedCommandReport"),
+    ("PictureCut", "ClearingSnapshot"),
+    ("PictureMove", "BackupSnapshotStep"),
+    ("PictureRequest", "BackupSnapshotRequest"),
+    ("PlanReply", "PendingClusterChanges"),
+    ("PlanRequest", "PendingClusterChangesRequest"),
+    ("Position", "AccountPosition"),
+    ("PositionRequest", "AccountPositionRequest"),
+    ("Positions", "AccountPositions"),
+    ("Range", "Uint64Range"),
+    ("Receipt", "TransferReceipt"),
+    ("Receipts", "TransferReceipts"),
+    ("ReleasesReply", "NodeVersionsReply"),
+    ("ReleasesRequest", "NodeVersionsRequest"),
+    ("SegmentPieceRequest", "SegmentChunkRequest"),
+    ("Slice", "PortfolioSegment"),
+    ("Stamps", "TimestampRange"),
+    ("StandingList", "StandingInstructionList"),
+    ("StandingQuery", "StandingInstructionQuery"),
+    ("StandingWord", "StandingInstructionCancellation"),
+    ("TextsNodes", "RemittanceTextWriteResult"),
+    ("TextsPiece", "RemittanceTextChunk"),
+    ("TextsQuery", "RemittanceTextQuery"),
+    ("WideRange", "Uint128Range"),
+];
+
+fn is_identifier_character(character: char) -> bool {
+    character.is_ascii_alphanumeric() || character == '_'
+}
+
+/// Renames the types in one line of generated code. A name that starts a line's code is a `oneof` variant, and
+/// stays. So do comments and the paths of RPC methods.
+fn rename_in_line(line: &str, output: &mut String) {
+    let code = line.trim_start();
+    if code.starts_with("//") || code.contains("/fen.v1.") {
+        output.push_str(line);
+        return;
+    }
+    let is_variant = |name| code.strip_prefix(name).is_some_and(|rest: &str| rest.starts_with('('));
+    for token in line.split_inclusive(|character| !is_identifier_character(character)) {
+        let name = token.trim_end_matches(|character| !is_identifier_character(character));
+        let delimiter = &token[name.len()..];
+        let rust_name =
+            RUST_NAMES.iter().find(|(old, _)| *old == name && !(is_variant(name) && delimiter == "("));
+        output.push_str(rust_name.map_or(name, |(_, new)| new));
+        output.push_str(delimiter);
+    }
+}
+
+/// Renames the messages in the generated code, and appends their aliases.
+pub(crate) fn rename_messages(code: &str) -> Result<String, GenerateError> {
+    let mut output = String::with_capacity(code.len());
+    code.split_inclusive('\n').for_each(|line| rename_in_line(line, &mut output));
+    for (old, new) in RUST_NAMES {
+        let definition =
+            ["struct", "enum"].iter().find_map(|kind| output.find(&format!("\npub {kind} {new} ")));
+        let offset = definition.ok_or_else(|| format!("the protocol has no message `{old}`"))?;
+        output.insert_str(
+            offset,
+            &format!("\n///\n/// In `fen.proto`, this is `{old}`.\n#[doc(alias = \"{old}\")]"),
+        );
+        writeln!(output, "#[doc(hidden)]\npub use self::{new} as {old};")?;
+    }
+    Ok(output)
+}
