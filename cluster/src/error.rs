@@ -148,6 +148,7 @@ impl From<GroupError> for ServeError {
             GroupError::NotLeader { leader } => Self::NotLeader(leader.map(|(node, _)| node)),
             GroupError::Rejected(reason) => Self::conflict(reason),
             GroupError::LeadershipLost | GroupError::NoQuorum(_) => Self::no_quorum(error),
+            GroupError::Timeout(_) => Self::unavailable(ErrorCause::Timeout, error),
             GroupError::Stopped(_) => Self::not_ready(error),
         }
     }
@@ -201,6 +202,13 @@ pub enum NodeError {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn timeout_on_a_lagging_replica_is_retryable() {
+        let error = ServeError::from(GroupError::Timeout(std::time::Duration::from_millis(500)));
+        assert!(matches!(error, ServeError::Unavailable(_)), "{error:?}");
+        assert_eq!(error.cause(), Some(&ErrorCause::Timeout));
+    }
 
     #[test]
     fn code_and_fields_do_not_depend_on_the_message() {

@@ -270,11 +270,9 @@ impl Replica {
                 metrics.changed().await.map_err(group_stopped_error)?;
             }
         };
-        let timeout_error = GroupError::Rejected(format!(
-            "the group did not reach the expected state within {} ms",
-            timeout.as_millis()
-        ));
-        Box::pin(async move { tokio::time::timeout(timeout, waiting).await.map_err(|_| timeout_error)? })
+        Box::pin(async move {
+            tokio::time::timeout(timeout, waiting).await.map_err(|_| GroupError::Timeout(timeout))?
+        })
     }
 
     /// Halts the replica if following this leader would truncate committed entries, based on the log

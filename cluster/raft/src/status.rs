@@ -21,6 +21,9 @@ pub enum GroupError {
     /// A quorum is unreachable.
     #[error("no quorum: {0}")]
     NoQuorum(String),
+    /// The group did not reach the awaited state in time, for example because this replica lags.
+    #[error("the group did not reach the expected state within {} ms", .0.as_millis())]
+    Timeout(std::time::Duration),
     /// The request is invalid.
     #[error("{0}")]
     Rejected(String),

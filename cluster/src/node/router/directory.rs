@@ -11,7 +11,7 @@ use crate::shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN as GRANTS_SINCE;
 use crate::shard::caller::Caller;
 use crate::shard::snapshot::CHUNK_BYTES_MAX;
 use bytes::Bytes;
-use fen_api::batches::{ENTRIES_MAX, entry_message, instruction_message};
+use fen_api::batches::{ENTRIES_MAX, encode_payment_file_entry, encode_standing_instruction};
 use fen_api::{ErrorCause, records, wire};
 use fen_book::BusinessDate;
 use fen_book::payment_files::{BatchEntry, BatchOrder, Batches, InstructionFilter};
@@ -60,9 +60,9 @@ impl ShardRouter {
         self.handle_directory_request(request).boxed()
     }
 
-    fn node_release(&self) -> wire::NodeRelease {
+    fn node_release(&self) -> wire::NodeVersionInfo {
         let versions = self.peer_connections.peer_versions().release();
-        wire::NodeRelease {
+        wire::NodeVersionInfo {
             node: self.node.0,
             release: env!("CARGO_PKG_VERSION").to_owned(),
             behaviour: u32::from(versions.behaviour_version_max),
@@ -120,7 +120,7 @@ impl ShardRouter {
                 let offset =
                     usize::try_from(snapshot_request.offset).unwrap_or(usize::MAX).min(snapshot.len());
                 let content = snapshot[offset..snapshot.len().min(offset + CHUNK_BYTES_MAX)].to_vec();
-                let chunk = wire::BackupPiece { content, size: snapshot.len() as u64 };
+                let chunk = wire::BackupChunk { content, size: snapshot.len() as u64 };
                 Ok(Bytes::from(chunk.encode_to_vec()))
             }
             PeerRequest::GetSupportedVersions => Ok(Bytes::from(self.node_release().encode_to_vec())),
@@ -139,7 +139,7 @@ impl ShardRouter {
                     .lock()
                     .unwrap_or_else(PoisonError::into_inner)
                     .pending_reconciler_steps(&directory);
-                Ok(Bytes::from(wire::PlanReply { steps }.encode_to_vec()))
+                Ok(Bytes::from(wire::PendingClusterChanges { steps }.encode_to_vec()))
             }
             PeerRequest::RebalancePlan => {
                 group.read_index().await?;
@@ -157,8 +157,8 @@ impl ShardRouter {
                 group.read_index().await?;
                 let to = to.ids.first().copied().map(NodeId);
                 let to = to.filter(|to| group.status().voters.contains(to)).ok_or_else(|| {
-                    GroupError::Rejected(
-                        "the leadership transfer target is not a voter of the cluster directory".to_owned(),
+                    ServeError::conflict(
+                        "the leadership transfer target is not a voter of the cluster directory",
                     )
                 })?;
                 group.transfer_leadership(to).await?;
@@ -187,25 +187,28 @@ impl ShardRouter {
 }
 
 /// Lists the registry's files that match a query.
-fn query_batch_files(batches: &Batches, query: &wire::BatchQuery) -> wire::BatchList {
+fn query_batch_files(batches: &Batches, query: &wire::PaymentFileQuery) -> wire::PaymentFileList {
     let is_match =
         |entry: &&BatchEntry| query.message_id.is_empty() || query.message_id == entry.file.message_id;
     let limit = usize::try_from(query.limit.min(ENTRIES_MAX)).unwrap_or(0);
     let found = batches.after(records::u128_from_wire(query.after)).filter(is_match).take(limit);
-    wire::BatchList { entries: found.map(entry_message).collect(), business_date: None }
+    wire::PaymentFileList { entries: found.map(encode_payment_file_entry).collect(), business_date: None }
 }
 
 /// Lists the standing instructions that match a query.
-fn query_standing_instructions(batches: &Batches, query: &wire::StandingQuery) -> wire::StandingList {
+fn query_standing_instructions(
+    batches: &Batches,
+    query: &wire::StandingInstructionQuery,
+) -> wire::StandingInstructionList {
     let instructions = batches.standing_instructions();
     let selection = if query.of_day { InstructionFilter::OfDay } else { InstructionFilter::All };
     let limit = usize::try_from(query.limit.min(ENTRIES_MAX)).unwrap_or(0);
     let next_on = if query.after.is_empty() { instructions.next_on() } else { None };
-    wire::StandingList {
+    wire::StandingInstructionList {
         instructions: instructions
             .after(&query.after, selection)
             .take(limit)
-            .map(instruction_message)
+            .map(encode_standing_instruction)
             .collect(),
         begun: instructions.last_started_day().get(),
         next_on: next_on.map(BusinessDate::get),
