@@ -17,6 +17,7 @@ starts each input line as a concurrent call, and prints a line when the call end
 | pay                 | one event, sent by `create_transfer`      | `applied`, `refused`, or `pending` and its id    |
 | statement           | an account                                | `ID:AMOUNT` of each line, read 7 to a page       |
 | proposal            | its id                                    | `made_at` in seconds since 1970                  |
+| error_cause         | a proposal whose lookup fails             | code, reason; the cause: name, principal, shard  |
 | close_days          | ignored; closes 2026-03-02                | the business date                                |
 | end_rule            | an account                                | nothing                                          |
 

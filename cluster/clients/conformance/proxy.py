@@ -35,9 +35,9 @@ async def read_request(reader: asyncio.StreamReader) -> tuple[str, bytes]:
     return head.split()[1].partition("?")[0], await reader.readexactly(int(length[1]) if length else 0)
 
 
-def respond(writer: asyncio.StreamWriter, body: bytes, headers: str = "") -> None:
-    """For a stub of a node: sends a response with status 200."""
-    writer.write(f"HTTP/1.1 200 OK\r\n{headers}Content-Length: {len(body)}\r\n\r\n".encode() + body)
+def respond(writer: asyncio.StreamWriter, body: bytes, headers: str = "", status: str = "200 OK") -> None:
+    """For a stub of a node: sends a response."""
+    writer.write(f"HTTP/1.1 {status}\r\n{headers}Content-Length: {len(body)}\r\n\r\n".encode() + body)
 
 
 class Proxy:

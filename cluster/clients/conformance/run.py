@@ -180,6 +180,7 @@ class Suite:
         await self.check("approval requests", lambda s: checks.approvals(node, s.driver, lock))
         await self.check("pending approval", lambda s: typed_checks.pending_approval(node, s.driver), ["rust"])
         await self.check("unusual responses", lambda s: typed_checks.unusual_responses(s.driver), ["rust"])
+        await self.check("error causes", lambda s: typed_checks.error_causes(s.driver), ["rust"])
         await self.check("closed TLS handshake", lambda s: checks.closed_handshake(node, s.driver))
         await self.check("unreachable leader", lambda s: checks.unreachable_leader(s.driver), ["rust"])
         await self.with_cuts_and_cancellation()

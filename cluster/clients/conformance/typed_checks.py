@@ -109,3 +109,38 @@ async def unusual_responses(driver: Driver) -> None:
         # The first attempt may have ended the rule, so the rejection of the retry proves nothing.
         assert (outcome := await driver.call("end_rule", 1)).kind == "unreachable", outcome
         assert (outcome := await driver.call("end_rule", 1)).kind == "error" and "added_later" in outcome.detail, outcome
+
+
+async def error_causes(driver: Driver) -> None:
+    """A cause of a later release is kept. A missing or malformed one is absent, and the rest of the error is intact."""
+    valid: list[tuple[object, list[str]]] = [
+        ({"name": "missing_role", "operation": "write_off", "principal": "person/li"}, ["missing_role", "person/li"]),
+        ({"name": "unknown_shard", "shard": 0, "principal": None}, ["unknown_shard", "0"]),
+        ({"name": "added_later", "added_later": {"a": [1.5]}}, ["added_later"]),
+    ]
+    malformed: list[object] = [None, "conflict", 7, ["conflict"], {}, {"name": None}, {"name": ""}, {"name": 7}]
+    malformed += [{"name": "missing_role", "principal": 7}]
+    malformed += [{"name": "unknown_shard", "shard": shard} for shard in ("four", 1.5, True)]
+    denied: dict[str, object] = {"field": "", "reason": "denied", "code": "permission_denied"}
+    cases: list[tuple[dict[str, object], list[str]]] = [
+        # Releases 0.2.0 and 0.3.0 send neither a code nor a cause.
+        ({"field": "", "reason": "denied"}, ["", "denied"]),
+        (denied, ["permission_denied", "denied"]),
+        *[({**denied, "cause": cause}, ["permission_denied", "denied", *values]) for cause, values in valid],
+        *[({**denied, "cause": cause}, ["permission_denied", "denied"]) for cause in malformed],
+    ]
+    errors = {f"/v1/proposals/{index}": error for index, (error, _) in enumerate(cases)}
+
+    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        while True:
+            path, _ = await read_request(reader)
+            if path in errors:
+                respond(writer, json.dumps({"error": errors[path]}).encode(), status="403 Forbidden")
+            else:
+                respond(writer, b"{}")
+
+    async with listen(serve) as stub:
+        await driver.connect([stub])
+        for index, (error, expected) in enumerate(cases):
+            values = (await driver.first_call("error_cause", index)).values
+            assert values == expected, f"{error} gave {values}"

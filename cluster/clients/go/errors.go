@@ -21,6 +21,8 @@ type RequestError struct {
 	Code ErrorCode `json:"code"`
 	// ProposalID is the id of the approval request, if Code is awaiting_approval.
 	ProposalID *int64 `json:"proposal"`
+	// ErrorCause is why the request failed, such as missing_role with its fields. It is nil if the node sent no valid cause.
+	ErrorCause *ErrorCause `json:"cause,omitempty"`
 }
 
 func (err *RequestError) Error() string {

@@ -973,6 +973,36 @@ type EndSweepRequest struct {
 	EffectiveOn *Date `json:"effective_on,omitempty"`
 }
 
+// The reason why a request failed. Each name has its own fields.
+type ErrorCause struct {
+	// A stable name, such as missing_role. Later releases may add names.
+	Name string `json:"name"`
+
+	// The behaviour version that the request needs.
+	BehaviourVersion *int32 `json:"behaviour_version,omitempty"`
+
+	// The path of the invalid field.
+	Field *string `json:"field,omitempty"`
+
+	// The maximum that the request exceeds.
+	Limit *int64 `json:"limit,omitempty"`
+
+	// The id of the node.
+	Node *int64 `json:"node,omitempty"`
+
+	// The requested operation.
+	Operation *string `json:"operation,omitempty"`
+
+	// The caller.
+	Principal *string `json:"principal,omitempty"`
+
+	// The id of the proposal.
+	Proposal *int64 `json:"proposal,omitempty"`
+
+	// The number of the shard.
+	Shard *int64 `json:"shard,omitempty"`
+}
+
 // A fixed amount plus a percentage.
 type Fee struct {
 	Amount *Uint128 `json:"amount,omitempty"`

@@ -435,12 +435,22 @@ func permanentError(address string, err error) error {
 }
 
 func requestError(status int, body []byte) *RequestError {
-	var response struct{ Error RequestError }
+	var response struct {
+		Error struct {
+			RequestError
+			// Decoded separately, so that a malformed cause does not discard the rest of the error.
+			Cause json.RawMessage `json:"cause"`
+		}
+	}
 	if json.Unmarshal(body, &response) != nil || response.Error.Reason == "" {
 		response.Error.Reason = fmt.Sprintf("status %d: %.200s", status, body)
 	}
 	response.Error.Status = status
-	return &response.Error
+	var cause ErrorCause
+	if json.Unmarshal(response.Error.Cause, &cause) == nil && cause.Name != "" {
+		response.Error.ErrorCause = &cause
+	}
+	return &response.Error.RequestError
 }
 
 func minimum[T int | time.Duration](a, b T) T {

@@ -103,6 +103,24 @@ func statement(ctx context.Context, client *fen.Client, account fen.Uint128) (va
 	return values, lines.Err()
 }
 
+func errorCause(ctx context.Context, client *fen.Client, proposalID int64) ([]string, error) {
+	var rejection *fen.RequestError
+	if _, err := client.LookupProposal(ctx, proposalID); !errors.As(err, &rejection) {
+		return nil, err
+	}
+	values := []string{string(rejection.Code), rejection.Reason}
+	if cause := rejection.ErrorCause; cause != nil {
+		values = append(values, cause.Name)
+		if cause.Principal != nil {
+			values = append(values, *cause.Principal)
+		}
+		if cause.Shard != nil {
+			values = append(values, fmt.Sprint(*cause.Shard))
+		}
+	}
+	return values, nil
+}
+
 func execute(ctx context.Context, client *fen.Client, operation, argument string) ([]string, error) {
 	switch operation {
 	case "transfers":
@@ -133,6 +151,8 @@ func execute(ctx context.Context, client *fen.Client, operation, argument string
 	case "proposal":
 		proposal, err := client.LookupProposal(ctx, must(strconv.ParseInt(argument, 10, 64)))
 		return []string{fmt.Sprint(proposal.MadeAt.Unix())}, err
+	case "error_cause":
+		return errorCause(ctx, client, must(strconv.ParseInt(argument, 10, 64)))
 	case "close_days":
 		outcome, err := fen.Applied(client.CloseDays(ctx, fen.CloseDaysRequest{Through: fen.Date{Year: 2026, Month: 3, Day: 2}}))
 		return []string{fmt.Sprint(outcome.BusinessDate)}, err

@@ -99,6 +99,8 @@ func main() {
 	var invalid *fen.RequestError
 	err = client.Execute(ctx, "create_transfers", fen.Fields{"events": []fen.Fields{{"id": -1}}}, &struct{}{})
 	must(errors.As(err, &invalid) && invalid.Status == 400 && invalid.Field == "events[0].id", err)
+	cause := invalid.ErrorCause
+	must(cause != nil && cause.Name == "invalid_field" && cause.Field != nil && *cause.Field == "events[0].id", cause)
 
 	accounts, err := client.LookupAccounts(ctx, []fen.Uint128{payee, fen.ToID(first + 9)})
 	must(err == nil && len(accounts) == 1 && accounts[0].CreditsPosted == fen.ToID(single+batch), accounts, err)

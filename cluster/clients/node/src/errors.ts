@@ -1,3 +1,4 @@
+import type { ErrorCause } from "./models.js";
 import type { Results } from "./records.js";
 
 /** The base class of all errors that a call can throw. Invalid arguments throw `RangeError` or `TypeError` instead. */
@@ -24,6 +25,8 @@ export class RequestError extends FenError {
     readonly code = "",
     /** The id of the approval request, if `code` is `awaiting_approval`. */
     readonly proposalId?: number,
+    /** Why the request failed, such as `missing_role` with its fields. Undefined if the node sent no valid cause. */
+    readonly errorCause?: ErrorCause,
   ) {
     super(field ? `${field}: ${reason}` : reason);
   }

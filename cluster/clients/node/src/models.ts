@@ -1863,6 +1863,28 @@ export interface EndSweepRequest {
   effective_on?: IsoDate;
 }
 
+/** The reason why a request failed. Each name has its own fields. */
+export interface ErrorCause {
+  /** A stable name, such as missing_role. Later releases may add names. */
+  name: string;
+  /** The behaviour version that the request needs. */
+  behaviour_version?: number;
+  /** The path of the invalid field. */
+  field?: string;
+  /** The maximum that the request exceeds. */
+  limit?: number;
+  /** The id of the node. */
+  node?: number;
+  /** The requested operation. */
+  operation?: string;
+  /** The caller. */
+  principal?: string;
+  /** The id of the proposal. */
+  proposal?: number;
+  /** The number of the shard. */
+  shard?: number;
+}
+
 /** A fixed amount plus a percentage. */
 export interface Fee {
   amount?: bigint;

@@ -58,6 +58,7 @@ export const SHAPES: Record<string, Record<string, string>> = {
   EarlyWithdrawal: { way: "text", annual_rate: "decimal", days: "integer", held_rates: "HeldRate[]", less: "decimal", part: "bigint" },
   EndRuleRequest: { account_id: "bigint", effective_on: "date" },
   EndSweepRequest: { account_id: "bigint", effective_on: "date" },
+  ErrorCause: { name: "text", behaviour_version: "integer", field: "text", limit: "integer", node: "integer", operation: "text", principal: "text", proposal: "integer", shard: "integer" },
   Fee: { amount: "bigint", percent: "decimal" },
   Fees: { disbursement: "Fee", instalment: "Fee", late: "LateFee" },
   FinancialStatement: { ledger: "integer", sections: "FinancialStatementSection[]", result: "bigint" },

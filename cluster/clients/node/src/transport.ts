@@ -3,7 +3,9 @@ import * as http from "node:http";
 import * as https from "node:https";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { decode, encode } from "./codec.js";
 import { FenError, RequestError, Unreachable } from "./errors.js";
+import type { ErrorCause } from "./models.js";
 
 /** The timeout of one attempt. It exceeds a node's own default timeout. */
 const ATTEMPT_MS = 12_000;
@@ -52,6 +54,10 @@ interface Response {
   status: number;
   headers: http.IncomingHttpHeaders;
   body: Buffer;
+}
+
+interface ErrorBody {
+  error: { field: string; reason: string; code?: string; proposal?: number; cause?: unknown };
 }
 
 /** The state of one call across its attempts. */
@@ -332,10 +338,21 @@ async function readAll(response: http.IncomingMessage): Promise<Buffer> {
 
 function requestError({ status, body }: Response): RequestError {
   try {
-    const { error } = JSON.parse(body.toString()) as { error: { field: string; reason: string; code?: string; proposal?: number } };
-    return new RequestError(status, error.field, error.reason, error.code, error.proposal);
+    const { error } = JSON.parse(body.toString()) as ErrorBody;
+    return new RequestError(status, error.field, error.reason, error.code, error.proposal, errorCause(error.cause));
   } catch {
     return new RequestError(status, "", body.toString().slice(0, 200) || "empty response");
+  }
+}
+
+/** Returns `undefined` for a missing or malformed cause, so that the rest of the error is still reported. */
+function errorCause(value: unknown): ErrorCause | undefined {
+  try {
+    // `decode` drops unknown fields, and `encode` checks the types of the others.
+    const cause = encode(decode(value ?? {}, "ErrorCause"), "ErrorCause", "cause") as ErrorCause;
+    return cause.name ? cause : undefined;
+  } catch {
+    return undefined;
   }
 }
 

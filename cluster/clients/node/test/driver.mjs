@@ -91,11 +91,26 @@ async function statement(account) {
   return lines;
 }
 
+async function errorCause(proposalId) {
+  try {
+    await client.lookupProposal(Number(proposalId));
+    return [];
+  } catch (error) {
+    if (!(error instanceof RequestError)) {
+      throw error;
+    }
+    const cause = error.errorCause;
+    const known = cause === undefined ? [] : [String(cause.name), cause.principal, cause.shard];
+    return [error.code, error.reason, ...known.filter((value) => value !== undefined)];
+  }
+}
+
 const TYPED = {
   pay,
   statement,
   loan_ids: (account) => [newLoanId(BigInt(account)), newLoanId(BigInt(account))],
   proposal: async (id) => [(await client.lookupProposal(Number(id))).made_at.getTime() / 1000],
+  error_cause: errorCause,
   close_days: async () => [(await client.closeDays({ through: "2026-03-02" })).check().business_date],
   end_rule: async (account) => (await client.endRule({ account_id: BigInt(account) })).check() && [],
 };

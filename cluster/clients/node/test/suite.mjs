@@ -38,8 +38,10 @@ const batch = Array.from({ length: BATCH }, (_, number) => pay(SINGLE + number))
 assert.deepEqual(new Set((await fen.createTransfers(batch)).map(({ status }) => status)), new Set(["exists"]));
 await assert.rejects(async () => (await fen.createTransfers([pay(SINGLE + BATCH, first + 9n)])).check(),
   (error) => error instanceof Refused && error.status === "credit_account_not_found");
-await assert.rejects(fen.execute("create_transfers", { events: [{ id: -1 }] }),
-  (error) => error instanceof RequestError && error.status === 400 && error.field === "events[0].id");
+await assert.rejects(fen.execute("create_transfers", { events: [{ id: -1 }] }), (error) => {
+  assert.deepEqual(error.errorCause, { name: "invalid_field", field: "events[0].id" });
+  return error instanceof RequestError && error.status === 400 && error.field === "events[0].id";
+});
 const accounts = await fen.lookupAccounts([payee, first + 9n]);
 assert.deepEqual(accounts.map((account) => account.credits_posted), [BigInt(SINGLE + BATCH)]);
 assert.equal((await fen.getAccountTransfers(payee, { limit: 7 })).length, 7);

@@ -30,7 +30,7 @@ from fen_client.models import TransferStatus
 
 MODE, ADDRESSES, TIMEOUT_MS, CERTIFICATES = sys.argv[1:]
 OPTIONS: dict[str, Any] = {"timeout": int(TIMEOUT_MS) / 1000, "certificates": None if CERTIFICATES == "-" else CERTIFICATES}
-TYPED = ("pay", "statement", "proposal", "close_days", "end_rule")
+TYPED = ("pay", "statement", "proposal", "error_cause", "close_days", "end_rule")
 client = Client(ADDRESSES, **OPTIONS)
 output_lock = threading.Lock()
 
@@ -107,6 +107,14 @@ async def typed(fen: Any, wait: Callable[[Any], Awaitable[Any]], operation: str,
     """The typed methods of either client. `wait` awaits a method's result, if necessary."""
     if operation == "proposal":
         return [str(int((await wait(fen.lookup_proposal(int(argument)))).made_at.timestamp()))]
+    if operation == "error_cause":
+        try:
+            await wait(fen.lookup_proposal(int(argument)))
+        except RequestError as error:
+            cause = error.error_cause
+            known = [cause.name, cause.principal, cause.shard] if cause else []
+            return [error.code, error.reason, *[str(value) for value in known if value is not None]]
+        return []
     if operation == "close_days":
         return [str((await wait(fen.close_days(through=datetime.date(2026, 3, 2)))).check().business_date)]
     if operation == "end_rule":

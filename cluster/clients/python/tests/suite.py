@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from unittest.mock import patch
 
 from fen_client import Account, AsyncClient, Client, Refused, RequestError, Transfer, Unreachable, from_minor, to_minor
+from fen_client.models import ErrorCause
 
 SINGLE, AWAITED, BATCH = 1200, 400, 500
 COST_SINGLES, COST_BATCHES, BATCH_MAX = 5_000, 10, 8189
@@ -48,6 +49,7 @@ def main(addresses, first):
             raise AssertionError("a negative id was accepted")
         except RequestError as error:
             assert error.status == 400 and error.field == "events[0].id", error
+            assert error.error_cause == ErrorCause(name="invalid_field", field="events[0].id"), error.error_cause
         (account,) = fen.lookup_accounts([payee, first + 9])
         assert account.credits_posted == SINGLE + BATCH, account
         assert len(fen.get_account_transfers(payee, limit=7)) == 7

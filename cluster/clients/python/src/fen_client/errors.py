@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from .models import ErrorCause
     from .records import Results
 
 
@@ -19,7 +20,16 @@ class Unreachable(FenError):
 class RequestError(FenError):
     """The request was rejected as a whole."""
 
-    def __init__(self, status: int, field: str, reason: str, *, code: str = "", proposal_id: int | None = None) -> None:
+    def __init__(
+        self,
+        status: int,
+        field: str,
+        reason: str,
+        *,
+        code: str = "",
+        proposal_id: int | None = None,
+        error_cause: ErrorCause | None = None,
+    ) -> None:
         super().__init__(f"{field}: {reason}" if field else reason)
         self.status = status
         """The HTTP status: 400 for an invalid request, 401 or 403 for missing permission, 507 for a full disk."""
@@ -30,6 +40,8 @@ class RequestError(FenError):
         """The stable error code, such as `not_found`. It equals a member of `models.ErrorCode`."""
         self.proposal_id = proposal_id
         """The id of the approval request, if `code` is `awaiting_approval`."""
+        self.error_cause = error_cause
+        """Why the request failed, such as `missing_role` with its fields. `None` if the node sent no valid cause."""
 
 
 class Incomplete(FenError):

@@ -1871,6 +1871,29 @@ class EndSweepRequest:
 
 
 @dataclass(kw_only=True)
+class ErrorCause:
+    """The reason why a request failed. Each name has its own fields."""
+    name: str
+    """A stable name, such as missing_role. Later releases may add names."""
+    behaviour_version: int | None = None
+    """The behaviour version that the request needs."""
+    field: str | None = None
+    """The path of the invalid field."""
+    limit: int | None = None
+    """The maximum that the request exceeds."""
+    node: int | None = None
+    """The id of the node."""
+    operation: str | None = None
+    """The requested operation."""
+    principal: str | None = None
+    """The caller."""
+    proposal: int | None = None
+    """The id of the proposal."""
+    shard: int | None = None
+    """The number of the shard."""
+
+
+@dataclass(kw_only=True)
 class Fee:
     """A fixed amount plus a percentage."""
     amount: Amount | None = None

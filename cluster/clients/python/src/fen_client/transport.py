@@ -15,11 +15,13 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from .codec import encode
 from .errors import FenError, RequestError, Unreachable
+from .models import ErrorCause
 from .process import PerProcess
 
 ATTEMPT_SECONDS = 12.0
@@ -356,9 +358,23 @@ def _request_error(status: int, body: bytes) -> RequestError:
     try:
         error = json.loads(body)["error"]
         field, reason = str(error["field"]), str(error["reason"])
-        return RequestError(status, field, reason, code=error.get("code", ""), proposal_id=error.get("proposal"))
+        code, cause = error.get("code", ""), _error_cause(error.get("cause"))
+        return RequestError(status, field, reason, code=code, proposal_id=error.get("proposal"), error_cause=cause)
     except (ValueError, KeyError, TypeError):
         return RequestError(status, "", body.decode(errors="replace")[:200] or "empty response")
+
+
+def _error_cause(value: Any) -> ErrorCause | None:
+    """Returns `None` for a missing or malformed cause, so that the rest of the error is still reported."""
+    if not isinstance(value, dict) or not value.get("name"):
+        return None
+    cause = ErrorCause(**{known.name: value[known.name] for known in fields(ErrorCause) if known.name in value})
+    try:
+        # Unlike `decode`, this checks the type of each field.
+        encode(cause, ErrorCause, "cause")
+    except TypeError:
+        return None
+    return cause
 
 
 def _checked(response: http.client.HTTPResponse, body: bytes) -> bytes:

@@ -1,5 +1,6 @@
 package fen.client;
 
+import fen.client.model.ErrorCause;
 import java.util.List;
 
 /** The base class of all errors of a call. Invalid arguments throw {@link IllegalArgumentException} instead. */
@@ -36,14 +37,17 @@ public class FenException extends RuntimeException {
         public final String code;
         /** The id of the approval request if the code is {@code awaiting_approval}, otherwise null. */
         public final Long proposalId;
+        /** Why the request failed, such as {@code missing_role} with its fields. Null if the node sent no valid cause. */
+        public final transient ErrorCause errorCause;
 
-        RequestRefused(int status, String field, String reason, String code, Long proposalId) {
+        RequestRefused(int status, String field, String reason, String code, Long proposalId, ErrorCause errorCause) {
             super(field.isEmpty() ? reason : field + ": " + reason);
             this.status = status;
             this.field = field;
             this.reason = reason;
             this.code = code;
             this.proposalId = proposalId;
+            this.errorCause = errorCause;
         }
 
         /** Whether the error has this constant of {@code ErrorCode}. */

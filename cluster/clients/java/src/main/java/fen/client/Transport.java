@@ -1,5 +1,6 @@
 package fen.client;
 
+import fen.client.model.ErrorCause;
 import java.io.IOException;
 import java.io.InputStream;
 import java.net.ConnectException;
@@ -312,10 +313,21 @@ final class Transport {
         try {
             Map<String, Object> error = Json.object(Json.object(body).get("error"));
             Long proposalId = error.get("proposal") == null ? null : Json.wide(error, "proposal").longValueExact();
-            return new FenException.RequestRefused(
-                    status, (String) error.get("field"), (String) error.get("reason"), (String) error.getOrDefault("code", ""), proposalId);
+            return new FenException.RequestRefused(status, (String) error.get("field"), (String) error.get("reason"),
+                    (String) error.getOrDefault("code", ""), proposalId, errorCause(error.get("cause")));
         } catch (RuntimeException notJson) {
-            return new FenException.RequestRefused(status, "", "status " + status + ": " + new String(body, StandardCharsets.UTF_8), "", null);
+            String reason = "status " + status + ": " + new String(body, StandardCharsets.UTF_8);
+            return new FenException.RequestRefused(status, "", reason, "", null, null);
+        }
+    }
+
+    /** Returns null for a missing or malformed cause, so that the rest of the error is still reported. */
+    private static ErrorCause errorCause(Object value) {
+        try {
+            ErrorCause cause = (ErrorCause) Codec.decode(value, ErrorCause.class);
+            return cause == null || cause.name() == null || cause.name().isEmpty() ? null : cause;
+        } catch (RuntimeException malformed) {
+            return null;
         }
     }
 }

@@ -13,6 +13,7 @@ import java.time.LocalDate;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
@@ -95,6 +96,8 @@ public final class Driver {
                 return lines;
             case "proposal":
                 return List.of(Long.toString(client.lookupProposal(Long.parseLong(argument)).madeAt().getEpochSecond()));
+            case "error_cause":
+                return errorCause(client, Long.parseLong(argument));
             case "close_days":
                 var days = CloseDaysRequest.builder().through(LocalDate.of(2026, 3, 2)).build();
                 return List.of(client.closeDays(days).check().businessDate().toString());
@@ -103,6 +106,18 @@ public final class Driver {
                 return List.of();
             default:
                 return acceptedInexactInputs(client);
+        }
+    }
+
+    private static List<String> errorCause(Client client, long proposalId) {
+        try {
+            client.lookupProposal(proposalId);
+            return List.of();
+        } catch (FenException.RequestRefused error) {
+            ErrorCause cause = error.errorCause;
+            return cause == null ? List.of(error.code, error.reason)
+                    : Stream.<Object>of(error.code, error.reason, String.valueOf(cause.name()), cause.principal(), cause.shard())
+                            .filter(Objects::nonNull).map(Object::toString).toList();
         }
     }
 

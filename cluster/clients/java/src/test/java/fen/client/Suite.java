@@ -1,5 +1,6 @@
 package fen.client;
 
+import fen.client.model.ErrorCause;
 import java.math.BigInteger;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -53,6 +54,8 @@ public final class Suite {
                 throw new AssertionError("a negative id was accepted");
             } catch (FenException.RequestRefused invalid) {
                 must(invalid.status == 400 && invalid.field.equals("events[0].id"), invalid);
+                ErrorCause cause = invalid.errorCause;
+                must(cause != null && cause.name().equals("invalid_field") && "events[0].id".equals(cause.field()), cause);
             }
             List<Account> accounts = fen.lookupAccounts(List.of(payee, missing));
             must(accounts.size() == 1 && accounts.get(0).creditsPosted().intValue() == SINGLE + BATCH, accounts);
